@@ -40,7 +40,7 @@ func auditedNode(t *testing.T, events string) (*testNode, objstore.Store) {
 	}
 	n := one(t, func(c *Config) { c.DeepStore, c.DataDir = deep, t.TempDir() })
 	n.createTable(t)
-	if n.State().AuditHead() != nil {
+	if n.State().AuditLog().Head() != nil {
 		t.Fatal("something was recorded that nobody asked for")
 	}
 	if status, text := n.call(t, "POST", "/cluster/configs", fmt.Sprintf(`{"alluvium.audit.events": %q}`, events)); status != http.StatusOK {

@@ -27,7 +27,7 @@ func testCommitFollowsTimeBarrier(t *testing.T) {
 	if _, err := n.Propose(t.Context(), &pb.Command{TimeMicros: proposed, Body: &pb.Command_CommitWrites{CommitWrites: writes}}); err != nil {
 		t.Fatal(err)
 	}
-	if got := n.State().Commit(1).GetTimeMicros(); got <= read {
+	if got := n.State().CommitLog().Commit(1).GetTimeMicros(); got <= read {
 		t.Errorf("the commit has the timestamp %d, but %d was already read", got, read)
 	}
 	if _, err := n.Propose(t.Context(), clusterstate.TimeBarrier(time.Now().Add(time.Hour).UnixMicro())); err == nil {

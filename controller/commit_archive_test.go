@@ -45,7 +45,7 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 	if err := n.gc.ArchiveCommits(stopped, 4); err == nil {
 		t.Error("a leader that was stopped has gone on")
 	}
-	if run, _ := n.State().CommitRecords(1); run != nil {
+	if run, _ := n.State().CommitLog().CommitRecords(1); run != nil {
 		t.Fatal("it has a run in the state")
 	}
 	if err := n.gc.ArchiveCommits(t.Context(), 4); err != nil {
@@ -55,7 +55,7 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 	if err := deep.List(t.Context(), "commits/", func(objstore.Info) error { objects++; return nil }); err != nil || objects != 1 {
 		t.Errorf("%d objects: %v", objects, err)
 	}
-	run, _ := n.State().CommitRecords(1)
+	run, _ := n.State().CommitLog().CommitRecords(1)
 	res, err := n.ReadCommits(t.Context(), &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: 1})
 	if err != nil {
 		t.Fatal(err)

@@ -34,7 +34,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/recovery"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/controller/tables"
@@ -262,7 +262,7 @@ func (c *Controller) self() *pb.Instance {
 		Id: c.cfg.ID, Role: pb.Role_ROLE_CONTROLLER, HttpAddr: c.cfg.AdvertiseHTTP, GrpcAddr: c.cfg.AdvertiseGRPC,
 		RaftAddr: c.cfg.AdvertiseRaft, ProtocolVersion: api.ProtocolVersion, Build: c.cfg.Version,
 		Processor: simd.Processor(), Kernels: simd.Summary(),
-		CommandVersion: state.CommandVersion, ClusterKey: c.cfg.Keys.ClusterKey(),
+		CommandVersion: cmdversion.Newest, ClusterKey: c.cfg.Keys.ClusterKey(),
 	}
 	in.Host, in.Port = lookup.SplitAddr(c.cfg.AdvertiseHTTP)
 	return in

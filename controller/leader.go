@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
@@ -262,7 +263,7 @@ func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
 
 // afterApply records a command's metrics on the leader, and starts the lease of a new instance.
 func (c *Controller) afterApply(cmd *pb.Command, code uint32, took time.Duration) {
-	c.metrics.applied(state.Kind(cmd), code, took)
+	c.metrics.applied(cmdversion.Kind(cmd), code, took)
 	if in := cmd.GetPutInstance().GetInstance(); in != nil && code == 0 {
 		c.liveness.Leases.Touch(in.Id)
 		c.wakeReconciler()

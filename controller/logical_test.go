@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -31,7 +31,7 @@ func logicalConfig(tables ...string) string {
 func regions(t *testing.T) *testNode {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
-	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: state.CommandVersion})
+	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: cmdversion.Newest})
 	for name, more := range map[string][]string{"us": {"state", "note"}, "eu": {"note"}} {
 		n.ask(t, []requestCase{{"POST", "/tableConfigs", fmt.Sprintf(`{"tableName":%q,"schema":%s,
 			"offline":{"tableName":%[1]q,"tableType":"OFFLINE","segmentsConfig":{"replication":"1","timeColumnName":"day"}}}`, name, logicalSchema(name, more...)), 200, ""}})

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -67,7 +67,7 @@ func (c *fakeServers) done(answer string) {
 	if res.JobID != "" && res.ID != "" {
 		id = res.JobID
 	}
-	c.until("the end of "+id, func() bool { return !state.JobOpen(c.n.State().Job(id)) })
+	c.until("the end of "+id, func() bool { return !jobstate.JobOpen(c.n.State().Job(id)) })
 	if j := c.n.State().Job(id); j.Status != pb.JobStatus_JOB_DONE {
 		c.t.Errorf("%s: %s %s", id, j.Status, j.Error)
 	}
@@ -257,7 +257,7 @@ func testDrainIsMarkedWithItsJob(t *testing.T) {
 	if n.State().Instance("Server_a_1").Draining {
 		t.Error("the server is marked, and nobody empties it")
 	}
-	if status, body := n.call(t, "DELETE", "/tenants/rebalance/"+other.Id, ""); status != 404 || !state.JobOpen(n.State().Job(other.Id)) {
+	if status, body := n.call(t, "DELETE", "/tenants/rebalance/"+other.Id, ""); status != 404 || !jobstate.JobOpen(n.State().Job(other.Id)) {
 		t.Errorf("cancelling a job of another kind as the rebalance of a tenant: %d %s", status, body)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -214,7 +215,7 @@ func TestOldestFirst(t *testing.T) {
 	st := state.New()
 	apply := func(cmd *pb.Command) {
 		t.Helper()
-		state.SetVersion(cmd, state.CommandVersion)
+		cmdversion.Set(cmd, cmdversion.Newest)
 		next, res := st.Apply(st.Index+1, cmd)
 		if st = next; res.Err() != nil {
 			t.Fatal(res.Err())

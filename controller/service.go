@@ -240,7 +240,7 @@ func (c *Controller) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.Usa
 	if err := c.liveness.AwaitCurrent(ctx); err != nil {
 		return nil, err
 	}
-	return &pb.UsageRows{Rows: slices.Collect(c.State().Usage())}, nil
+	return &pb.UsageRows{Rows: slices.Collect(c.State().Usage().Rows())}, nil
 }
 
 // Define implements api.Controller. It validates a broker's DDL commands and applies them

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -23,7 +23,7 @@ func TestUnsupportedCommandIsRejected(t *testing.T) {
 func testUnsupportedCommandIsRejected(t *testing.T) {
 	n := one(t, nil)
 	index := n.State().Index
-	cmd := &pb.Command{Version: state.CommandVersion + 1, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a"}}}
+	cmd := &pb.Command{Version: cmdversion.Newest + 1, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a"}}}
 	res, err := n.cluster.ApplyAsLeader(t.Context(), cmd)
 	if err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "upgrade "+n.Controller.cfg.ID) {
 		t.Errorf("answer %+v, %v", res, err)
@@ -32,7 +32,7 @@ func testUnsupportedCommandIsRejected(t *testing.T) {
 		t.Error("the command reached the log")
 	}
 	eventually(t, "registered with the version of its commands", func() bool {
-		return n.State().Instance(n.Controller.cfg.ID).GetCommandVersion() == state.CommandVersion
+		return n.State().Instance(n.Controller.cfg.ID).GetCommandVersion() == cmdversion.Newest
 	})
 }
 
@@ -53,7 +53,7 @@ func TestReadyClusterAcceptsNewCommands(t *testing.T) {
 func TestUnsupportedReleaseIsRejected(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n, ctx := one(t, nil), t.Context()
-		in := &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Build: "old", CommandVersion: state.OldestPeer - 1, SegmentFormat: segment.FormatPages}
+		in := &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Build: "old", CommandVersion: cmdversion.OldestPeer - 1, SegmentFormat: segment.FormatPages}
 		raw, _ := proto.Marshal(&pb.Command{Version: 1, Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: in}}})
 		if _, err := n.cluster.Node.Apply(ctx, raw); err != nil {
 			t.Fatal(err)

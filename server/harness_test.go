@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -320,7 +320,7 @@ func (c *cluster) tryStart() error {
 	if c.fs != nil {
 		c.disk.FS = c.fs
 	}
-	inst := &pb.Instance{Id: c.id, Role: pb.Role_ROLE_SERVER, Host: "test", Port: 1, Tags: []string{schema.DefaultTenant}, CommandVersion: state.CommandVersion}
+	inst := &pb.Instance{Id: c.id, Role: pb.Role_ROLE_SERVER, Host: "test", Port: 1, Tags: []string{schema.DefaultTenant}, CommandVersion: cmdversion.Newest}
 	l := memnet.Listen()
 	if !c.hidden {
 		inst.GrpcAddr = l.Addr().String()

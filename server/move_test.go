@@ -11,7 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -61,7 +61,7 @@ func (c *cluster) place(replicas []string, shown uint64, which func(*pb.Segment)
 		}
 	}
 	raw, err := proto.Marshal(&pb.Command{
-		Version: state.CommandVersion, Proposer: "test", TimeMicros: time.Now().UnixMicro(),
+		Version: cmdversion.Newest, Proposer: "test", TimeMicros: time.Now().UnixMicro(),
 		Body: &pb.Command_AssignSegments{AssignSegments: cmd},
 	})
 	if err != nil {

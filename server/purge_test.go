@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/minion"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -31,7 +31,7 @@ func (c *cluster) post(path, body string, want int) {
 
 func (c *cluster) startMinion() {
 	c.t.Helper()
-	m, err := minion.New(minion.Config{Instance: &pb.Instance{Id: "Minion_test_1", Role: pb.Role_ROLE_MINION, CommandVersion: state.CommandVersion},
+	m, err := minion.New(minion.Config{Instance: &pb.Instance{Id: "Minion_test_1", Role: pb.Role_ROLE_MINION, CommandVersion: cmdversion.Newest},
 		Controller: c.ctl, DeepStore: c.deep, Dir: c.t.TempDir(), Poll: 20 * time.Millisecond, Secret: testSecret, Logger: quiet()})
 	if err == nil {
 		err = m.Start()

@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -176,7 +177,7 @@ func (l *simLog) apply(cmd *pb.Command, out proto.Message) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	cmd = proto.Clone(cmd).(*pb.Command)
-	state.SetVersion(cmd, state.CommandVersion)
+	cmdversion.Set(cmd, cmdversion.Newest)
 	if cmd.TimeMicros == 0 {
 		cmd.TimeMicros = time.Now().UnixMicro()
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -49,7 +50,7 @@ func (h *history) time() time.Time { return time.Unix(int64(h.st.Index), 0) }
 
 func (h *history) apply(t *testing.T, cmd *pb.Command) {
 	t.Helper()
-	cmd.Version = state.CommandVersion
+	cmd.Version = cmdversion.Newest
 	index := h.st.Index + 1
 	raw, err := proto.Marshal(cmd)
 	if err != nil {

@@ -154,7 +154,7 @@ func needs(st *state.State, key string) bool {
 			return true
 		}
 	}
-	for b := range st.AuditBlocks(0) {
+	for b := range st.AuditLog().Blocks(0) {
 		if b.Object == key {
 			return true
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 const testSchema = `{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}],
@@ -51,7 +52,7 @@ func (c *cluster) join(servers ...string) {
 
 func (c *cluster) apply(cmd *pb.Command) {
 	c.t.Helper()
-	state.SetVersion(cmd, state.CommandVersion)
+	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := c.st.Apply(c.st.Index+1, cmd)
 	if err := res.Err(); err != nil {
 		c.t.Fatal(err)

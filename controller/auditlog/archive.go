@@ -101,7 +101,7 @@ func (mgr *Manager) Run(ctx context.Context) {
 	senders := auditSenders{}
 	defer senders.stop()
 	for mgr.Cluster.Sleep(ctx, min(jobs.Period, mgr.Lease/4)) {
-		if mgr.Cluster.State().AuditHead() == nil {
+		if mgr.Cluster.State().AuditLog().Head() == nil {
 			continue
 		}
 		mgr.reconcileSenders(ctx, senders)
@@ -151,7 +151,7 @@ var errNoAuditStore = api.Errorf(http.StatusServiceUnavailable, "cannot read the
 // reached.
 func dueBlocks(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.AuditBlock) {
 	size := uint64(0)
-	for b := range st.AuditBlocks(st.AuditHead().GetArchived() + 1) {
+	for b := range st.AuditLog().Blocks(st.AuditLog().Head().GetArchived() + 1) {
 		blocks = append(blocks, b)
 		if size += b.TextBytes; size >= runBytes {
 			return blocks
@@ -183,10 +183,10 @@ func mergeBlocks(blocks []*pb.AuditBlock) (run *pb.AuditBlock, data []byte, err 
 // deletion in the audit log.
 func (mgr *Manager) Expire(ctx context.Context, now time.Time) error {
 	st := mgr.Cluster.State()
-	p, stored := audit.Read(st.Setting), int64(st.AuditHead().GetStoredBytes())
+	p, stored := audit.Read(st.Setting), int64(st.AuditLog().Head().GetStoredBytes())
 	var gone []*pb.AuditBlock
 	why := audit.SettingRetention
-	for b := range st.AuditBlocks(0) {
+	for b := range st.AuditLog().Blocks(0) {
 		old := now.Sub(time.UnixMicro(b.ChainedMicros)) > p.Retention
 		if b.Object == "" || !old && stored <= p.MaxBytes {
 			break
@@ -254,7 +254,7 @@ func (mgr *Manager) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.Audi
 
 // blocksInRange returns the blocks that overlap the requested range, in the requested order.
 func blocksInRange(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
-	for b := range st.AuditBlocks(r.From) {
+	for b := range st.AuditLog().Blocks(r.From) {
 		if b.First > r.To {
 			break
 		}
@@ -295,7 +295,7 @@ func (mgr *Manager) loadBlock(ctx context.Context, b *pb.AuditBlock) (*pb.AuditB
 // number of the first one. It verifies them against the hashes in the state.
 func (mgr *Manager) ReadLines(ctx context.Context, from uint64) (first uint64, lines [][]byte, err error) {
 	size := uint64(0)
-	for b := range mgr.Cluster.State().AuditBlocks(from) {
+	for b := range mgr.Cluster.State().AuditLog().Blocks(from) {
 		if b, err = mgr.loadBlock(ctx, b); err != nil {
 			return 0, nil, err
 		}

@@ -54,7 +54,7 @@ func (mgr *Manager) reconcileSenders(ctx context.Context, senders auditSenders) 
 			mgr.recordError(ReceiverComponent(name), nil)
 		}
 	}
-	for name := range st.AuditHead().GetSent() {
+	for name := range st.AuditLog().Head().GetSent() {
 		if wanted[name] == "" {
 			_ = mgr.proposeProgress(ctx, &pb.TendAudit{Receiver: name}) // retried on the next pass
 		}
@@ -98,8 +98,8 @@ func (mgr *Manager) sendTo(ctx context.Context, name, address string) error {
 	}
 	defer to.Close()
 	for {
-		goal := mgr.Cluster.State().AuditHead().GetLast()
-		for mgr.Cluster.State().AuditHead().GetSent()[name] < goal {
+		goal := mgr.Cluster.State().AuditLog().Head().GetLast()
+		for mgr.Cluster.State().AuditLog().Head().GetSent()[name] < goal {
 			if err := mgr.sendPage(ctx, name, to); err != nil {
 				return err
 			}
@@ -114,7 +114,7 @@ func (mgr *Manager) sendTo(ctx context.Context, name, address string) error {
 func (mgr *Manager) sendPage(ctx context.Context, name string, to sink.Sink) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	first, lines, err := mgr.ReadLines(ctx, mgr.Cluster.State().AuditHead().GetSent()[name]+1)
+	first, lines, err := mgr.ReadLines(ctx, mgr.Cluster.State().AuditLog().Head().GetSent()[name]+1)
 	if err != nil {
 		return err
 	}

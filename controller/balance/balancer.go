@@ -12,6 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
 
 // Limits configures and throttles segment moves.
@@ -86,7 +88,7 @@ func (k *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now tim
 	out = append(out, k.repair(st, c, now)...)
 	out = append(out, k.autoRebalance(st, c, now)...)
 	for in := range st.Instances() {
-		if in.Removed && st.Held(0, in.Id) == (state.Held{}) && h.Alive != nil && !h.Alive(in.Id) {
+		if in.Removed && st.Held(0, in.Id) == (segindex.Held{}) && h.Alive != nil && !h.Alive(in.Id) {
 			out = append(out, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}}})
 		}
 	}
@@ -110,7 +112,7 @@ func (k *Balancer) prune(st *state.State) {
 		}
 	}
 	for id := range k.movers {
-		if !state.JobOpen(st.Job(id)) {
+		if !jobstate.JobOpen(st.Job(id)) {
 			delete(k.movers, id)
 		}
 	}
@@ -206,7 +208,7 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cm
 		}
 		lost := bare[tab.Id] || w.short
 		for _, id := range gone {
-			lost = lost || st.Held(tab.Id, id) != (state.Held{})
+			lost = lost || st.Held(tab.Id, id) != (segindex.Held{})
 		}
 		if lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
 			urgent = append(urgent, tab)
@@ -249,7 +251,7 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 	}
 	busy, open := map[uint32]bool{}, 0
 	for j := range st.Jobs() {
-		if state.JobOpen(j) && j.Kind == KindRebalance {
+		if jobstate.JobOpen(j) && j.Kind == KindRebalance {
 			busy[j.TableId] = true
 			if j.Owner == "" {
 				open++

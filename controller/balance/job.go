@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
 
 // The kinds of jobs that move segments.
@@ -195,7 +196,7 @@ func (k *Balancer) replan(st *state.State, c *assign.Cluster, now time.Time, job
 		return m.end(job, pb.JobStatus_JOB_FAILED, "the cluster is changing faster than segments can be moved")
 	case len(m.failed) > 0:
 		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("timed out waiting for new replicas of %d segments: %s", len(m.failed), first(m.failed)))
-	case job.Kind == KindDrain && st.Held(0, job.Subject) != (state.Held{}):
+	case job.Kind == KindDrain && st.Held(0, job.Subject) != (segindex.Held{}):
 		held := st.Held(0, job.Subject)
 		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments cannot be moved: add a server with the same tags and enough free disk space",
 			held.Consuming+held.Sealed))
@@ -232,7 +233,7 @@ func (k *Balancer) planOf(st *state.State, c *assign.Cluster, now time.Time, job
 func (k *Balancer) planDrain(st *state.State, c *assign.Cluster, now time.Time, instance string) *assign.Plan {
 	all := &assign.Plan{Before: map[string]int{}, After: map[string]int{}}
 	for tab := range st.Tables() {
-		if st.Held(tab.Id, instance) == (state.Held{}) {
+		if st.Held(tab.Id, instance) == (segindex.Held{}) {
 			continue
 		}
 		if w := k.tableStateOf(tab); w != nil {

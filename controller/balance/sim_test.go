@@ -12,6 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -107,7 +109,7 @@ func (s *sim) fail(format string, args ...any) {
 // apply applies a command, which may be rejected.
 func (s *sim) apply(cmd *pb.Command) *state.Result {
 	cmd.TimeMicros = s.now.UnixMicro()
-	state.SetVersion(cmd, state.CommandVersion)
+	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := s.st.Apply(s.st.Index+1, cmd)
 	s.st = next
 	return res
@@ -221,10 +223,10 @@ func (s *sim) event() {
 		s.say("rebalance of %s: %s", tab.Name, s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}}).Error)
 	case 7:
 		for j := range s.st.Jobs() {
-			if state.JobOpen(j) {
+			if jobstate.JobOpen(j) {
 				to := []pb.JobStatus{pb.JobStatus_JOB_PAUSED, pb.JobStatus_JOB_RUNNING, pb.JobStatus_JOB_CANCELLED}[s.rnd.IntN(3)]
 				s.apply(&pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: j.Id, Status: to}}})
-				s.say("%s is %s", j.Id, state.JobStatusName(to))
+				s.say("%s is %s", j.Id, jobstate.JobStatusName(to))
 				return
 			}
 		}
@@ -315,7 +317,7 @@ func (s *sim) step() {
 		if next != nil {
 			s.apply(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: next}})
 			if next.Status > pb.JobStatus_JOB_RUNNING {
-				s.say("%s: %s %s", job.Id, state.JobStatusName(next.Status), next.Error)
+				s.say("%s: %s %s", job.Id, jobstate.JobStatusName(next.Status), next.Error)
 			}
 		}
 	}
@@ -366,7 +368,7 @@ func (s *sim) serving(seg *pb.Segment) int {
 func (s *sim) decide(cmd *pb.Command) {
 	before := s.st
 	if res := s.apply(cmd); res.Code != 0 {
-		s.fail("%s is refused: %s", state.Kind(cmd), res.Error)
+		s.fail("%s is refused: %s", cmdversion.Kind(cmd), res.Error)
 	}
 	for _, a := range cmd.GetAssignSegments().GetAssignments() {
 		old, now := before.Segment(a.Segment), s.st.Segment(a.Segment)
@@ -480,7 +482,7 @@ func (s *sim) converge() {
 	}
 	s.quiesce(400)
 	for j := range s.st.Jobs() {
-		if state.JobOpen(j) {
+		if jobstate.JobOpen(j) {
 			s.fail("%s has not ended", j.Id)
 		}
 	}

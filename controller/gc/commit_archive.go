@@ -35,7 +35,7 @@ func (c *Collector) RunCommitArchiver(ctx context.Context) {
 // of an interrupted attempt.
 func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 	for {
-		before, list := c.Cluster.State().OldCommits(min(runCommits, keep), keep)
+		before, list := c.Cluster.State().CommitLog().OldCommits(min(runCommits, keep), keep)
 		if len(list) == 0 {
 			return nil
 		}
@@ -69,7 +69,7 @@ func (c *Collector) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest)
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	run, records := c.Cluster.State().CommitRecords(r.GetFirst())
+	run, records := c.Cluster.State().CommitLog().CommitRecords(r.GetFirst())
 	switch {
 	case run == nil: // the caller may have a newer state
 		return nil, api.Errorf(http.StatusServiceUnavailable, "no archive of old commits begins with commit %d", r.GetFirst())

@@ -48,7 +48,7 @@ func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, err
 	if err != nil {
 		return nil, err
 	}
-	to, old := clusterstate.DueHorizon(def, now, st), tab.Horizon
+	to, old := clusterstate.DueHorizon(def, now, st.CommitLog()), tab.Horizon
 	if to == nil {
 		return nil, nil
 	}
@@ -56,9 +56,9 @@ func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, err
 	switch {
 	case next == nil:
 		return nil, nil
-	case old != nil && now.Sub(time.UnixMicro(st.PastCommit(old.Number).Micros)) < min(horizonStep, shortestRetention(def.Temporal())/20):
+	case old != nil && now.Sub(time.UnixMicro(st.CommitLog().PastCommit(old.Number).Micros)) < min(horizonStep, shortestRetention(def.Temporal())/20):
 		return nil, nil
-	case !to.HasValid && keepsPins(old, next) && !st.Changed(tab.Id, old.GetCommit(), to.Commit): // nothing would expire
+	case !to.HasValid && keepsPins(old, next) && !st.CommitLog().Changed(tab, old.GetCommit(), to.Commit): // nothing would expire
 		return nil, nil
 	}
 	return to, nil
@@ -95,7 +95,7 @@ func (c *Collector) SealExpiredHistory(ctx context.Context, st *state.State) err
 			continue
 		}
 		_, seg := tasks.DurablePrefix(st, tab.Id, h.Written)
-		set := st.PastCommit(h.Number).Index
+		set := st.CommitLog().PastCommit(h.Number).Index
 		if seg.GetStatus() == pb.SegmentStatus_SEGMENT_CONSUMING && !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > set }) {
 			_, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: tab.Id}}})
 			errs = append(errs, err)

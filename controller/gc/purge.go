@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -71,7 +72,7 @@ func (c *Collector) Erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Jo
 // BeginPreempting cancels the automatic tasks that hold a job's locks, and then starts the job.
 func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.Cluster.State().Jobs() {
-		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
+		if jobstate.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
 			if err := c.Jobs.SetStatusAll(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
 				return nil, err
 			}
@@ -102,7 +103,7 @@ func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Tabl
 // only running queries need the retired files.
 func isPurging(st *state.State, table uint32) bool {
 	for job := range st.Jobs() {
-		if job.Kind == KindPurge && job.TableId == table && state.JobOpen(job) {
+		if job.Kind == KindPurge && job.TableId == table && jobstate.JobOpen(job) {
 			return true
 		}
 	}
@@ -125,10 +126,10 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		if err != nil {
 			return nil, err
 		}
-		if state.JobOpen(part) {
+		if jobstate.JobOpen(part) {
 			open = fmt.Sprintf("%d of %d subtasks are complete", part.Done, part.Total)
 		} else if part.Status != pb.JobStatus_JOB_DONE {
-			failed = fmt.Sprintf("%s %s: %s", part.Id, strings.ToLower(state.JobStatusName(part.Status)), part.Error)
+			failed = fmt.Sprintf("%s %s: %s", part.Id, strings.ToLower(jobstate.JobStatusName(part.Status)), part.Error)
 		}
 		for i := range units {
 			var found struct {

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // After a purge, row bytes can remain in files that tables share: write blocks, the Raft log, its
@@ -102,7 +103,7 @@ func deletesOwnerless(st *state.State) bool {
 // IsErasing reports whether a purge or wipe job is open, and so waiting for file deletions.
 func IsErasing(st *state.State) bool {
 	for job := range st.Jobs() {
-		if (job.Kind == clusterstate.JobPurge || job.Kind == clusterstate.JobWipe) && state.JobOpen(job) {
+		if (job.Kind == clusterstate.JobPurge || job.Kind == clusterstate.JobWipe) && jobstate.JobOpen(job) {
 			return true
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // Manager assigns segments to servers and moves them.
@@ -116,7 +117,7 @@ func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 		var refused *api.Error
 		switch {
 		case errors.As(err, &refused) && refused.Code < http.StatusInternalServerError:
-			mgr.Log.Info("discarded stale segment placement decision", "command", state.Kind(cmd), "err", err)
+			mgr.Log.Info("discarded stale segment placement decision", "command", cmdversion.Kind(cmd), "err", err)
 		case err != nil:
 			mgr.keeper = balance.NewBalancer()
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // TenantParams holds the parameters of a tenant rebalance job.
@@ -31,7 +32,7 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 	for j := range st.Jobs() {
 		if j.Parent == job.Number {
 			parts[j.TableId] = j
-			if state.JobOpen(j) {
+			if jobstate.JobOpen(j) {
 				open++
 			}
 		}
@@ -48,7 +49,7 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 				return nil, err
 			}
 			open++ // after a lock conflict, a later step retries
-		case tab == nil || part != nil && !state.JobOpen(part):
+		case tab == nil || part != nil && !jobstate.JobOpen(part):
 			next.Done++
 			if part.GetStatus() == pb.JobStatus_JOB_FAILED || part.GetStatus() == pb.JobStatus_JOB_CANCELLED {
 				failed = append(failed, part.Subject+": "+part.Error)
@@ -68,7 +69,7 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 // StartRebalance starts a rebalance job, cancelling an automatic one for the same table.
 func (mgr *Manager) StartRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range mgr.Cluster.State().Jobs() {
-		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && state.JobOpen(other) {
+		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && jobstate.JobOpen(other) {
 			if _, err := mgr.Jobs.SetStatus(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}

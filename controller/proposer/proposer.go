@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/raft"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/security/certs"
@@ -89,7 +89,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 		ctx, cancel = context.WithTimeout(ctx, proposeTimeout)
 		defer cancel()
 	}
-	if cmd.Key == "" && !idempotent[state.Kind(cmd)] && cmd.GetCommitWrites().GetWriter() == "" {
+	if cmd.Key == "" && !idempotent[cmdversion.Kind(cmd)] && cmd.GetCommitWrites().GetWriter() == "" {
 		cmd.Key = NewKey()
 	}
 	cmd.Proposer = p.ID

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -19,7 +20,7 @@ func (p *Proposer) stampVersion(cmd *pb.Command) *pb.ApplyResponse {
 		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
 	level, behind := commandLevel(p.Node.Voters(), p.ID, p.State())
-	if state.CheckVersion(0, cmd) == nil && state.SetVersion(cmd, level) {
+	if cmdversion.Check(0, cmd) == nil && cmdversion.Set(cmd, level) {
 		if cmd.Version > 1 {
 			cmd.Release = p.Version
 		}
@@ -27,13 +28,13 @@ func (p *Proposer) stampVersion(cmd *pb.Command) *pb.ApplyResponse {
 	}
 	return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: fmt.Sprintf(
 		"the change (%s) requires command version %d, which some controllers do not support: upgrade %s and retry",
-		state.Kind(cmd), cmd.Version, strings.Join(behind, ", "))}
+		cmdversion.Kind(cmd), cmd.Version, strings.Join(behind, ", "))}
 }
 
 // VersionRegistered reports whether the cluster state has this controller's command version. Until
 // it has, the other controllers reject the commands that they cannot assume this one to know.
 func (p *Proposer) VersionRegistered() bool {
-	return p.State().Instance(p.ID).GetCommandVersion() == state.CommandVersion
+	return p.State().Instance(p.ID).GetCommandVersion() == cmdversion.Newest
 }
 
 // hasUnregisteredVoter reports whether another voter is missing from the local state.
@@ -50,14 +51,14 @@ func (p *Proposer) hasUnregisteredVoter() bool {
 // commandLevel returns the highest command version that all voters support, and the voters at that
 // version. An unregistered voter counts as the previous release.
 func commandLevel(voters map[string]string, self string, st *state.State) (level uint32, behind []string) {
-	level = state.CommandVersion
+	level = cmdversion.Newest
 	for id := range voters {
 		in := st.Instance(id)
 		knows := max(in.GetCommandVersion(), 1)
 		if id == self {
-			knows = state.CommandVersion
+			knows = cmdversion.Newest
 		} else if in == nil {
-			knows = state.OldestPeer
+			knows = cmdversion.OldestPeer
 		}
 		if knows > level {
 			continue
@@ -79,7 +80,7 @@ func (p *Proposer) VotersVersion(st *state.State) (uint32, []string) {
 // CheckRelease returns a 503 error if an instance runs a build older than the previous release. It
 // accepts nil, and an instance that an operator registered but that has not reported a build yet.
 func CheckRelease(in *pb.Instance) error {
-	if in.GetBuild() == "" || in.CommandVersion >= state.OldestPeer && (in.Role == pb.Role_ROLE_CONTROLLER || in.SegmentFormat >= segment.FormatPages) {
+	if in.GetBuild() == "" || in.CommandVersion >= cmdversion.OldestPeer && (in.Role == pb.Role_ROLE_CONTROLLER || in.SegmentFormat >= segment.FormatPages) {
 		return nil
 	}
 	return api.Errorf(http.StatusServiceUnavailable, "%s runs release %s, which is too old for this cluster: upgrade or remove it", in.Id, in.Build)

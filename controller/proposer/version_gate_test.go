@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 func TestCommandLevel(t *testing.T) {
@@ -21,10 +22,10 @@ func TestCommandLevel(t *testing.T) {
 			t.Errorf("level %d, behind %q; want %d, %q", level, who, want, behind)
 		}
 	}
-	f(state.OldestPeer)
-	put("b", state.CommandVersion+1, "new")
+	f(cmdversion.OldestPeer)
+	put("b", cmdversion.Newest+1, "new")
 	put("c", 0, "old")
 	f(1)
-	put("c", state.CommandVersion+1, "new")
-	f(state.CommandVersion, "a")
+	put("c", cmdversion.Newest+1, "new")
+	f(cmdversion.Newest, "a")
 }

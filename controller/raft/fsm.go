@@ -17,6 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // fsm is the Raft state machine. It also buffers recent changes for watchers. Raft calls Apply,
@@ -58,7 +59,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	}
 	err := f.halted()
 	if err == nil {
-		if err = state.CheckVersion(l.Index, cmd); err != nil {
+		if err = cmdversion.Check(l.Index, cmd); err != nil {
 			f.halt(err)
 		}
 	}
@@ -157,7 +158,7 @@ func (snapshot) Release() {}
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	st, err := state.Read(r)
-	var newer *state.NewerError
+	var newer *cmdversion.NewerError
 	if errors.As(err, &newer) {
 		f.halt(err)
 		return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -18,7 +19,7 @@ import (
 // newer is a command of a release that does not exist yet.
 func newer(t *testing.T) []byte {
 	t.Helper()
-	raw, err := proto.Marshal(&pb.Command{Version: state.CommandVersion + 1, Release: "9.9",
+	raw, err := proto.Marshal(&pb.Command{Version: cmdversion.Newest + 1, Release: "9.9",
 		Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a", Value: "b"}}})
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +28,7 @@ func newer(t *testing.T) []byte {
 }
 
 func isNewer(err error) bool {
-	var e *state.NewerError
+	var e *cmdversion.NewerError
 	return errors.As(err, &e) && strings.Contains(err.Error(), "release 9.9")
 }
 
@@ -69,7 +70,7 @@ func testStopsAtNewerCommand(t *testing.T) {
 // TestNewerSnapshot restores a snapshot from a newer release.
 func TestNewerSnapshot(t *testing.T) {
 	f := newFSM(nil)
-	st, _ := state.New().Apply(5, &pb.Command{Version: state.CommandVersion + 1, Release: "9.9"})
+	st, _ := state.New().Apply(5, &pb.Command{Version: cmdversion.Newest + 1, Release: "9.9"})
 	r, w := net.Pipe()
 	go func() {
 		st.WriteTo(w)

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -169,7 +169,7 @@ func describe(raw []byte) (string, time.Time) {
 	if proto.Unmarshal(raw, cmd) != nil {
 		return "", time.Time{}
 	}
-	return state.Kind(cmd), time.UnixMicro(cmd.TimeMicros).UTC()
+	return cmdversion.Kind(cmd), time.UnixMicro(cmd.TimeMicros).UTC()
 }
 
 // save writes the state as the only snapshot of a new directory.

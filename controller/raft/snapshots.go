@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -109,7 +110,7 @@ func metaSum(dir string) (string, error) {
 	return fmt.Sprintf("%08x\n", crc32c.Sum(raw)), nil
 }
 
-// readSnapshot verifies all checksums of a snapshot. It returns a *state.NewerError if the snapshot
+// readSnapshot verifies all checksums of a snapshot. It returns a *cmdversion.NewerError if the snapshot
 // requires a newer release.
 func (s *snapshotStore) readSnapshot(id string) error {
 	dir := filepath.Join(s.dir, id)
@@ -128,7 +129,7 @@ func (s *snapshotStore) readSnapshot(id string) error {
 	}
 	defer r.Close()
 	err = state.Verify(r)
-	var newer *state.NewerError
+	var newer *cmdversion.NewerError
 	if err != nil && !errors.As(err, &newer) {
 		err = fmt.Errorf("snapshot %s is %w: %w", id, ErrDamaged, err)
 	}
@@ -146,7 +147,7 @@ func (s *snapshotStore) newest(aside string) (best *raft.SnapshotMeta, damaged [
 		if !e.IsDir() || strings.HasSuffix(e.Name(), ".tmp") {
 			continue
 		}
-		var newer *state.NewerError
+		var newer *cmdversion.NewerError
 		if err := s.readSnapshot(e.Name()); err == nil || errors.As(err, &newer) {
 			continue
 		} else if !errors.Is(err, ErrDamaged) {

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
@@ -85,7 +86,7 @@ func listKeys(ctx context.Context, deep objstore.Store) (map[string]bool, error)
 
 // applyOffline applies a command without a Raft log.
 func applyOffline(st *state.State, cmd *pb.Command) (*state.State, error) {
-	state.SetVersion(cmd, state.WithPrivileges) // later versions reject removing the last administrator's password
+	cmdversion.Set(cmd, cmdversion.WithPrivileges) // later versions reject removing the last administrator's password
 	next, res := st.Apply(st.Index+1, cmd)
 	return next, res.Err()
 }

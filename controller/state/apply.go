@@ -8,10 +8,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
-
-// maxCachedResults limits the results kept to deduplicate retried commands.
-const maxCachedResults = 1024
 
 // Result is the outcome of applying a command.
 type Result struct {
@@ -38,7 +37,7 @@ func (r *Result) Err() error {
 
 // Apply applies a command at a log index and returns the new state and the result. It never
 // modifies s. A rejected command changes no entity, and a recently used idempotency key returns the
-// cached result. Call CheckVersion first.
+// cached result. Call cmdversion.Check first.
 func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
 	return s.apply(index, cmd, (*tx).checkForeignKeys)
 }
@@ -51,13 +50,13 @@ func (s *State) ApplyPart(index uint64, cmd *pb.Command) (*State, *Result) {
 
 // Applied reports whether a recent command with an idempotency key succeeded, and at which index.
 func (s *State) Applied(key string) (index uint64, ok bool) {
-	a, ok := s.results.get(key)
+	a, ok := s.results.Get(key)
 	return a.GetIndex(), ok && a.Code == 0
 }
 
 func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (*State, *Result) {
 	if cmd.Key != "" {
-		if a, ok := s.results.get(cmd.Key); ok {
+		if a, ok := s.results.Get(cmd.Key); ok {
 			next := *s
 			next.Index = index
 			next.observeVersion(cmd)
@@ -84,7 +83,9 @@ func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (
 		res.Code, res.Error = errorStatus(err)
 	}
 	res.Changes, res.Before = tx.changes, tx.before
-	tx.cacheResult(cmd.Key, res)
+	if cmd.Key != "" {
+		tx.results.Add(&pb.Answer{Key: cmd.Key, Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer})
+	}
 	return &tx.State, res
 }
 
@@ -166,7 +167,7 @@ func (t *tx) run(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_PurgeSegments:
 		return t.purgeSegments(b.PurgeSegments)
 	case *pb.Command_PutUser:
-		return t.putUser(b.PutUser)
+		return t.roles.Put(t.entry(), b.PutUser, &t.objects)
 	case *pb.Command_PutSetting:
 		return t.putSetting(b.PutSetting)
 	}
@@ -198,9 +199,9 @@ func (t *tx) runJob(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_BeginJob:
 		return t.beginJob(b.BeginJob)
 	case *pb.Command_AdvanceJob:
-		return t.advanceJob(b.AdvanceJob)
+		return t.work.AdvanceJob(t.entry(), b.AdvanceJob)
 	case *pb.Command_SteerJob:
-		return t.steerJob(b.SteerJob)
+		return t.work.SteerJob(t.entry(), b.SteerJob)
 	}
 	return t.runTask(cmd)
 }
@@ -213,7 +214,7 @@ func (t *tx) runTask(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_StageSwap:
 		return t.stageSwap(b.StageSwap)
 	case *pb.Command_ForgetJobs:
-		return nil, t.forgetJobs(b.ForgetJobs)
+		return nil, t.work.ForgetJobs(t.entry(), b.ForgetJobs)
 	case *pb.Command_MarkTask:
 		return nil, t.setMarks([]*pb.TaskMark{b.MarkTask})
 	}
@@ -234,23 +235,23 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_ValidateReads:
 		return nil, t.validateReads(b.ValidateReads)
 	case *pb.Command_UpdateLocks:
-		return t.updateLocks(b.UpdateLocks)
+		return t.locks.Update(t.entry(), b.UpdateLocks, t.checkRowsExist)
 	case *pb.Command_KeepWrites:
 		return nil, t.keepWrites(b.KeepWrites)
 	case *pb.Command_ArchiveCommits:
-		return t.archiveCommits(b.ArchiveCommits)
+		return t.commits.Archive(t.entry(), b.ArchiveCommits)
 	case *pb.Command_PutObject:
 		return t.putObject(b.PutObject)
 	case *pb.Command_DeleteObject:
-		return t.deleteObject(b.DeleteObject)
+		return t.objects.Delete(t.entry(), b.DeleteObject)
 	case *pb.Command_DrawNumbers:
 		return t.drawNumbers(b.DrawNumbers)
 	case *pb.Command_RecordUsage:
-		return nil, t.recordUsage(b.RecordUsage)
+		return nil, t.usage.Record(t.entry(), b.RecordUsage)
 	case *pb.Command_RecordAudit:
-		return nil, t.recordAudit(b.RecordAudit)
+		return nil, t.audit.Record(t.entry(), b.RecordAudit)
 	case *pb.Command_TendAudit:
-		return nil, t.tendAudit(b.TendAudit)
+		return nil, t.audit.Maintain(b.TendAudit)
 	}
 	return t.runManifest(cmd)
 }
@@ -267,27 +268,28 @@ func (t *tx) runManifest(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_AdoptManifest:
 		return nil, t.adoptManifest(b.AdoptManifest)
 	case *pb.Command_PutPart:
-		return nil, t.putPart(b.PutPart)
+		return nil, t.parts.Put(t.entry(), b.PutPart)
 	case *pb.Command_JoinParts:
 		return t.joinParts(b.JoinParts)
 	}
 	return nil, api.Errorf(http.StatusUnprocessableEntity, "unknown command type")
 }
 
-// cacheResult stores a result under its idempotency key and evicts the oldest results.
-func (t *tx) cacheResult(key string, res *Result) {
-	if key == "" {
-		return
+// joinParts applies a multipart command. If it is rejected, the rollback also keeps the parts.
+func (t *tx) joinParts(c *pb.JoinParts) (proto.Message, error) {
+	whole, err := t.parts.Join(t.entry(), c)
+	if whole == nil {
+		return nil, err
 	}
-	t.results.set(key, &pb.Answer{Key: key, Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer})
-	t.resultOrder.set(indexKey(res.Index), key)
-	for t.results.len() > maxCachedResults {
-		for at, old := range t.resultOrder.all("") {
-			t.resultOrder.delete(at)
-			t.results.delete(old)
-			break
-		}
-	}
+	outer := t.cmd
+	t.cmd = whole
+	defer func() { t.cmd = outer }()
+	return t.run(whole)
+}
+
+// entry returns the context that components need to apply the current command.
+func (t *tx) entry() logentry.Entry {
+	return logentry.Entry{Index: t.Index, Command: t.cmd, Emit: t.changed}
 }
 
 func (t *tx) changed(c *pb.Change) { t.segmentChanged(c, nil) }
@@ -297,63 +299,53 @@ func (t *tx) segmentChanged(c *pb.Change, before *pb.Segment) {
 }
 
 func (t *tx) setTable(v *pb.Table) {
-	t.tables.set(tableKey(v.Id), v)
+	t.tables.Set(sortedmap.Key32(v.Id), v)
 	t.changed(&pb.Change{Entity: &pb.Change_Table{Table: v}})
 }
 
 func (t *tx) setSegment(v *pb.Segment) {
 	before := t.Segment(v.Name)
-	t.count(before, v)
-	t.segments.set(v)
+	t.totals.Update(before, v)
+	t.segments.Set(v)
 	t.segmentChanged(&pb.Change{Entity: &pb.Change_Segment{Segment: v}}, before)
 }
 
 func (t *tx) dropSegment(v *pb.Segment) {
 	t.expireSnapshotsOf(v)
-	t.count(t.Segment(v.Name), nil)
-	t.segments.delete(v)
+	t.totals.Update(t.Segment(v.Name), nil)
+	t.segments.Delete(v)
 	if v = t.releaseFile(v); v.Uri != "" {
-		t.deleted.set(v.Name, v)
+		t.deleted.Set(v.Name, v)
 	}
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Segment{Segment: v}})
 	t.releaseBlocks(v)
 }
 
 func (t *tx) setPartition(v *pb.Partition) {
-	t.partitions.set(partitionKey(v.TableId, v.Id), v)
+	t.partitions.Set(partitionKey(v.TableId, v.Id), v)
 	t.changed(&pb.Change{Entity: &pb.Change_Partition{Partition: v}})
 }
 
 func (t *tx) setSchema(v *pb.Schema) {
-	t.schemas.set(v.Name, v)
+	t.schemas.Set(v.Name, v)
 	t.changed(&pb.Change{Entity: &pb.Change_Schema{Schema: v}})
 }
 
 func (t *tx) setInstance(v *pb.Instance) {
-	t.instances.set(v.Id, v)
+	t.instances.Set(v.Id, v)
 	t.changed(&pb.Change{Entity: &pb.Change_Instance{Instance: v}})
 }
 
-func (t *tx) setUser(v *pb.User) {
-	t.users.set(v.Name, v)
-	t.changed(&pb.Change{Entity: &pb.Change_User{User: v}})
+func fenced(format string, args ...any) error {
+	return api.Errorf(http.StatusPreconditionFailed, format, args...)
 }
 
 // clone copies a message of the state before it is changed.
 func clone[M proto.Message](m M) M { return proto.Clone(m).(M) }
 
-func notFound(format string, args ...any) error {
-	return api.Errorf(http.StatusNotFound, format, args...)
-}
-
-func conflict(format string, args ...any) error {
-	return api.Errorf(http.StatusConflict, format, args...)
-}
-
-func invalid(format string, args ...any) error {
-	return api.Errorf(http.StatusBadRequest, format, args...)
-}
-
-func fenced(format string, args ...any) error {
-	return api.Errorf(http.StatusPreconditionFailed, format, args...)
+// observeVersion tracks the highest command version, which becomes the snapshot version.
+func (s *State) observeVersion(cmd *pb.Command) {
+	if cmd.Version > s.version {
+		s.version, s.release = cmd.Version, cmd.Release
+	}
 }

@@ -6,6 +6,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
 )
 
 // BrokerFilter selects the changes for one broker's watch: everything about the tables of its
@@ -137,8 +140,8 @@ func servesAny(in *pb.Instance, halves []*pb.Table) bool {
 func (f *BrokerFilter) entities(s *State, yield func(*pb.Change) bool) {
 	in, had := f.in(s), f.has
 	f.has, f.lingering, f.dirty, f.all = map[uint32]bool{}, map[uint32]time.Time{}, map[string]bool{}, false
-	ok := s.eachSetting(yield) && each(s.Users(), yield, userEntity) && each(s.Instances(), yield, instanceEntity) && each(s.Jobs(), yield, jobChange) &&
-		each(s.Objects(), yield, objectEntity) && s.commitEntities(yield)
+	ok := s.eachSetting(yield) && each(s.Users(), yield, userEntity) && each(s.Instances(), yield, instanceEntity) && each(s.Jobs(), yield, jobstate.JobChange) &&
+		each(s.Objects(), yield, sqlcatalog.ObjectChange) && s.commits.Entities(yield)
 	for t := range s.Tables() {
 		switch own := servesAny(in, s.TablesNamed(t.Name)); {
 		case !ok:
@@ -155,9 +158,9 @@ func (f *BrokerFilter) entities(s *State, yield func(*pb.Change) bool) {
 // yieldTables yields the contents of the tables, then the table entities.
 func (s *State) yieldTables(tables []*pb.Table, yield func(*pb.Change) bool) bool {
 	for _, t := range tables {
-		key := tableKey(t.Id)
-		if !each(s.versions.values(key), yield, versionChange) || !each(s.partitions.values(key), yield, partitionEntity) ||
-			!each(s.gaps.values(key), yield, gapEntity) || !each(s.histories.values(key), yield, historyEntity) || !each(s.TableSegments(t.Id), yield, brokerSegmentEntity) {
+		key := sortedmap.Key32(t.Id)
+		if !each(s.versions.Values(key), yield, versionChange) || !each(s.partitions.Values(key), yield, partitionEntity) ||
+			!each(s.gaps.Values(key), yield, gapEntity) || !each(s.histories.Values(key), yield, historyEntity) || !each(s.TableSegments(t.Id), yield, brokerSegmentEntity) {
 			return false
 		}
 	}

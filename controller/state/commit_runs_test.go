@@ -16,7 +16,7 @@ import (
 // archive returns the command that puts the oldest n commits into a run.
 func (h *history) archive(n int, object string) *pb.Command {
 	h.t.Helper()
-	before, list := h.st.OldCommits(n, 1)
+	before, list := h.st.commits.OldCommits(n, 1)
 	r, records, err := clusterstate.PackCommits(before, list)
 	if err != nil {
 		h.t.Fatal(err)
@@ -34,7 +34,7 @@ func TestOldCommits(t *testing.T) {
 		h.commit(int64(1000*i), &pb.CommitInfo{Token: fmt.Sprint("file-", i)}, h.writes(h.a, 2, fmt.Sprint("x", i)))
 	}
 	var whole []*pb.Commit
-	for c := range h.st.Commits() {
+	for c := range h.st.commits.All() {
 		whole = append(whole, c)
 	}
 	first := h.archive(4, "")
@@ -44,11 +44,11 @@ func TestOldCommits(t *testing.T) {
 	gap := h.archive(2, "x")
 	gap.GetArchiveCommits().Run.First++
 	h.rejected(api.ErrConflict, "do not match the oldest", gap)
-	if before, list := h.st.OldCommits(2, 2); list != nil {
+	if before, list := h.st.commits.OldCommits(2, 2); list != nil {
 		t.Errorf("%d of 3 commits would go, behind %x", len(list), before)
 	}
 	last := h.archive(2, "x").GetArchiveCommits()
-	last.Run.Last, last.Run.Hash = 10, h.st.Commit(10).Hash
+	last.Run.Last, last.Run.Hash = 10, h.st.commits.Commit(10).Hash
 	h.rejected(api.ErrConflict, "the latest", &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: last}})
 
 	st, err := Read(bytes.NewReader(snapshotOf(t, h.st)))
@@ -56,19 +56,19 @@ func TestOldCommits(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.st = st
-	r, records := h.st.CommitRecords(1)
+	r, records := h.st.commits.CommitRecords(1)
 	list, err := clusterstate.UnpackCommits(r, records)
 	if err != nil || len(list) != 4 || !proto.Equal(list[3], whole[3]) {
 		t.Fatalf("the records have %v: %v", list, err)
 	}
-	if r, records := h.st.CommitRecords(5); r.GetObject() != "commits/c/1" || records != nil {
+	if r, records := h.st.commits.CommitRecords(5); r.GetObject() != "commits/c/1" || records != nil {
 		t.Errorf("the second run is %v", r)
 	}
-	if r, _ := h.st.CommitRecords(2); r != nil {
+	if r, _ := h.st.commits.CommitRecords(2); r != nil {
 		t.Error("a run begins with its second commit")
 	}
 	h.must(h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "x2")))
-	if n := h.st.head; n != 10 {
+	if n := h.st.commits.Head(); n != 10 {
 		t.Errorf("a token that came again made commit %d", n)
 	}
 	for code, cmd := range map[int]*pb.Command{
@@ -105,11 +105,11 @@ func BenchmarkStreamedCommits(b *testing.B) {
 		return n * perDay / commits / 1e6
 	}
 	whole := 0.0
-	for c := range h.st.Commits() {
+	for c := range h.st.commits.All() {
 		whole += size(c)
 	}
 	for b.Loop() {
-		before, list := h.st.OldCommits(commits, 1)
+		before, list := h.st.commits.OldCommits(commits, 1)
 		r, records, err := clusterstate.PackCommits(before, list)
 		if err != nil {
 			b.Fatal(err)

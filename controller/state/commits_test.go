@@ -80,7 +80,7 @@ func TestCommits(t *testing.T) {
 		t.Fatal(err)
 	}
 	var before []byte
-	for c := range st.Commits() {
+	for c := range st.commits.All() {
 		if !bytes.Equal(c.Hash, clusterstate.CommitHash(before, c)) {
 			t.Errorf("commit %d does not follow from the one before", c.Number)
 		}
@@ -105,8 +105,8 @@ func TestCommitConditions(t *testing.T) {
 	token := &pb.CommitInfo{Token: "file-1"}
 	h.commit(1, token, h.writes(h.a, 3, "x"))
 	h.must(h.command(2, token, h.writes(h.a, 3, "x")))
-	if h.st.head != 1 || h.st.written(h.a) != 3 {
-		t.Errorf("the same token made commit %d of %d rows", h.st.head, h.st.written(h.a))
+	if h.st.commits.Head() != 1 || h.st.written(h.a) != 3 {
+		t.Errorf("the same token made commit %d of %d rows", h.st.commits.Head(), h.st.written(h.a))
 	}
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 3, "o")))
 	// A broker of another release makes other digests of the same rows.
@@ -120,7 +120,7 @@ func TestCommitConditions(t *testing.T) {
 
 	h.rejected(api.ErrConflict, "concurrent", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
 	h.commit(8, &pb.CommitInfo{Base: 2, Reads: []uint32{h.b}}, h.writes(h.a, 1, "v"))
-	if numbers := slices.Collect(h.st.Commits()); len(numbers) != 4 || numbers[3].Number != 4 {
+	if numbers := slices.Collect(h.st.commits.All()); len(numbers) != 4 || numbers[3].Number != 4 {
 		t.Errorf("refusals left %d commits", len(numbers))
 	}
 }
@@ -133,7 +133,7 @@ func TestCommitOfDefinition(t *testing.T) {
 	h.must(&pb.Command{User: "ann", Body: &pb.Command_ChangeTable{ChangeTable: &pb.ChangeTable{
 		TableId: h.a, ExpectedVersion: tab.Version, SchemaJson: []byte(`{"schemaName":"a","x":1}`), Columns: []string{"k", "v", "w"},
 	}}})
-	c := h.st.Commit(2)
+	c := h.st.commits.Commit(2)
 	if c == nil || c.Author != "ann" || c.Tables[0].SchemaVersion != 2 || c.Tables[0].FirstSeq != 3 || c.Tables[0].EndSeq != 3 {
 		t.Errorf("the commit of a new column is %v", c)
 	}
@@ -154,8 +154,8 @@ func TestTokenOfMixedCommit(t *testing.T) {
 	}
 	h.must(both())
 	h.must(both())
-	if h.st.head != 1 || h.st.written(plain) != 2 {
-		t.Errorf("sent twice, there are %d commits and %d rows", h.st.head, h.st.written(plain))
+	if h.st.commits.Head() != 1 || h.st.written(plain) != 2 {
+		t.Errorf("sent twice, there are %d commits and %d rows", h.st.commits.Head(), h.st.written(plain))
 	}
 	back := &pb.CommitInfo{Token: "back"}
 	h.commit(2, back, &pb.TableWrites{TableId: h.a, Rollback: 1})

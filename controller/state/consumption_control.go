@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // Operators control consumption through desired state: a pause on the table, a forced commit on the
@@ -19,9 +20,9 @@ func (t *tx) streamed(id uint32) (*pb.Table, error) {
 	tab := t.Table(id)
 	switch {
 	case tab == nil:
-		return nil, notFound("table with id %d does not exist", id)
+		return nil, apierr.NotFound("table with id %d does not exist", id)
 	case tab.Type != "REALTIME":
-		return nil, invalid("table %q is %s and has no stream", tab.Name, tab.Type)
+		return nil, apierr.Invalid("table %q is %s and has no stream", tab.Name, tab.Type)
 	}
 	return tab, nil
 }
@@ -75,7 +76,7 @@ func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
 	}
 	segs := t.consumingSegments(tab.Id, c.Partitions)
 	if len(segs) == 0 {
-		return nil, conflict("table %q has no consuming segment in these partitions", tab.Name)
+		return nil, apierr.Conflict("table %q has no consuming segment in these partitions", tab.Name)
 	}
 	for _, seg := range segs {
 		t.requestSeal(seg, 0)
@@ -122,7 +123,7 @@ func (t *tx) moveOffsets(c *pb.MoveOffsets) (proto.Message, error) {
 	for _, m := range c.Moves {
 		p, seg := t.Partition(tab.Id, m.Partition), t.Segment(m.Segment)
 		if p == nil || seg == nil || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			return nil, conflict("partition %d of table %q moved to a new segment concurrently: retry the request", m.Partition, tab.Name)
+			return nil, apierr.Conflict("partition %d of table %q moved to a new segment concurrently: retry the request", m.Partition, tab.Name)
 		}
 		if m.Reread {
 			again = append(again, m)

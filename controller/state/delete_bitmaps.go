@@ -8,6 +8,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // Segment files are immutable, so DELETE and UPDATE add delete bitmaps (pb.DeadSet) to the
@@ -31,7 +33,7 @@ func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
 	size := 0
 	for _, d := range dead {
 		if size += len(d.Rows); size > maxDeadBytes {
-			return invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
+			return apierr.Invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
 		}
 		seg, err := t.chosenSegment(tab, d)
 		if err != nil {
@@ -49,7 +51,7 @@ func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
 func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error) {
 	seg := s.Segment(d.Segment)
 	if seg == nil || seg.TableId != tab.Id || !clusterstate.Visible(seg) {
-		return nil, conflict("table %q: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
+		return nil, apierr.Conflict("table %q: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
 	}
 	return seg, nil
 }
@@ -57,7 +59,7 @@ func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error
 // recordsLateRows reports whether w only deletes rows that came from a stream. SQL never does that.
 // Servers do, for rows of an upsert or dedup table that lost to a row of a deleted segment.
 func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
-	return t.cmd.Version >= withLateRows && len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
+	return t.cmd.Version >= cmdversion.WithLateRows && len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
 		tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) && t.OtherHalf(tab) == nil
 }
 
@@ -120,7 +122,7 @@ func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
 		seg := t.writeSegment(tab.Id)
 		rows, err := clusterstate.ParseDead(d.rows.Rows)
 		if err != nil || seg == nil {
-			return invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
+			return apierr.Invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
 		}
 		t.addDead(seg, roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
 	}
@@ -142,14 +144,14 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	rows, err := clusterstate.ParseDead(d.Rows)
 	switch {
 	case err != nil:
-		return nil, invalid("segment %s: invalid delete bitmap: %v", seg.Name, err)
+		return nil, apierr.Invalid("segment %s: invalid delete bitmap: %v", seg.Name, err)
 	case rows.IsEmpty():
 		return rows, nil
 	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < clusterstate.SeqCount(seg):
 	case seg.Partition == clusterstate.WritePartition: // the transaction read a replica that was still consuming
-		return nil, conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
+		return nil, apierr.Conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
 	default:
-		return nil, invalid("segment %s has no row %d", seg.Name, rows.Maximum())
+		return nil, apierr.Invalid("segment %s has no row %d", seg.Name, rows.Maximum())
 	}
 	for _, old := range seg.Dead {
 		if old.Index <= d.Version {
@@ -160,7 +162,7 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 			return nil, err
 		}
 		if gone.Intersects(rows) {
-			return nil, conflict("segment %s: some of the rows were deleted by a concurrent write", seg.Name)
+			return nil, apierr.Conflict("segment %s: some of the rows were deleted by a concurrent write", seg.Name)
 		}
 	}
 	return rows, nil
@@ -281,3 +283,20 @@ func withoutDeadRows(c *pb.Change) *pb.Change {
 }
 
 func brokerSegmentEntity(seg *pb.Segment) *pb.Change { return withoutDeadRows(segmentEntity(seg)) }
+
+// checkRowsExist fails if a row was updated or deleted between being read and being locked.
+func (t *tx) checkRowsExist(locks []*pb.Lock) error {
+	for _, l := range locks {
+		if l.Segment == "" {
+			continue
+		}
+		tab := t.Table(l.TableId)
+		if tab == nil {
+			return apierr.NotFound("table with id %d does not exist", l.TableId)
+		}
+		if err := t.checkReadSet(tab, []*pb.DeadRows{{Segment: l.Segment, Rows: l.Rows}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // disableTable disables or enables a table. It is idempotent and does not affect a pause.
 func (t *tx) disableTable(c *pb.DisableTable) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	if tab == nil {
-		return nil, notFound("table with id %d does not exist", c.TableId)
+		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
 	}
 	locked := tab.Disabled.GetCode() == clusterstate.TableLocked
 	switch {
@@ -21,7 +22,7 @@ func (t *tx) disableTable(c *pb.DisableTable) (proto.Message, error) {
 		t.lockTable(tab, c)
 		return nil, nil
 	case locked && !c.Disabled:
-		return nil, conflict("%s; it is unlocked automatically when the key is available", clusterstate.Locked(tab.Name, tab.Disabled))
+		return nil, apierr.Conflict("%s; it is unlocked automatically when the key is available", clusterstate.Locked(tab.Name, tab.Disabled))
 	case !locked && c.Disabled == (tab.Disabled != nil):
 		return nil, nil
 	}

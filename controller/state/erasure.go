@@ -3,11 +3,12 @@ package state
 import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // notePurged records the index of a purge in the partitions of the replaced segments.
 func (t *tx) notePurged(replaced []*pb.Segment) {
-	if t.cmd.Version < WithErasure {
+	if t.cmd.Version < cmdversion.WithErasure {
 		return
 	}
 	for _, seg := range replaced {

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // After a wipe, blocks staged before the purge cannot be committed. The fence does not pass
@@ -18,7 +19,7 @@ func TestFenceOfBlocks(t *testing.T) {
 	write := func(staged int64) *pb.Command {
 		return m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "b", Rows: 1, Servers: []string{"a"}, StagedMicros: staged}}})
 	}
-	if SetVersion(begin(clusterstate.JobWipe, 0), WithErasure-1) {
+	if cmdversion.Set(begin(clusterstate.JobWipe, 0), cmdversion.WithErasure-1) {
 		t.Error("voters that draw no fence get a wipe")
 	}
 	purge := m.job(begin(clusterstate.JobPurge, tab))

@@ -108,3 +108,8 @@ func Import(r io.Reader) (*State, error) {
 		}
 	}
 }
+
+// isAudit reports whether r belongs to the audit log.
+func isAudit(r *pb.SnapshotRecord) bool {
+	return r.GetAuditHead() != nil || r.GetAuditBlock() != nil || r.GetAuditMark() != nil
+}

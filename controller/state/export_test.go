@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // TestExport writes a state as text and reads it back, with secrets and without.
@@ -18,7 +19,7 @@ func TestExport(t *testing.T) {
 			Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("{}"), ConfigJson: []byte("{}"), Secrets: map[string]string{"k": "hidden"}}}}},
 		{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a", Value: "b"}}},
 	} {
-		cmd.Version = CommandVersion
+		cmd.Version = cmdversion.Newest
 		var res *Result
 		if s, res = s.Apply(uint64(i+1), cmd); res.Code != 0 {
 			t.Fatal(res.Error)
@@ -56,7 +57,7 @@ func TestExport(t *testing.T) {
 func TestOldDefinitionsShowNoSecrets(t *testing.T) {
 	s := New()
 	v := &pb.TableVersion{TableId: 1, Version: 1, ConfigJson: []byte(`{"tableIndexConfig":{"streamConfigs":{"sasl.password":"hidden"}}}`)}
-	s.versions.set(versionKey(v), v)
+	s.versions.Set(versionKey(v), v)
 	var exported, archived bytes.Buffer
 	if err := s.Export(&exported, false); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // A foreign key requires the unique key that it references. Brokers check that against catalogs
@@ -70,7 +71,7 @@ func (t *tx) refersToKey(tab *pb.Table, f *pb.KeyReference) error {
 	case slices.Contains(t.lost, f.Table):
 		return api.Errorf(clusterstate.CodeKeyReferenced, "cannot drop %s because other objects depend on it: constraint %s on table %s", what, f.Name, tab.Name)
 	case !there:
-		return notFound("relation %q does not exist but is referenced by foreign key %q of table %q", f.Table, f.Name, tab.Name)
+		return apierr.NotFound("relation %q does not exist but is referenced by foreign key %q of table %q", f.Table, f.Name, tab.Name)
 	}
 	return api.Errorf(clusterstate.CodeNoUniqueKey, "there is no unique constraint matching given keys for referenced table %q (foreign key %s of table %s)", f.Table, f.Name, tab.Name)
 }
@@ -93,7 +94,7 @@ func (t *tx) markReferenced() {
 // table, and that therefore did not enforce it.
 func checkReferrersKnown(tab *pb.Table, w *pb.TableWrites) error {
 	if (w.Truncate || len(w.Dead) > 0) && w.KnownIndex < tab.ReferredIndex {
-		return conflict("table %q: a foreign key that references it was added concurrently", tab.Name)
+		return apierr.Conflict("table %q: a foreign key that references it was added concurrently", tab.Name)
 	}
 	return nil
 }

@@ -3,11 +3,11 @@ package state
 import (
 	"encoding/json"
 	"slices"
-	"sort"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -19,15 +19,15 @@ import (
 func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	switch {
 	case !tab.Temporal:
-		return invalid("table %q is not temporal and has no history to expire", tab.Name)
-	case to.Commit > t.head:
-		return notFound("commit %d does not exist", to.Commit)
+		return apierr.Invalid("table %q is not temporal and has no history to expire", tab.Name)
+	case to.Commit > t.commits.Head():
+		return apierr.NotFound("commit %d does not exist", to.Commit)
 	}
 	next := clusterstate.NextHorizon(tab.Horizon, to, tab.Id, t.Objects())
 	if next == nil {
 		return nil
 	}
-	next.Number, next.Written = t.head+1, t.written(tab.Id)
+	next.Number, next.Written = t.commits.Head()+1, t.written(tab.Id)
 	t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: next.Written, EndSeq: next.Written, SchemaVersion: tab.SchemaVersion,
 		Removal: &pb.Removal{Commit: next.Commit, HasValid: next.HasValid, Valid: next.Valid}})
 	tab = clone(tab)
@@ -61,14 +61,14 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	}
 	var told clusterstate.Removed
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
-		return invalid("cannot commit load %d: it removes %d rows from table %q, but the task did not report a digest with a matching row count (it reported %d rows)", l.Id, gone, tab.Name, told.Rows)
+		return apierr.Invalid("cannot commit load %d: it removes %d rows from table %q, but the task did not report a digest with a matching row count (it reported %d rows)", l.Id, gone, tab.Name, told.Rows)
 	}
 	_, erases := t.removesHistory(l)
 	job := t.JobByNumber(l.Job)
 	if erases {
 		for o := range t.Objects() {
 			if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
-				return conflict("legal hold %q was created concurrently", o.Name)
+				return apierr.Conflict("legal hold %q was created concurrently", o.Name)
 			}
 		}
 	}
@@ -80,45 +80,6 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 		t.newCommit.Message = "ERASE"
 	}
 	return nil
-}
-
-// CommitAt returns the latest commit up to a time in µs, 0 for none.
-func (s *State) CommitAt(micros int64) uint64 {
-	for r := range s.runs.values("") {
-		if r.LastMicros <= micros {
-			continue
-		}
-		for c := range clusterstate.PastCommits(r) {
-			if c.Micros > micros {
-				return c.Number - 1
-			}
-		}
-	}
-	// All archived commits are earlier. They read as time 0, which keeps the search monotonic.
-	return uint64(sort.Search(int(s.head), func(i int) bool { return s.Commit(uint64(i)+1).GetTimeMicros() > micros }))
-}
-
-// CommitMicros returns the time of a commit, 0 for none.
-func (s *State) CommitMicros(commit uint64) int64 { return s.PastCommit(commit).Micros }
-
-// Changed reports whether a commit in (after, last] changed a temporal table other than by a
-// removal. Archived commits can cause false positives.
-func (s *State) Changed(table uint32, after, last uint64) bool {
-	tab := s.Table(table)
-	for n := last; n > after; {
-		if r := s.runOf(n); r != nil {
-			if slices.ContainsFunc(r.Tables, func(t *pb.TableRun) bool { return clusterstate.OwnCommit(tab, t.TableId, t.First) }) {
-				return true
-			}
-			n = r.First - 1
-			continue
-		}
-		if slices.ContainsFunc(s.Commit(n).GetTables(), func(t *pb.TableCommit) bool { return clusterstate.OwnCommit(tab, t.TableId, n) && t.Removal == nil }) {
-			return true
-		}
-		n--
-	}
-	return false
 }
 
 // checkRetained rejects a tag or legal hold on an expired commit.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -79,16 +80,16 @@ func TestCommitAt(t *testing.T) {
 	check := func() {
 		t.Helper()
 		for micros, want := range map[int64]uint64{0: 0, 999: 0, 1000: 1, 4500: 4, 5000: 5, 11_999: 11, 12_000: 12, 1 << 40: 12} {
-			if got := h.st.CommitAt(micros); got != want {
+			if got := h.st.commits.CommitAt(micros); got != want {
 				t.Errorf("at %d µs the latest commit is %d, want %d", micros, got, want)
 			}
 		}
-		if !h.st.Changed(h.a, 3, 4) || h.st.Changed(h.b, 0, 12) || h.st.Changed(h.a, 12, 12) {
+		if !h.st.commits.Changed(h.st.Table(h.a), 3, 4) || h.st.commits.Changed(h.st.Table(h.b), 0, 12) || h.st.commits.Changed(h.st.Table(h.a), 12, 12) {
 			t.Error("it is not known which tables changed")
 		}
 	}
 	check()
-	before, list := h.st.OldCommits(5, 1)
+	before, list := h.st.commits.OldCommits(5, 1)
 	run, records, err := clusterstate.PackCommits(before, list)
 	if err != nil {
 		t.Fatal(err)
@@ -106,15 +107,15 @@ func TestPastCommit(t *testing.T) {
 	}
 	var want []clusterstate.PastCommit
 	for n := range uint64(8) {
-		want = append(want, h.st.PastCommit(n))
+		want = append(want, h.st.commits.PastCommit(n))
 	}
 	run := h.archive(4, "x")
-	if SetVersion(run, withReplicas) {
+	if cmdversion.Set(run, cmdversion.WithReplicas) {
 		t.Error("controllers that know no runs get one")
 	}
 	h.must(run)
 	for n := range uint64(8) {
-		if got := h.st.PastCommit(n); got != want[n] || (n > 0 && n < 7) != (got.Number == n && got.Index > 0) {
+		if got := h.st.commits.PastCommit(n); got != want[n] || (n > 0 && n < 7) != (got.Number == n && got.Index > 0) {
 			t.Errorf("commit %d is %v, was %v", n, got, want[n])
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // A hybrid table is a REALTIME and an OFFLINE table (its halves) with the same name. Both always
@@ -22,7 +23,7 @@ func nameKey(name, typ string) string { return strings.ToLower(name) + "_" + typ
 
 // TableOfType returns the table with that raw name and type, or nil. Names are case-insensitive.
 func (s *State) TableOfType(name, typ string) *pb.Table {
-	id, ok := s.tableNames.get(nameKey(name, typ))
+	id, ok := s.tableNames.Get(nameKey(name, typ))
 	if !ok {
 		return nil
 	}
@@ -96,15 +97,15 @@ func (t *tx) moveBoundary(c *pb.MoveBoundary) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
 	case tab == nil:
-		return nil, notFound("table with id %d does not exist", c.TableId)
+		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
 	case tab.Type != "OFFLINE" || t.OtherHalf(tab) == nil:
-		return nil, conflict("table %q is not a hybrid table and has no time boundary", tab.Name)
+		return nil, apierr.Conflict("table %q is not a hybrid table and has no time boundary", tab.Name)
 	case !proto.Equal(tab.Boundary, c.Expected):
-		return nil, conflict("the time boundary of %s was moved concurrently", tab.Name)
+		return nil, apierr.Conflict("the time boundary of %s was moved concurrently", tab.Name)
 	}
 	if c.Boundary != nil {
 		if last := t.lastBoundary(tab.Id); last == nil || last.Time < c.Boundary.Time {
-			return nil, conflict("the data in %s_OFFLINE ends before the requested time boundary %d", tab.Name, c.Boundary.Time)
+			return nil, apierr.Conflict("the data in %s_OFFLINE ends before the requested time boundary %d", tab.Name, c.Boundary.Time)
 		}
 	}
 	t.setBoundary(tab, clone(c.Boundary))

@@ -46,7 +46,7 @@ func (t *tx) dropInlineData(p *pb.Partition) {
 	}
 	below := p.Kept[need-1].Below
 	var filed []*pb.WriteBlock
-	for _, b := range t.blocks.from(blockKey(p.TableId, p.HeldFrom)) {
+	for _, b := range t.blocks.From(blockKey(p.TableId, p.HeldFrom)) {
 		if b.TableId != p.TableId || b.FirstSeq >= below {
 			break
 		}
@@ -63,7 +63,7 @@ func (t *tx) dropInlineData(p *pb.Partition) {
 				b.Servers = append(b.Servers, k.Server)
 			}
 		}
-		t.blocks.set(blockKey(b.TableId, b.FirstSeq), b)
+		t.blocks.Set(blockKey(b.TableId, b.FirstSeq), b)
 		t.changed(blockEntity(b))
 	}
 	p.HeldFrom = max(p.HeldFrom, below)

@@ -70,7 +70,7 @@ func TestInlineWrites(t *testing.T) {
 		t.Fatal("no segment takes rows")
 	}
 	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
-	if m.st.blocks.len() != 0 || m.st.Partition(tab, clusterstate.WritePartition) != nil {
+	if m.st.blocks.Len() != 0 || m.st.Partition(tab, clusterstate.WritePartition) != nil {
 		t.Error("something is left of the table")
 	}
 }

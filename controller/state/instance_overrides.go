@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // keepOverrides preserves operator-set fields when an instance registers again.
@@ -32,7 +33,7 @@ func (t *tx) tuneInstances(c *pb.TuneInstances) (proto.Message, error) {
 func (t *tx) tuneInstance(c *pb.TuneInstance) error {
 	old := t.Instance(c.Id)
 	if old == nil {
-		return notFound("instance %q does not exist", c.Id)
+		return apierr.NotFound("instance %q does not exist", c.Id)
 	}
 	in := clone(old)
 	if c.Tags != nil {
@@ -57,12 +58,12 @@ func (t *tx) tuneInstance(c *pb.TuneInstance) error {
 func (t *tx) divideInstances(c *pb.DivideInstances) (proto.Message, error) {
 	old := t.Table(c.TableId)
 	if old == nil {
-		return nil, notFound("table with id %d does not exist", c.TableId)
+		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
 	}
 	tab := clone(old)
 	for _, p := range c.Partitions {
 		if p.Class == "" || len(p.Groups) != int(p.Partitions*p.ReplicaGroups) {
-			return nil, invalid("instance partitions of %q have %d server groups, but need one for each combination of %d partitions and %d replica groups",
+			return nil, apierr.Invalid("instance partitions of %q have %d server groups, but need one for each combination of %d partitions and %d replica groups",
 				p.Class, len(p.Groups), p.Partitions, p.ReplicaGroups)
 		}
 		tab.InstancePartitions = slices.DeleteFunc(tab.InstancePartitions, func(o *pb.InstancePartitions) bool { return o.Class == p.Class })

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // jobs applies job commands and checks their status codes.
@@ -18,7 +20,7 @@ func (s *jobs) do(cmd *pb.Command, code uint32) {
 	s.t.Helper()
 	next, res := s.st.Apply(s.st.Index+1, cmd)
 	if res.Code != code {
-		s.t.Fatalf("%s: %d %s, want %d", Kind(cmd), res.Code, res.Error, code)
+		s.t.Fatalf("%s: %d %s, want %d", cmdversion.Kind(cmd), res.Code, res.Error, code)
 	}
 	s.st = next
 }
@@ -67,10 +69,10 @@ func TestJobHistoryIsBounded(t *testing.T) {
 	rare := s.begin("rare", 0, 0)
 	s.steer(rare, pb.JobStatus_JOB_CANCELLED, 0)
 	open := s.begin("often", 0, 0)
-	for range maxFinishedJobsPerKind + 5 {
+	for range jobstate.MaxFinishedJobsPerKind + 5 {
 		s.steer(s.begin("often", 0, 0), pb.JobStatus_JOB_CANCELLED, 0)
 	}
-	if n := len(slices.Collect(s.st.Jobs())); n != maxFinishedJobsPerKind+2 {
+	if n := len(slices.Collect(s.st.Jobs())); n != jobstate.MaxFinishedJobsPerKind+2 {
 		t.Errorf("%d jobs are kept", n)
 	}
 	if s.st.Job(rare) == nil || s.st.Job(open) == nil {

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 
@@ -10,15 +9,18 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/recordio"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // JournalWriter writes a sequence of commands in the snapshot file format, for State.Replay.
-type JournalWriter struct{ w *snapshotWriter }
+type JournalWriter struct{ w *recordio.Writer }
 
 // NewJournalWriter starts a journal of the commands in (from, to].
 func NewJournalWriter(w io.Writer, cluster string, from, to uint64) *JournalWriter {
-	j := &JournalWriter{&snapshotWriter{w: bufio.NewWriterSize(w, 1<<16)}}
-	j.w.put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{
+	j := &JournalWriter{recordio.NewWriter(w)}
+	j.w.Put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{
 		Version: 1, Index: to, After: from, ClusterId: cluster,
 	}}})
 	return j
@@ -30,55 +32,53 @@ func (j *JournalWriter) Add(index uint64, cmd *pb.Command) error {
 	if err != nil {
 		return err
 	}
-	j.w.put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entry{Entry: &pb.JournalEntry{Index: index, Command: raw}}})
-	return j.w.err
+	j.w.Put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entry{Entry: &pb.JournalEntry{Index: index, Command: raw}}})
+	return j.w.Err()
 }
 
 // Close writes the trailer. It does not close the underlying writer.
 func (j *JournalWriter) Close() error {
-	j.w.trailer()
-	_, err := j.w.finish()
+	_, err := j.w.Finish()
 	return err
 }
 
 // Replay applies a journal that starts at or before s.Index. open decrypts the secrets in each
 // command.
 func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
-	in := newSnapshotReader(r)
-	head, err := in.next()
+	in := recordio.NewReader(r)
+	head, err := in.Next()
 	if err != nil {
 		return nil, err
 	}
 	h := head.GetHeader()
 	if h == nil || h.After > s.Index || h.ClusterId != s.ClusterID && s.ClusterID != "" {
-		return nil, fmt.Errorf("%w: the journal does not continue from index %d", ErrSnapshot, s.Index)
+		return nil, fmt.Errorf("%w: the journal does not continue from index %d", recordio.ErrSnapshot, s.Index)
 	}
 	for {
-		before := in.crc
-		rec, err := in.next()
+		rec, err := in.Next()
 		if err != nil {
 			return nil, err
 		}
 		if end := rec.GetTrailer(); end != nil {
-			if end.Crc != before || end.Records != in.records-1 {
-				return nil, fmt.Errorf("%w: journal checksum or record count mismatch", ErrSnapshot)
+			if !in.Matches(end) {
+				return nil, fmt.Errorf("%w: journal checksum or record count mismatch", recordio.ErrSnapshot)
 			}
 			next := *s
 			next.Index = max(s.Index, h.Index)
 			return &next, nil
 		}
 		if rec.GetEntry() == nil {
-			return nil, fmt.Errorf("%w: the journal contains a record that is not a log entry", ErrSnapshot)
+			return nil, fmt.Errorf("%w: the journal contains a record that is not a log entry", recordio.ErrSnapshot)
 		}
 		cmd := &pb.Command{}
 		if err := proto.Unmarshal(rec.GetEntry().Command, cmd); err != nil {
-			return nil, fmt.Errorf("%w: invalid command in a log entry: %w", ErrSnapshot, err)
+			return nil, fmt.Errorf("%w: invalid command in a log entry: %w", recordio.ErrSnapshot, err)
 		}
 		index := rec.GetEntry().Index
 		if index <= s.Index {
 			continue
 		}
-		if err := CheckVersion(index, cmd); err != nil {
+		if err := cmdversion.Check(index, cmd); err != nil {
 			return nil, err
 		}
 		open(cmd)
@@ -115,26 +115,24 @@ func mapSecrets(m protoreflect.Message, f func(string) string) {
 // secrets and are dropped, but their idempotency keys and statuses remain.
 func (s *State) WithSecrets(f func(string) string) *State {
 	out := *s
-	for k, tab := range s.tables.all("") {
+	for k, tab := range s.tables.All("") {
 		secrets := clusterstate.TableSecrets(tab)
 		tab = clone(clusterstate.WithoutSecrets(tab))
 		tab.Secrets = secrets
 		MapSecrets(tab, f)
-		out.tables.set(k, tab)
+		out.tables.Set(k, tab)
 	}
-	for k, v := range s.versions.all("") {
+	for k, v := range s.versions.All("") {
 		if shown := redactVersion(v); shown != v { // a rollback uses the current secrets
-			out.versions.set(k, shown)
+			out.versions.Set(k, shown)
 		}
 	}
-	for k, u := range s.users.all("") {
+	for u := range s.Users() {
 		u = clone(u)
 		MapSecrets(u, f)
-		out.users.set(k, u)
+		out.roles.Restore(u)
 	}
-	for k, a := range s.results.all("") {
-		out.results.set(k, &pb.Answer{Key: a.Key, Index: a.Index, Code: a.Code, Error: a.Error})
-	}
+	out.results.DropResponses()
 	return &out
 }
 
@@ -143,15 +141,15 @@ func (s *State) WithSecrets(f func(string) string) *State {
 func (s *State) ForNewCluster(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
 	t.succeed(clusterID)
-	t.instances = table[*pb.Instance]{}
-	t.settings.delete(clusterstate.SettingRecoveredFrom) // no server may join with its data
+	t.instances = sortedmap.Map[*pb.Instance]{}
+	t.settings.Delete(clusterstate.SettingRecoveredFrom) // no server may join with its data
 	for seg := range s.Segments() {
 		if len(seg.Replicas) == 0 && len(seg.Serving) == 0 && seg.ShownRows == 0 {
 			continue
 		}
 		seg = clone(seg)
 		seg.Replicas, seg.Serving, seg.Leaving, seg.ShownRows = nil, nil, nil, 0
-		t.segments.set(seg)
+		t.segments.Set(seg)
 	}
 	return &t.State
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/concurrency"
 )
 
 func keysOf(written uint64, hashes ...uint64) *pb.KeyWrites {
@@ -27,10 +28,10 @@ func TestKeys(t *testing.T) {
 	write := func(rows uint64, w *pb.KeyWrites, want error) {
 		t.Helper()
 		tx.setPartition(clone(p))
-		if err := tx.checkKeyConflicts(tab, w, tx.own[tab.Id]); !errors.Is(err, want) {
+		if err := tx.keys.Check(tab, tx.Partition(tab.Id, clusterstate.WritePartition), w, tx.own[tab.Id]); !errors.Is(err, want) {
 			t.Errorf("%v after %d rows: %v, want %v", w, p.Written, err, want)
 		} else if err == nil {
-			tx.recordKeys(tab, p, w)
+			tx.keys.Record(tab, p, w)
 			p.Written += rows
 		}
 	}
@@ -60,19 +61,19 @@ func TestKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	back, err := Read(&buf)
-	if err != nil || back.keys.len() != 6 {
-		t.Fatalf("a snapshot keeps %d entries, %v", back.keys.len(), err)
+	if err != nil || countRecords(back.keys.Snapshot) != 6 {
+		t.Fatalf("a snapshot keeps %d entries, %v", countRecords(back.keys.Snapshot), err)
 	}
 
-	many := make([]uint64, maxRecentKeys)
+	many := make([]uint64, concurrency.MaxRecentKeys)
 	for i := range many {
 		many[i] = uint64(100 + i)
 	}
-	write(maxRecentKeys, keysOf(9, many...), nil)
+	write(concurrency.MaxRecentKeys, keysOf(9, many...), nil)
 	write(1, keysOf(4, 1), api.ErrConflict) // the hashes since that snapshot were evicted
-	tx.dropKeys(7)
-	if tx.keys.len() != 0 {
-		t.Errorf("%d entries of a table that is gone", tx.keys.len())
+	tx.keys.DropTable(7)
+	if countRecords(tx.keys.Snapshot) != 0 {
+		t.Errorf("%d entries of a table that is gone", countRecords(tx.keys.Snapshot))
 	}
 }
 

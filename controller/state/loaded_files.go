@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // FileState is the load status of an input file.
@@ -92,7 +93,7 @@ func (s *State) checkFiles(l *pb.Load) error {
 	}
 	for _, f := range s.LoadedFiles(l.TableId, l.Files) {
 		if f.State == FileLoaded {
-			return conflict("some of these files were loaded concurrently by load %d while load %d was in progress", f.Load, l.Id)
+			return apierr.Conflict("some of these files were loaded concurrently by load %d while load %d was in progress", f.Load, l.Id)
 		}
 	}
 	return nil

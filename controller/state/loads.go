@@ -8,34 +8,22 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // maxFinishedLoads bounds the finished loads that are remembered per table.
 const maxFinishedLoads = 100
 
-// loadKey returns a key of loadKeys.
-func loadKey(tableID uint32, key string) string { return tableKey(tableID) + key }
-
 // Load returns the load with that id, nil if there is none.
-func (s *State) Load(id uint64) *pb.Load {
-	l, _ := s.loads.get(indexKey(id))
-	return l
-}
+func (s *State) Load(id uint64) *pb.Load { return s.work.Load(id) }
 
 // Loads iterates over the loads, oldest first.
-func (s *State) Loads() iter.Seq[*pb.Load] { return s.loads.values("") }
+func (s *State) Loads() iter.Seq[*pb.Load] { return s.work.Loads() }
 
 // TableLoads iterates over the loads of a table, oldest first.
-func (s *State) TableLoads(tableID uint32) iter.Seq[*pb.Load] {
-	return func(yield func(*pb.Load) bool) {
-		for l := range s.Loads() {
-			if l.TableId == tableID && !yield(l) {
-				return
-			}
-		}
-	}
-}
+func (s *State) TableLoads(tableID uint32) iter.Seq[*pb.Load] { return s.work.TableLoads(tableID) }
 
 // LoadSegments iterates over the remaining segments of a load.
 func (s *State) LoadSegments(l *pb.Load) iter.Seq[*pb.Segment] {
@@ -48,58 +36,29 @@ func (s *State) LoadSegments(l *pb.Load) iter.Seq[*pb.Segment] {
 	}
 }
 
-// loadOfKey returns the latest load of a key, nil if there is none.
-func (s *State) loadOfKey(tableID uint32, key string) *pb.Load {
-	id, ok := s.loadKeys.get(loadKey(tableID, key))
-	if !ok {
-		return nil
-	}
-	return s.Load(id)
-}
-
-func (s *State) setLoad(l *pb.Load) {
-	s.loads.set(indexKey(l.Id), l)
-	if known, _ := s.loadKeys.get(loadKey(l.TableId, l.Key)); known <= l.Id {
-		s.loadKeys.set(loadKey(l.TableId, l.Key), l.Id)
-	}
-}
-
-func (s *State) dropLoad(l *pb.Load) {
-	s.loads.delete(indexKey(l.Id))
-	if id, _ := s.loadKeys.get(loadKey(l.TableId, l.Key)); id == l.Id {
-		s.loadKeys.delete(loadKey(l.TableId, l.Key))
-	}
-}
-
-func (t *tx) dropLoads(tableID uint32) {
-	for _, l := range slices.Collect(t.TableLoads(tableID)) {
-		t.dropLoad(l)
-	}
-}
-
 // beginLoad opens a load. It is idempotent: it returns an existing load with the same key if that
 // load is open or intact.
 func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
 	case tab == nil:
-		return nil, notFound("table with id %d does not exist", c.TableId)
+		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
 	case tab.Type != "OFFLINE" && !c.BesideStream:
-		return nil, conflict("table %s_%s is not OFFLINE; only OFFLINE tables accept batch loads", tab.Name, tab.Type)
+		return nil, apierr.Conflict("table %s_%s is not OFFLINE; only OFFLINE tables accept batch loads", tab.Name, tab.Type)
 	case tab.Temporal:
-		return nil, conflict("table %q is temporal and accepts rows only through SQL, such as COPY", tab.Name)
+		return nil, apierr.Conflict("table %q is temporal and accepts rows only through SQL, such as COPY", tab.Name)
 	case c.Key == "":
-		return nil, invalid("the load has no key")
+		return nil, apierr.Invalid("the load has no key")
 	case c.Mode == pb.LoadMode_LOAD_MODE_UNSPECIFIED:
-		return nil, invalid("the load has no mode")
+		return nil, apierr.Invalid("the load has no mode")
 	case c.Mode == pb.LoadMode_LOAD_REPLACE_RANGE && c.FromTime >= c.ToTime:
-		return nil, invalid("the time range to replace is empty: from %d to %d", c.FromTime, c.ToTime)
+		return nil, apierr.Invalid("the time range to replace is empty: from %d to %d", c.FromTime, c.ToTime)
 	case len(c.Files)%2 != 0:
-		return nil, invalid("a file in the load has no content hash")
+		return nil, apierr.Invalid("a file in the load has no content hash")
 	}
-	if old := t.loadOfKey(tab.Id, c.Key); old != nil && openOrIntact(old) {
+	if old := t.work.LoadOfKey(tab.Id, c.Key); old != nil && openOrIntact(old) {
 		if old.Mode != c.Mode || old.FromTime != c.FromTime || old.ToTime != c.ToTime {
-			return nil, conflict("load %d has the same idempotency key but a different mode or time range", old.Id)
+			return nil, apierr.Conflict("load %d has the same idempotency key but a different mode or time range", old.Id)
 		}
 		return t.touchLoad(old), nil
 	}
@@ -115,7 +74,7 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 		return nil, err // fail before any segment is built
 	}
 	t.trimLoads(tab.Id)
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return l, nil
 }
 
@@ -126,7 +85,7 @@ func (t *tx) touchLoad(l *pb.Load) *pb.Load {
 	}
 	l = clone(l)
 	l.TouchedMicros = max(l.TouchedMicros, t.cmd.TimeMicros)
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return l
 }
 
@@ -145,7 +104,7 @@ func (t *tx) trimLoads(tableID uint32) {
 		}
 	}
 	for len(finished) >= maxFinishedLoads {
-		t.dropLoad(finished[0])
+		t.work.DropLoad(finished[0])
 		finished = finished[1:]
 	}
 }
@@ -155,11 +114,11 @@ func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 	l := t.Load(id)
 	switch {
 	case l == nil:
-		return nil, notFound("load %d does not exist", id)
+		return nil, apierr.NotFound("load %d does not exist", id)
 	case l.Status == pb.LoadStatus_LOAD_ABORTED:
-		return nil, conflict("load %d was aborted: %s", id, l.Reason)
+		return nil, apierr.Conflict("load %d was aborted: %s", id, l.Reason)
 	case l.Status == pb.LoadStatus_LOAD_COMMITTED:
-		return nil, conflict("load %d is already committed", id)
+		return nil, apierr.Conflict("load %d is already committed", id)
 	}
 	return l, nil
 }
@@ -169,7 +128,7 @@ func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	in := c.Segment
 	if in.GetName() == "" || in.GetUri() == "" {
-		return nil, invalid("the staged segment has no name or no deep store location")
+		return nil, apierr.Invalid("the staged segment has no name or no deep store location")
 	}
 	l, err := t.openLoad(c.Load)
 	if err != nil {
@@ -179,10 +138,10 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 		if old.Load == l.Id && old.Crc == in.Crc && old.Bytes == in.Bytes {
 			return old, nil
 		}
-		return nil, conflict("segment %s already exists with different content", in.Name)
+		return nil, apierr.Conflict("segment %s already exists with different content", in.Name)
 	}
 	if other := t.AnnouncedBy(l.TableId, in.Name); other != nil && other.Id != l.Id {
-		return nil, conflict("load %d has already reserved segment %s", other.Id, in.Name)
+		return nil, apierr.Conflict("load %d has already reserved segment %s", other.Id, in.Name)
 	}
 	if err := checkRange(l, in); err != nil {
 		return nil, err
@@ -200,7 +159,7 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	l = clone(l)
 	l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+seg.Rows, l.Bytes+seg.Bytes
 	l.TouchedMicros = t.cmd.TimeMicros
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return seg, nil
 }
 
@@ -210,9 +169,9 @@ func checkRange(l *pb.Load, seg *pb.Segment) error {
 	case l.Mode != pb.LoadMode_LOAD_REPLACE_RANGE || seg.Rows == 0:
 		return nil
 	case !seg.HasTime:
-		return invalid("segment %s has rows without a time value, but the load replaces a time range", seg.Name)
+		return apierr.Invalid("segment %s has rows without a time value, but the load replaces a time range", seg.Name)
 	case seg.MinTime < l.FromTime || seg.MaxTime >= l.ToTime:
-		return invalid("segment %s spans %d to %d, outside the range that the load replaces (%d to %d)",
+		return apierr.Invalid("segment %s spans %d to %d, outside the range that the load replaces (%d to %d)",
 			seg.Name, seg.MinTime, seg.MaxTime, l.FromTime, l.ToTime)
 	}
 	return nil
@@ -229,7 +188,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 		return nil, err
 	}
 	if l.Segments != c.Segments {
-		return nil, conflict("load %d has %d staged segments, not %d", l.Id, l.Segments, c.Segments)
+		return nil, apierr.Conflict("load %d has %d staged segments, not %d", l.Id, l.Segments, c.Segments)
 	}
 	if err := t.checkFiles(l); err != nil {
 		return nil, err
@@ -268,7 +227,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	l = clone(l)
 	l.Status, l.Replaced = pb.LoadStatus_LOAD_COMMITTED, uint64(len(replaced))
 	l.TouchedMicros, l.FinishedMicros = t.cmd.TimeMicros, t.cmd.TimeMicros
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return l, nil
 }
 
@@ -293,7 +252,7 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 				continue
 			}
 			if seg.MinTime < l.FromTime || seg.MaxTime >= l.ToTime {
-				return nil, conflict("segment %s spans %d to %d and is only partly within the range to replace (%d to %d)",
+				return nil, apierr.Conflict("segment %s spans %d to %d and is only partly within the range to replace (%d to %d)",
 					seg.Name, seg.MinTime, seg.MaxTime, l.FromTime, l.ToTime)
 			}
 		}
@@ -308,7 +267,7 @@ func (t *tx) supersede(seg *pb.Segment) {
 		if l := t.Load(id); l != nil && !l.Superseded {
 			l = clone(l)
 			l.Superseded = true
-			t.setLoad(l)
+			t.work.SetLoad(l)
 		}
 	}
 }
@@ -330,7 +289,7 @@ func (t *tx) abortLoad(c *pb.AbortLoad) (proto.Message, error) {
 	l.Status, l.Reason = pb.LoadStatus_LOAD_ABORTED, c.Reason
 	l.Segments, l.Rows, l.Bytes = 0, 0, 0
 	l.TouchedMicros, l.FinishedMicros = t.cmd.TimeMicros, t.cmd.TimeMicros
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return l, nil
 }
 
@@ -352,13 +311,13 @@ func (t *tx) abortFileLoads(tableID uint32, reason string) error {
 func (t *tx) tidyLoads(c *pb.TidyLoads) (proto.Message, error) {
 	for _, id := range c.Loads {
 		if l := t.Load(id); l != nil && l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied {
-			if l.Mode == pb.LoadMode_LOAD_SWAP && !JobOpen(t.JobByNumber(l.Job)) {
-				t.dropLoad(l) // the job records the outcome
+			if l.Mode == pb.LoadMode_LOAD_SWAP && !jobstate.JobOpen(t.JobByNumber(l.Job)) {
+				t.work.DropLoad(l) // the job records the outcome
 				continue
 			}
 			l = clone(l)
 			l.Tidied = true
-			t.setLoad(l)
+			t.work.SetLoad(l)
 		}
 	}
 	return nil, nil

@@ -12,6 +12,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -25,12 +28,12 @@ func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
 	case tab == nil:
-		return nil, notFound("table with id %d does not exist", c.TableId)
-	case t.cmd.Version >= WithAncestors:
+		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
+	case t.cmd.Version >= cmdversion.WithAncestors:
 	case tab.Temporal:
-		return nil, invalid("table %q is temporal: backups, clones and branches of temporal tables are not supported; use CREATE TAG to keep a state and ROLLBACK TABLE to return to it", tab.Name)
+		return nil, apierr.Invalid("table %q is temporal: backups, clones and branches of temporal tables are not supported; use CREATE TAG to keep a state and ROLLBACK TABLE to return to it", tab.Name)
 	case t.OtherHalf(tab) != nil:
-		return nil, invalid("table %q is hybrid: backups, clones and branches of hybrid tables are not supported", tab.Name)
+		return nil, apierr.Invalid("table %q is hybrid: backups, clones and branches of hybrid tables are not supported", tab.Name)
 	}
 	var awaited []string
 	halves := t.TablesNamed(tab.Name)
@@ -66,7 +69,7 @@ func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
 	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, clusterstate.WritePartition), Next: s.writeSegment(tab.Id)}
 	if tab.Temporal {
-		out.Head, out.Horizon = s.head, tab.Horizon
+		out.Head, out.Horizon = s.commits.Head(), tab.Horizon
 	}
 	return out
 }
@@ -85,12 +88,12 @@ func (s *State) Awaited(seal *pb.Seal) *pb.Segment {
 func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	tab := s.Table(seal.TableId)
 	if tab == nil {
-		return nil, notFound("the table was dropped concurrently")
+		return nil, apierr.NotFound("the table was dropped concurrently")
 	}
 	m, err := s.halfManifest(tab, seal)
 	if offline := s.OtherHalf(tab); err == nil && offline != nil {
 		if tab.Type != "REALTIME" {
-			return nil, conflict("table %q became a hybrid table concurrently: retry the request", tab.Name)
+			return nil, apierr.Conflict("table %q became a hybrid table concurrently: retry the request", tab.Name)
 		}
 		// Tasks move rows between the two tables, so both must be read from the same state. SQL
 		// writes to neither.
@@ -135,7 +138,7 @@ func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error)
 		return nil, err
 	}
 	m.LoadedFiles = s.sourceFiles(m.Segments)
-	for g := range s.gaps.values(tableKey(tab.Id)) {
+	for g := range s.gaps.Values(sortedmap.Key32(tab.Id)) {
 		if !afterManifest(m, g) {
 			m.Gaps = append(m.Gaps, g)
 		}
@@ -190,7 +193,7 @@ func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 // UPDATE's deletes without its inserts.
 func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	if s.History(seal.TableId).GetFromIndex() > seal.Index {
-		return conflict("the history of table %q that the manifest refers to has expired: retry the request", m.Table.Name)
+		return apierr.Conflict("the history of table %q that the manifest refers to has expired: retry the request", m.Table.Name)
 	}
 	for seg := range s.TableSegments(seal.TableId) {
 		stood := !seg.Staged && seg.VisibleIndex <= seal.Index && (seg.RetiredMicros == 0 || seg.RetiredIndex > seal.Index)
@@ -250,9 +253,9 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 		tab := t.TableOfType(c.Table, m.GetTable().GetType())
 		switch {
 		case tab == nil || tab.Version != 1 || tab.CreatedMicros != t.cmd.TimeMicros:
-			return conflict("cannot restore or clone segments into table %q because it is not a new table", c.Table)
+			return apierr.Conflict("cannot restore or clone segments into table %q because it is not a new table", c.Table)
 		case len(t.TablesNamed(c.Table)) != len(halves):
-			return conflict("table %q already exists", c.Table)
+			return apierr.Conflict("table %q already exists", c.Table)
 		}
 		t.adoptDefinition(tab, m, c)
 		load := t.Index
@@ -299,7 +302,7 @@ func (t *tx) adoptSegments(tab *pb.Table, m *pb.Manifest, first int, load uint64
 	for _, g := range m.Gaps {
 		g = clone(g)
 		g.TableId = tab.Id
-		t.gaps.set(gapKey(g), g)
+		t.gaps.Set(gapKey(g), g)
 		t.changed(gapEntity(g))
 	}
 	for i, seg := range m.Segments {
@@ -327,7 +330,7 @@ func (t *tx) adoptFiles(tab *pb.Table, m *pb.Manifest) {
 	for seg := range t.LoadSegments(l) {
 		l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+seg.Rows, l.Bytes+seg.Bytes
 	}
-	t.setLoad(l)
+	t.work.SetLoad(l)
 }
 
 func (t *tx) adoptSegment(tab *pb.Table, seg *pb.Segment, number int, load uint64) error {

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -20,7 +21,7 @@ func TestObjects(t *testing.T) {
 	m := newMachine(t)
 	table := m.table()
 	m.must(putObject(&pb.SQLObject{Kind: "view", Name: "v", Uses: []uint32{table}, Definition: []byte("1")}, 0))
-	v := m.st.objectNamed("view", "V")
+	v := m.st.objects.Named("view", "V")
 	if v.GetId() <= table || v.Version != 1 || v.CreatedMicros == 0 {
 		t.Fatalf("the view %v", v)
 	}
@@ -42,7 +43,7 @@ func TestObjects(t *testing.T) {
 	}
 	m.must(dropObject(v.Id))
 	m.must(deleteTable("t"))
-	if n := m.st.objects.len(); n != 0 {
+	if n := len(slices.Collect(m.st.Objects())); n != 0 {
 		t.Errorf("%d objects are left, which were about what was dropped", n)
 	}
 }
@@ -88,7 +89,7 @@ func TestDrawNumbers(t *testing.T) {
 	m := newMachine(t)
 	table := m.table()
 	m.must(putObject(&pb.SQLObject{Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("1")}, 0))
-	id := m.st.objectNamed("sequence", "s").Id
+	id := m.st.objects.Named("sequence", "s").Id
 	draw := func(n uint64) *pb.Command {
 		return &pb.Command{Body: &pb.Command_DrawNumbers{DrawNumbers: &pb.DrawNumbers{ObjectId: id, Count: n}}}
 	}

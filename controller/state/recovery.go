@@ -17,10 +17,10 @@ import (
 func (s *State) Recovered(clusterID string, now time.Time) *State {
 	t := newTx(s, s.Index+1, &pb.Command{Version: max(s.version, 1), Release: s.release, TimeMicros: now.UnixMicro()})
 	t.renameCluster(clusterID)
-	t.settings.set(clusterstate.SettingRecoveredFrom, clusterstate.AppendPredecessor(s.Setting(clusterstate.SettingRecoveredFrom), s.ClusterID))
+	t.settings.Set(clusterstate.SettingRecoveredFrom, clusterstate.AppendPredecessor(s.Setting(clusterstate.SettingRecoveredFrom), s.ClusterID))
 	for in := range s.Instances() {
 		if in.Role == pb.Role_ROLE_CONTROLLER {
-			t.instances.delete(in.Id)
+			t.instances.Delete(in.Id)
 		}
 	}
 	for _, tab := range slices.Collect(s.Tables()) {

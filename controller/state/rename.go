@@ -1,6 +1,9 @@
 package state
 
-import "github.com/alluviumdb/alluvium/api/pb"
+import (
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+)
 
 // checkRename rejects a rename to a name in use, or one without a new schema and config.
 func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
@@ -8,15 +11,15 @@ func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
 		return nil
 	}
 	if len(c.SchemaJson) == 0 || len(c.ConfigJson) == 0 {
-		return invalid("renaming a table requires both its schema and its config")
+		return apierr.Invalid("renaming a table requires both its schema and its config")
 	}
 	other := t.OtherHalf(tab)
 	for _, same := range t.TablesNamed(c.Name) {
 		if same.Id != tab.Id && same.Id != other.GetId() {
-			return conflict("table %q already exists", same.Name)
+			return apierr.Conflict("table %q already exists", same.Name)
 		}
 	}
-	return t.checkRelationName(c.Name, tab.Id)
+	return t.objects.CheckRelationName(c.Name, tab.Id)
 }
 
 // rename renames a table and deletes the schema of the old name. Segments refer to the table by ID
@@ -24,10 +27,10 @@ func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
 func (t *tx) rename(tab *pb.Table, name string) {
 	t.markKeysChanged(tab)
 	if sch := t.Schema(tab.Name); sch != nil {
-		t.schemas.delete(tab.Name)
+		t.schemas.Delete(tab.Name)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Schema{Schema: sch}})
 	}
-	t.tableNames.delete(nameKey(tab.Name, tab.Type))
+	t.tableNames.Delete(nameKey(tab.Name, tab.Type))
 	tab.Name, tab.Pending = name, nil
-	t.tableNames.set(nameKey(tab.Name, tab.Type), tab.Id)
+	t.tableNames.Set(nameKey(tab.Name, tab.Type), tab.Id)
 }

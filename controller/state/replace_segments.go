@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // A LOAD_REPLACE_SEGMENTS load names its old and new segments in advance. Unlike other loads, it
@@ -30,13 +31,13 @@ func (s *State) checkAnnounced(c *pb.BeginLoad) error {
 	}
 	for _, name := range c.Announced {
 		if s.Segment(name) != nil {
-			return conflict("segment %s already exists: new segments must have new names", name)
+			return apierr.Conflict("segment %s already exists: new segments must have new names", name)
 		}
 	}
 	for _, names := range [][]string{c.Announced, c.Replaces} {
 		for _, name := range names {
 			if id := taken[name]; id != 0 {
-				return conflict("load %d is already adding or replacing segment %s", id, name)
+				return apierr.Conflict("load %d is already adding or replacing segment %s", id, name)
 			}
 		}
 	}
@@ -49,30 +50,30 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	l := t.Load(c.Load)
 	switch {
 	case l == nil:
-		return nil, notFound("load %d does not exist", c.Load)
+		return nil, apierr.NotFound("load %d does not exist", c.Load)
 	case l.Status == pb.LoadStatus_LOAD_ABORTED:
 		return l, nil
 	case l.Status == pb.LoadStatus_LOAD_OPEN:
 		return t.abortLoad(&pb.AbortLoad{Load: c.Load, Reason: c.Reason})
 	case l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS:
-		return nil, conflict("load %d did not record the segments that it replaced and cannot be reverted", l.Id)
+		return nil, apierr.Conflict("load %d did not record the segments that it replaced and cannot be reverted", l.Id)
 	}
 	var old, brought []*pb.Segment
 	for _, name := range l.Replaces {
 		seg := t.Segment(name)
 		if seg == nil || seg.RetiredMicros != l.FinishedMicros {
-			return nil, conflict("segment %s is no longer retained: see cluster setting alluvium.snapshot.retention", name)
+			return nil, apierr.Conflict("segment %s is no longer retained: see cluster setting alluvium.snapshot.retention", name)
 		}
 		old = append(old, seg)
 	}
 	for seg := range t.LoadSegments(l) {
 		if !clusterstate.Visible(seg) {
-			return nil, conflict("segment %s has since been replaced: revert that replacement first", seg.Name)
+			return nil, apierr.Conflict("segment %s has since been replaced: revert that replacement first", seg.Name)
 		}
 		brought = append(brought, seg)
 	}
 	if uint64(len(brought)) != l.Segments {
-		return nil, conflict("cannot revert the replacement: %d segments were added by load %d, but only %d of them still exist", l.Segments, l.Id, len(brought))
+		return nil, apierr.Conflict("cannot revert the replacement: %d segments were added by load %d, but only %d of them still exist", l.Segments, l.Id, len(brought))
 	}
 	for _, seg := range brought {
 		t.retire(seg)
@@ -85,7 +86,7 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	t.clampBoundary(l.TableId, brought)
 	l = clone(l)
 	l.Status, l.Reason, l.TouchedMicros, l.FinishedMicros = pb.LoadStatus_LOAD_ABORTED, c.Reason, t.cmd.TimeMicros, t.cmd.TimeMicros
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return l, nil
 }
 
@@ -103,7 +104,7 @@ func (t *tx) unsupersede(tableID uint32, back []*pb.Segment) {
 			if l := t.Load(id); l != nil && l.Superseded && rows[id] == l.Rows {
 				l = clone(l)
 				l.Superseded = false
-				t.setLoad(l)
+				t.work.SetLoad(l)
 			}
 		}
 	}

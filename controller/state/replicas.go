@@ -6,13 +6,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // serveSegments records which segments an instance serves. It ignores segments that are no longer
 // assigned to it.
 func (t *tx) serveSegments(c *pb.ServeSegments) (proto.Message, error) {
 	if c.InstanceId == "" {
-		return nil, invalid("the instance has no id")
+		return nil, apierr.Invalid("the instance has no id")
 	}
 	for _, name := range c.On {
 		seg := t.Segment(name)

@@ -10,6 +10,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -30,13 +33,13 @@ func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, 
 	for _, m := range moves {
 		seg := t.Segment(m.Segment)
 		if other := t.rereading(tab.Id, m.Partition); other != 0 {
-			return nil, conflict("partition %d of table %q is already being re-ingested by load %d", m.Partition, tab.Name, other)
+			return nil, apierr.Conflict("partition %d of table %q is already being re-ingested by load %d", m.Partition, tab.Name, other)
 		}
 		t.requestSeal(seg, l.Id)
 		l.Ranges = append(l.Ranges, &pb.RereadRange{Partition: m.Partition, FromSequence: m.FromSequence, FromText: m.OffsetText})
 	}
 	t.trimLoads(tab.Id)
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return l, nil
 }
 
@@ -86,7 +89,7 @@ func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64
 		l.Segments++
 	}
 	l.TouchedMicros = t.cmd.TimeMicros
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return numbers
 }
 
@@ -95,7 +98,7 @@ func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64
 func (t *tx) reservedSeqs(seg *pb.Segment) uint64 {
 	_, _, skipped := t.RereadEnd(seg)
 	rows := clusterstate.SeqCount(seg)
-	if rows <= seg.Records || t.cmd.Version < withUnnestedRereads {
+	if rows <= seg.Records || t.cmd.Version < cmdversion.WithUnnestedRereads {
 		return seg.Records + skipped
 	}
 	return rows + (seg.Rejected+skipped)*(rows/max(seg.Records, 1)+1)
@@ -103,12 +106,12 @@ func (t *tx) reservedSeqs(seg *pb.Segment) uint64 {
 
 // checkReservedSeqs rejects a reread whose sequence numbers would overlap those of later segments.
 func (t *tx) checkReservedSeqs(l *pb.Load) error {
-	if l.Mode != pb.LoadMode_LOAD_REREAD || t.cmd.Version < withUnnestedRereads {
+	if l.Mode != pb.LoadMode_LOAD_REREAD || t.cmd.Version < cmdversion.WithUnnestedRereads {
 		return nil
 	}
 	for seg := range t.LoadSegments(l) {
 		if old := t.Segment(seg.Rereads); old != nil && seg.Rows > t.reservedSeqs(old) {
-			return conflict("re-ingesting segment %s produced %d rows, but only %d row numbers were reserved: ingest the stream into a new table instead",
+			return apierr.Conflict("re-ingesting segment %s produced %d rows, but only %d row numbers were reserved: ingest the stream into a new table instead",
 				old.Name, seg.Rows, t.reservedSeqs(old))
 		}
 	}
@@ -121,7 +124,7 @@ const maxRereadGap = 5_000_000
 
 // gapAfter returns the gap that follows a sealed segment, nil if none does.
 func (s *State) gapAfter(seg *pb.Segment) *pb.Gap {
-	for g := range s.gaps.values(partitionKey(seg.TableId, seg.Partition) + tableKey(seg.Generation)) {
+	for g := range s.gaps.Values(partitionKey(seg.TableId, seg.Partition) + sortedmap.Key32(seg.Generation)) {
 		if bytes.Equal(g.FromOffset, seg.EndOffset) {
 			return g
 		}
@@ -146,7 +149,7 @@ func (t *tx) closeGaps(l *pb.Load) {
 			continue
 		}
 		if g := t.gapAfter(old); g != nil {
-			t.gaps.delete(gapKey(g))
+			t.gaps.Delete(gapKey(g))
 			t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Gap{Gap: g}})
 		}
 	}
@@ -171,7 +174,7 @@ func (t *tx) recordRereadCounts(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	if l := t.Load(seg.Load); l.GetStatus() == pb.LoadStatus_LOAD_OPEN {
 		l = clone(l)
 		l.Rows, l.Bytes, l.TouchedMicros = l.Rows+r.Rows, l.Bytes+r.Bytes, t.cmd.TimeMicros
-		t.setLoad(l)
+		t.work.SetLoad(l)
 	}
 }
 
@@ -184,16 +187,16 @@ func (s *State) WaitsForEnd(l *pb.Load) bool {
 // because its rows would be duplicated or resurrected.
 func (s *State) originals(l *pb.Load) ([]*pb.Segment, error) {
 	if s.WaitsForEnd(l) {
-		return nil, conflict("load %d is waiting for a segment to be sealed", l.Id)
+		return nil, apierr.Conflict("load %d is waiting for a segment to be sealed", l.Id)
 	}
 	var out []*pb.Segment
 	for replacement := range s.LoadSegments(l) {
 		old := s.Segment(replacement.Rereads)
 		switch {
 		case old == nil || !clusterstate.Visible(old):
-			return nil, conflict("segment %s was deleted or replaced during re-ingestion", replacement.Rereads)
+			return nil, apierr.Conflict("segment %s was deleted or replaced during re-ingestion", replacement.Rereads)
 		case replacement.Status == pb.SegmentStatus_SEGMENT_ENDED:
-			return nil, conflict("segment %s has not been re-ingested yet", old.Name)
+			return nil, apierr.Conflict("segment %s has not been re-ingested yet", old.Name)
 		}
 		out = append(out, old)
 	}

@@ -16,7 +16,7 @@ func (s *State) Predecessors() []string {
 // renameCluster gives the state a new cluster ID, and records the old one as a predecessor.
 func (t *tx) renameCluster(clusterID string) {
 	if t.ClusterID != clusterID {
-		t.settings.set(clusterstate.SettingRestoredFrom, clusterstate.AppendPredecessor(t.Setting(clusterstate.SettingRestoredFrom), t.ClusterID))
+		t.settings.Set(clusterstate.SettingRestoredFrom, clusterstate.AppendPredecessor(t.Setting(clusterstate.SettingRestoredFrom), t.ClusterID))
 	}
 	t.ClusterID = clusterID
 }

@@ -10,10 +10,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
 
 // All tests of this package run with states that keep some segments packed.
-func init() { maxUnpackedSegments = 3 }
+func init() { segindex.MaxUnpacked = 3 }
 
 // randomSegment returns a segment with one of a few names and positions, and random replicas.
 func randomSegment(rng *rand.Rand) *pb.Segment {
@@ -102,7 +103,7 @@ func checkSegments(t *testing.T, s *State, want map[string]*pb.Segment) {
 		t.Fatalf("%d segments, %d counted, want %d", n, s.NumSegments(), len(want))
 	}
 	for _, seg := range want {
-		for _, id := range holders(seg) {
+		for _, id := range slices.Concat(seg.Replicas, seg.Serving) {
 			if held[id] == nil {
 				held[id] = map[string]bool{}
 			}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -23,7 +25,7 @@ func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	r := c.Request
 	tab := t.Table(r.GetTableId())
 	if tab == nil {
-		return nil, notFound("table with id %d does not exist", r.GetTableId())
+		return nil, apierr.NotFound("table with id %d does not exist", r.GetTableId())
 	}
 	for _, p := range r.Partitions {
 		if old := t.Partition(tab.Id, p.Id); old != nil {
@@ -51,7 +53,7 @@ func (t *tx) openReady(tab *pb.Table, placements []*pb.Placement, fallback []str
 		t.setPartition(p)
 		seg := first(p)
 		seg.Replicas = placementOf(placements, p.Id, fallback)
-		if t.cmd.Version >= withReplicas {
+		if t.cmd.Version >= cmdversion.WithReplicas {
 			seg.Serving = seg.Replicas // the segment is empty, so no replica lags
 		}
 		t.openSegment(tab, seg)
@@ -117,7 +119,7 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	if err := checkEnd(seg, r); err != nil {
 		return nil, err
 	}
-	if t.cmd.Version >= withHorizons {
+	if t.cmd.Version >= cmdversion.WithHorizons {
 		if err := checkWriteGap(seg, r, resume); err != nil {
 			return nil, err
 		}
@@ -146,7 +148,7 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 func (t *tx) ownSegment(name, instance string) (*pb.Segment, error) {
 	seg := t.Segment(name)
 	if seg == nil {
-		return nil, notFound("segment %q does not exist", name)
+		return nil, apierr.NotFound("segment %q does not exist", name)
 	}
 	if !slices.Contains(seg.Replicas, instance) {
 		return nil, fenced("segment %s is not assigned to %q; its replicas are on %v", name, instance, seg.Replicas)
@@ -158,23 +160,22 @@ func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
 	order := bytes.Compare(r.EndOffset, seg.StartOffset)
 	switch {
 	case order < 0:
-		return invalid("segment %s: end offset %s is before start offset %s", seg.Name, r.EndOffsetText, seg.StartOffsetText)
+		return apierr.Invalid("segment %s: end offset %s is before start offset %s", seg.Name, r.EndOffsetText, seg.StartOffsetText)
 	case order == 0 && (r.Rows > 0 || r.Records > 0):
-		return invalid("segment %s has %d records, but its offset range is empty", seg.Name, r.Records)
+		return apierr.Invalid("segment %s has %d records, but its offset range is empty", seg.Name, r.Records)
 	case r.Gap != nil && r.PartitionDone:
-		return invalid("segment %s: an offset gap cannot follow the last segment of a closed partition", seg.Name)
+		return apierr.Invalid("segment %s: an offset gap cannot follow the last segment of a closed partition", seg.Name)
 	case r.NewGeneration && r.Gap == nil:
-		return invalid("segment %s: new stream has no start offset", seg.Name)
+		return apierr.Invalid("segment %s: new stream has no start offset", seg.Name)
 	case r.Gap != nil && !r.NewGeneration && bytes.Compare(r.Gap.ToOffset, r.EndOffset) < 0:
-		return invalid("segment %s: the offset gap ends before the segment's end offset", seg.Name)
+		return apierr.Invalid("segment %s: the offset gap ends before the segment's end offset", seg.Name)
 	}
 	return nil
 }
 
 // following returns the segment after seg in its partition, nil if there is none.
 func (s *State) following(seg *pb.Segment) *pb.Segment {
-	at := position{seg.TableId, seg.Partition, seg.Sequence + 1}
-	for next := range s.segments.from(at, func(o position) bool { return o == at }) {
+	for next := range s.segments.At(seg.TableId, seg.Partition, seg.Sequence+1) {
 		return next
 	}
 	return nil
@@ -188,7 +189,7 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 		StartOffset: ended.EndOffset, StartOffsetText: ended.EndOffsetText, StartMark: r.EndMark,
 		FirstSeq: ended.FirstSeq + ended.Rows + taken, Stream: ended.Stream, Generation: ended.Generation,
 	}
-	if t.cmd.Version >= withReplicas {
+	if t.cmd.Version >= cmdversion.WithReplicas {
 		next.Serving, next.Leaving = ended.Serving, ended.Leaving
 	}
 	if r.NewGeneration {
@@ -197,7 +198,7 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 	if r.Gap != nil {
 		t.recordGap(ended, r.Gap, next.Generation)
 		next.StartOffset, next.StartOffsetText = r.Gap.ToOffset, r.Gap.ToText
-		if next.Partition == clusterstate.WritePartition && t.cmd.Version >= withHorizons {
+		if next.Partition == clusterstate.WritePartition && t.cmd.Version >= cmdversion.WithHorizons {
 			t.skipLost(next)
 		}
 	}
@@ -216,7 +217,7 @@ func (t *tx) recordGap(ended *pb.Segment, in *pb.Gap, generation uint32) {
 
 func (t *tx) putGap(g *pb.Gap) {
 	g.TimeMicros = t.cmd.TimeMicros
-	t.gaps.set(gapKey(g), g)
+	t.gaps.Set(gapKey(g), g)
 	t.changed(&pb.Change{Entity: &pb.Change_Gap{Gap: g}})
 }
 
@@ -226,7 +227,7 @@ func (t *tx) finishPartition(tab *pb.Table, ended *pb.Segment, taken uint64, pla
 	if p := t.Partition(ended.TableId, ended.Partition); p != nil {
 		p = clone(p)
 		p.Done = true
-		if t.cmd.Version >= withStreams {
+		if t.cmd.Version >= cmdversion.WithStreams {
 			p.End = endOf(ended)
 			p.End.NextSeq += taken
 		}
@@ -244,7 +245,7 @@ func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) 
 	}
 	switch seg.Status {
 	case pb.SegmentStatus_SEGMENT_CONSUMING:
-		return nil, conflict("segment %s is still consuming", seg.Name)
+		return nil, apierr.Conflict("segment %s is still consuming", seg.Name)
 	case pb.SegmentStatus_SEGMENT_ENDED:
 		return &pb.SegmentResponse{Segment: t.commit(seg, r)}, nil
 	}
@@ -286,13 +287,13 @@ func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) 
 	case seg == nil && t.FileShared(r.GetUri()): // "not found" would make the caller delete a shared file
 		return &pb.SegmentResponse{}, nil
 	case seg == nil:
-		return nil, notFound("segment %q does not exist", r.GetSegment())
+		return nil, apierr.NotFound("segment %q does not exist", r.GetSegment())
 	case r.Uri == "":
-		return nil, invalid("segment %s: the uri is empty", seg.Name)
+		return nil, apierr.Invalid("segment %s: the uri is empty", seg.Name)
 	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
 		return &pb.SegmentResponse{Segment: seg}, nil
 	case seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED:
-		return nil, conflict("segment %s is not committed", seg.Name)
+		return nil, apierr.Conflict("segment %s is not committed", seg.Name)
 	}
 	seg = clone(seg)
 	seg.Status, seg.Uri = pb.SegmentStatus_SEGMENT_DURABLE, r.Uri
@@ -330,17 +331,17 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		if seg == nil || seg.TableId != c.TableId {
 			continue
 		}
-		if c.Reason == ReasonRetention && seg.RetiredMicros != 0 && t.cmd.Version >= withIdempotentExpiry {
+		if c.Reason == ReasonRetention && seg.RetiredMicros != 0 && t.cmd.Version >= cmdversion.WithIdempotentExpiry {
 			continue // A concurrent retention pass or a merge was first, and snapshots still read the segment.
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.Status == pb.SegmentStatus_SEGMENT_ENDED && !c.Lost && seg.RetiredMicros == 0 {
-			return nil, conflict("segment %s is not committed yet and cannot be deleted", name)
+			return nil, apierr.Conflict("segment %s is not committed yet and cannot be deleted", name)
 		}
 		if seg.Staged {
-			return nil, conflict("segment %s belongs to the open load %d; abort the load instead", name, seg.Load)
+			return nil, apierr.Conflict("segment %s belongs to the open load %d; abort the load instead", name, seg.Load)
 		}
 		if seg.RetiredMicros == 0 && !c.Lost && t.Table(c.TableId).GetTemporal() {
-			return nil, conflict("cannot delete segment %s because it holds history of temporal table %q: use DELETE to end the validity of rows, DROP TABLE to remove all history, or lost=true to abandon a segment whose files are lost",
+			return nil, apierr.Conflict("cannot delete segment %s because it holds history of temporal table %q: use DELETE to end the validity of rows, DROP TABLE to remove all history, or lost=true to abandon a segment whose files are lost",
 				name, t.Table(c.TableId).GetName())
 		}
 		if c.Lost {
@@ -366,7 +367,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 // purgeSegments removes segments from the deletion queue once their files are deleted.
 func (t *tx) purgeSegments(c *pb.PurgeSegmentsRequest) (proto.Message, error) {
 	for _, name := range c.Segments {
-		t.deleted.delete(name)
+		t.deleted.Delete(name)
 	}
 	return nil, nil
 }

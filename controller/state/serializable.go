@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // validateReads fails unless every table that a serializable transaction read is unchanged. The
@@ -16,13 +17,13 @@ func (t *tx) validateReads(c *pb.ValidateReads) error {
 		tab := t.Table(read.TableId)
 		switch {
 		case tab == nil:
-			return conflict("a table that the transaction read has been dropped")
+			return apierr.Conflict("a table that the transaction read has been dropped")
 		case read.Name != "" && read.Name != tab.Name:
-			return conflict("table %s has been renamed since the transaction read it", read.Name)
+			return apierr.Conflict("table %s has been renamed since the transaction read it", read.Name)
 		case t.streamOnly(tab):
 			return api.Errorf(http.StatusUnprocessableEntity, "a serializable transaction cannot both write data and read stream table %q", tab.Name)
 		case t.changedSince(read):
-			return conflict("table %q has changed since the transaction read it", tab.Name)
+			return apierr.Conflict("table %q has changed since the transaction read it", tab.Name)
 		}
 	}
 	return nil
@@ -31,7 +32,7 @@ func (t *tx) validateReads(c *pb.ValidateReads) error {
 // changedSince reports whether the rows of a table may differ from the version that was read. A
 // merge counts as a change, because it retires segments just as TRUNCATE does. A seal does not.
 func (s *State) changedSince(read *pb.TableRead) bool {
-	lastCommit, _ := s.touched.get(tableKey(read.TableId))
+	lastCommit := s.commits.LastChange(read.TableId)
 	if s.written(read.TableId) != read.Written || lastCommit > read.Commit || s.History(read.TableId).GetFromIndex() > read.Index {
 		return true
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // Deep store files are reference-counted. A file has an owner, the segment for which it was
@@ -25,17 +27,17 @@ func fileID(uri string) uint64 {
 // FileShared reports whether a backup or a segment other than its owner references the file with
 // that URI or key.
 func (s *State) FileShared(uri string) bool {
-	_, ok := s.fileRefs.get(indexKey(fileID(uri)))
+	_, ok := s.fileRefs.Get(sortedmap.Key64(fileID(uri)))
 	return ok
 }
 
 // addFileRefs adjusts a file's reference count.
 func (s *State) addFileRefs(file uint64, more int) {
-	key := indexKey(file)
-	if n, _ := s.fileRefs.get(key); n+more > 0 {
-		s.fileRefs.set(key, n+more)
+	key := sortedmap.Key64(file)
+	if n, _ := s.fileRefs.Get(key); n+more > 0 {
+		s.fileRefs.Set(key, n+more)
 	} else {
-		s.fileRefs.delete(key)
+		s.fileRefs.Delete(key)
 	}
 }
 
@@ -51,7 +53,7 @@ func (s *State) hasFile(seg *pb.Segment) bool {
 // acquireFile adds a reference to the file of a manifest segment.
 func (t *tx) acquireFile(seg *pb.Segment) error {
 	if seg.FileOf == "" || !t.hasFile(seg) {
-		return conflict("the file of segment %s was deleted concurrently: retry the request", seg.FileOf)
+		return apierr.Conflict("the file of segment %s was deleted concurrently: retry the request", seg.FileOf)
 	}
 	t.addFileRefs(fileID(seg.Uri), 1)
 	return nil
@@ -73,19 +75,19 @@ func (t *tx) releaseFile(seg *pb.Segment) *pb.Segment {
 
 // Backup returns the backup of that name, nil if there is none.
 func (s *State) Backup(name string) *pb.Backup {
-	b, _ := s.backups.get(name)
+	b, _ := s.backups.Get(name)
 	return b
 }
 
 // Backups iterates over the backups by name.
-func (s *State) Backups() iter.Seq[*pb.Backup] { return s.backups.values("") }
+func (s *State) Backups() iter.Seq[*pb.Backup] { return s.backups.Values("") }
 
 func (t *tx) putBackup(c *pb.PutBackup) error {
 	switch {
 	case c.Backup.GetName() == "" || c.Backup.Uri == "":
-		return invalid("the backup has no name or no manifest")
+		return apierr.Invalid("the backup has no name or no manifest")
 	case t.Backup(c.Backup.Name) != nil:
-		return conflict("backup %q already exists", c.Backup.Name)
+		return apierr.Conflict("backup %q already exists", c.Backup.Name)
 	}
 	b := clone(c.Backup)
 	b.TimeMicros, b.User, b.Files = t.cmd.TimeMicros, t.cmd.User, nil
@@ -95,7 +97,7 @@ func (t *tx) putBackup(c *pb.PutBackup) error {
 		}
 		b.Files = append(b.Files, fileID(seg.Uri))
 	}
-	t.backups.set(b.Name, b)
+	t.backups.Set(b.Name, b)
 	return nil
 }
 
@@ -105,18 +107,18 @@ func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 	b := t.Backup(c.Name)
 	switch {
 	case b == nil:
-		return notFound("backup %q does not exist", c.Name)
+		return apierr.NotFound("backup %q does not exist", c.Name)
 	case b.Uri != c.Uri:
-		return conflict("backup %q was recreated concurrently", c.Name)
+		return apierr.Conflict("backup %q was recreated concurrently", c.Name)
 	}
-	t.backups.delete(b.Name)
+	t.backups.Delete(b.Name)
 	for _, file := range b.Files {
 		t.addFileRefs(file, -1)
 	}
 	for i, seg := range append(slices.Clip(c.Files), &pb.Segment{Uri: b.Uri}) {
 		if !t.hasFile(seg) {
 			name := "backup " + strconv.FormatUint(t.Index, 10) + "/" + strconv.Itoa(i)
-			t.deleted.set(name, &pb.Segment{Name: name, Uri: seg.Uri})
+			t.deleted.Set(name, &pb.Segment{Name: name, Uri: seg.Uri})
 		}
 	}
 	return nil
@@ -124,7 +126,7 @@ func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 
 // restoreBackup loads a backup record from a snapshot.
 func (s *State) restoreBackup(b *pb.Backup) {
-	s.backups.set(b.GetName(), b)
+	s.backups.Set(b.GetName(), b)
 	for _, file := range b.GetFiles() {
 		s.addFileRefs(file, 1)
 	}

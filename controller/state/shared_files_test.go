@@ -158,13 +158,13 @@ func TestCommandInParts(t *testing.T) {
 		t.Fatalf("before the last entry: %v", err)
 	}
 	m.must(join("a", 2))
-	if m.st.TableByName("t") == nil || m.st.parts.len() > 0 {
-		t.Errorf("%d parts are left, the table is %v", m.st.parts.len(), m.st.TableByName("t"))
+	if m.st.TableByName("t") == nil || countRecords(m.st.parts.Snapshot) > 0 {
+		t.Errorf("%d parts are left, the table is %v", countRecords(m.st.parts.Snapshot), m.st.TableByName("t"))
 	}
 	m.must(part("forgotten", 0, raw))
 	later := part("c", 0, raw)
 	later.TimeMicros = math.MaxInt64
-	if next, _ := m.st.Apply(m.index+1, later); next.parts.len() != 1 {
+	if next, _ := m.st.Apply(m.index+1, later); countRecords(next.parts.Snapshot) != 1 {
 		t.Error("the parts of a proposer that died stay")
 	}
 }

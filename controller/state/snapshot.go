@@ -1,25 +1,17 @@
 package state
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state/recordio"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
 )
-
-// maxRecordBytes guards against a corrupt record length.
-const maxRecordBytes = 64 << 20
-
-// ErrSnapshot is returned for a corrupt or invalid snapshot.
-var ErrSnapshot = errors.New("damaged cluster state snapshot")
 
 // Entities yields everything that watchers see. Deleted segments whose files await deletion come
 // first, followed by their dropped tables. Existing entities follow, tables before their contents.
@@ -45,20 +37,20 @@ func (s *State) eachSetting(yield func(*pb.Change) bool) bool {
 
 // storedEntities yields tableEntities, blocks and segments.
 func (s *State) storedEntities(yield func(*pb.Change) bool) bool {
-	return s.tableEntities(yield) && each(s.blocks.values(""), yield, blockEntity) && each(s.Segments(), yield, segmentEntity)
+	return s.tableEntities(yield) && each(s.blocks.Values(""), yield, blockEntity) && each(s.Segments(), yield, segmentEntity)
 }
 
 // tableEntities yields schemas, table metadata, jobs, SQL objects and commits.
 func (s *State) tableEntities(yield func(*pb.Change) bool) bool {
 	return each(s.Schemas(), yield, func(v *pb.Schema) *pb.Change { return &pb.Change{Entity: &pb.Change_Schema{Schema: v}} }) &&
 		each(s.Tables(), yield, tableEntity) &&
-		each(s.versions.values(""), yield, versionChange) &&
-		each(s.partitions.values(""), yield, partitionEntity) &&
-		each(s.histories.values(""), yield, historyEntity) &&
+		each(s.versions.Values(""), yield, versionChange) &&
+		each(s.partitions.Values(""), yield, partitionEntity) &&
+		each(s.histories.Values(""), yield, historyEntity) &&
 		each(s.Gaps(), yield, gapEntity) &&
-		each(s.Jobs(), yield, jobChange) &&
-		each(s.Objects(), yield, objectEntity) &&
-		s.commitEntities(yield)
+		each(s.Jobs(), yield, jobstate.JobChange) &&
+		each(s.Objects(), yield, sqlcatalog.ObjectChange) &&
+		s.commits.Entities(yield)
 }
 
 func (s *State) deletedEntities(yield func(*pb.Change) bool) bool {
@@ -94,13 +86,12 @@ func each[V any](seq func(func(V) bool), yield func(*pb.Change) bool, f func(V) 
 // record kinds arise only from new commands, so a binary that could apply the log can read the
 // snapshot.
 func (s *State) WriteTo(w io.Writer) (int64, error) {
-	sw := &snapshotWriter{w: bufio.NewWriterSize(w, 1<<16)}
+	sw := recordio.NewWriter(w)
 	s.records(func(r *pb.SnapshotRecord) bool {
-		sw.put(r)
-		return sw.err == nil
+		sw.Put(r)
+		return sw.Err() == nil
 	})
-	sw.trailer()
-	return sw.finish()
+	return sw.Finish()
 }
 
 // records passes each snapshot record except the trailer to put.
@@ -121,94 +112,35 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	for l := range s.Loads() {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Load{Load: l}})
 	}
-	for w := range s.writers.values("") {
-		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Writer{Writer: w}})
-	}
-	for l := range s.lockLeases.values("") {
-		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_LockLease{LockLease: l}})
-	}
-	for k := range s.keys.values("") {
-		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_WrittenKeys{WrittenKeys: k}})
-	}
-	for r := range s.packed.values("") {
-		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitRecords{CommitRecords: r}})
-	}
-	for r := range s.Usage() {
-		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Usage{Usage: r}})
-	}
-	for m := range s.usageMarks.values("") {
-		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_UsageMark{UsageMark: m}})
-	}
-	s.auditRecords(put)
+	s.writers.Snapshot(put)
+	s.locks.Snapshot(put)
+	s.keys.Snapshot(put)
+	s.commits.Snapshot(put)
+	s.usage.Snapshot(put)
+	s.audit.Snapshot(put)
 	for b := range s.Backups() {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Backup{Backup: b}})
 	}
-	for p := range s.parts.values("") {
-		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Part{Part: p}})
-	}
-	for _, key := range s.resultOrder.all("") {
-		if a, ok := s.results.get(key); ok {
-			put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Answer{Answer: a}})
-		}
-	}
+	s.parts.Snapshot(put)
+	s.results.Snapshot(put)
 }
 
-// snapshotWriter writes records and keeps the first error.
-type snapshotWriter struct {
-	w       *bufio.Writer
-	buf     []byte
-	written int64
-	records uint64
-	crc     uint32
-	err     error
-}
-
-func (w *snapshotWriter) put(r *pb.SnapshotRecord) {
-	if w.err != nil {
-		return
-	}
-	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(r)
-	if err != nil {
-		w.err = err
-		return
-	}
-	w.buf = binary.AppendUvarint(w.buf[:0], uint64(len(body)))
-	w.buf = append(w.buf, body...)
-	w.crc = crc32c.Update(w.crc, w.buf)
-	w.records++
-	n, err := w.w.Write(w.buf)
-	w.written += int64(n)
-	w.err = err
-}
-
-func (w *snapshotWriter) trailer() {
-	w.put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Trailer{Trailer: &pb.SnapshotTrailer{Records: w.records, Crc: w.crc}}})
-}
-
-func (w *snapshotWriter) finish() (int64, error) {
-	if w.err == nil {
-		w.err = w.w.Flush()
-	}
-	return w.written, w.err
-}
-
-// Read reads a snapshot that WriteTo wrote. It returns a *NewerError if the snapshot requires a
+// Read reads a snapshot that WriteTo wrote. It returns a *cmdversion.NewerError if the snapshot requires a
 // newer release.
 func Read(r io.Reader) (*State, error) {
 	s := New()
-	in := newSnapshotReader(r)
+	in := recordio.NewReader(r)
 	for first := true; ; first = false {
-		before := in.crc
-		rec, err := in.next()
+		rec, err := in.Next()
 		if err != nil {
 			return nil, err
 		}
 		if first != (rec.GetHeader() != nil) {
-			return nil, fmt.Errorf("%w: missing or duplicate header", ErrSnapshot)
+			return nil, fmt.Errorf("%w: missing or duplicate header", recordio.ErrSnapshot)
 		}
 		if end := rec.GetTrailer(); end != nil {
-			if end.Crc != before || end.Records != in.records-1 {
-				return nil, fmt.Errorf("%w: checksum or record count mismatch", ErrSnapshot)
+			if !in.Matches(end) {
+				return nil, fmt.Errorf("%w: checksum or record count mismatch", recordio.ErrSnapshot)
 			}
 			s.buildIndexes()
 			return s, nil
@@ -219,126 +151,59 @@ func Read(r io.Reader) (*State, error) {
 	}
 }
 
-type snapshotReader struct {
-	r       *bufio.Reader
-	buf     bytes.Buffer
-	records uint64
-	crc     uint32
-}
-
-func newSnapshotReader(r io.Reader) *snapshotReader {
-	return &snapshotReader{r: bufio.NewReaderSize(r, 1<<16)}
-}
-
-func (r *snapshotReader) next() (*pb.SnapshotRecord, error) {
-	if err := r.frame(); err != nil {
-		return nil, err
-	}
-	return r.record()
-}
-
-// frame reads the next record into buf. At EOF, buf still holds the last record.
-func (r *snapshotReader) frame() error {
-	size, err := binary.ReadUvarint(r.r)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	if size > maxRecordBytes {
-		return fmt.Errorf("%w: invalid record size of %d bytes", ErrSnapshot, size)
-	}
-	// Grow the buffer incrementally, so that a corrupt length cannot cause a huge allocation.
-	r.buf.Reset()
-	if _, err := io.CopyN(&r.buf, r.r, int64(size)); err != nil {
-		return fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	r.crc = crc32c.Update(r.crc, binary.AppendUvarint(nil, size))
-	r.crc = crc32c.Update(r.crc, r.buf.Bytes())
-	r.records++
-	return nil
-}
-
-func (r *snapshotReader) record() (*pb.SnapshotRecord, error) {
-	rec := &pb.SnapshotRecord{}
-	if err := proto.Unmarshal(r.buf.Bytes(), rec); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	return rec, nil
-}
-
 // Verify checks a snapshot without building a state. Like Read, it fails if the snapshot is corrupt
 // or requires a newer release.
 func Verify(r io.Reader) error {
-	in := newSnapshotReader(r)
-	head, err := in.next()
+	in := recordio.NewReader(r)
+	head, err := in.Next()
 	if err != nil {
 		return err
 	}
 	if head.GetHeader() == nil {
-		return fmt.Errorf("%w: no header", ErrSnapshot)
+		return fmt.Errorf("%w: no header", recordio.ErrSnapshot)
 	}
 	if err := New().restore(head); err != nil {
 		return err
 	}
-	before := in.crc
-	for {
-		crc := in.crc
-		if err := in.frame(); errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-			break
-		} else if err != nil {
-			return err
-		}
-		before = crc
-	}
-	last, err := in.record()
-	if end := last.GetTrailer(); err != nil || end == nil || end.Crc != before || end.Records != in.records-1 {
-		return fmt.Errorf("%w: checksum or record count mismatch", ErrSnapshot)
-	}
-	return nil
+	return in.VerifyRest()
 }
 
 func (s *State) restore(rec *pb.SnapshotRecord) error {
 	switch b := rec.Body.(type) {
 	case *pb.SnapshotRecord_Header:
-		if b.Header.Version > CommandVersion {
-			return &NewerError{Index: b.Header.Index, Needs: b.Header.Version, Release: b.Header.Release}
+		if b.Header.Version > cmdversion.Newest {
+			return &cmdversion.NewerError{Index: b.Header.Index, Needs: b.Header.Version, Release: b.Header.Release}
 		}
 		s.version, s.release = b.Header.Version, b.Header.Release
 		s.Index, s.ClusterID, s.nextTableID = b.Header.Index, b.Header.ClusterId, b.Header.NextTableId
 	case *pb.SnapshotRecord_Entity:
 		return s.restoreEntity(b.Entity)
 	case *pb.SnapshotRecord_Setting:
-		s.settings.set(b.Setting.GetKey(), b.Setting.GetValue())
+		s.settings.Set(b.Setting.GetKey(), b.Setting.GetValue())
 	case *pb.SnapshotRecord_DeletedSegment:
-		s.deleted.set(b.DeletedSegment.GetName(), b.DeletedSegment)
+		s.deleted.Set(b.DeletedSegment.GetName(), b.DeletedSegment)
 	case *pb.SnapshotRecord_Writer:
-		s.writers.set(b.Writer.GetId(), b.Writer)
+		s.writers.Restore(b.Writer)
 	case *pb.SnapshotRecord_LockLease:
-		s.lockLeases.set(b.LockLease.GetId(), b.LockLease)
+		s.locks.Restore(b.LockLease)
 	case *pb.SnapshotRecord_WrittenKeys:
-		s.keys.set(blockKey(b.WrittenKeys.GetTableId(), b.WrittenKeys.GetFirstSeq()), b.WrittenKeys)
+		s.keys.Restore(b.WrittenKeys)
 	case *pb.SnapshotRecord_CommitRecords:
-		s.packed.set(indexKey(b.CommitRecords.GetFirst()), b.CommitRecords)
-	case *pb.SnapshotRecord_Usage:
-		return s.restoreUsage(b.Usage)
-	case *pb.SnapshotRecord_UsageMark:
-		s.usageMarks.set(b.UsageMark.GetSource(), b.UsageMark)
-	case *pb.SnapshotRecord_AuditHead:
-		s.auditHead = b.AuditHead
-	case *pb.SnapshotRecord_AuditBlock:
-		s.audit.set(indexKey(b.AuditBlock.GetLast()), b.AuditBlock)
-	case *pb.SnapshotRecord_AuditMark:
-		s.auditMarks.set(b.AuditMark.GetSource(), b.AuditMark)
+		s.commits.Restore(b.CommitRecords)
+	case *pb.SnapshotRecord_Usage, *pb.SnapshotRecord_UsageMark:
+		return s.usage.Restore(rec)
+	case *pb.SnapshotRecord_AuditHead, *pb.SnapshotRecord_AuditBlock, *pb.SnapshotRecord_AuditMark:
+		s.audit.Restore(rec)
 	case *pb.SnapshotRecord_Backup:
 		s.restoreBackup(b.Backup)
 	case *pb.SnapshotRecord_Part:
-		s.parts.set(partKey(b.Part.GetKey(), b.Part.GetNumber()), b.Part)
+		s.parts.Restore(b.Part)
 	case *pb.SnapshotRecord_Load:
-		s.setLoad(b.Load)
+		s.work.SetLoad(b.Load)
 	case *pb.SnapshotRecord_Answer:
-		s.results.set(b.Answer.GetKey(), b.Answer)
-		s.resultOrder.set(indexKey(b.Answer.GetIndex()), b.Answer.GetKey())
+		s.results.Restore(b.Answer)
 	default:
-		return fmt.Errorf("%w: a record of unknown kind", ErrSnapshot)
+		return fmt.Errorf("%w: a record of unknown kind", recordio.ErrSnapshot)
 	}
 	return nil
 }
@@ -346,39 +211,36 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 func (s *State) restoreEntity(c *pb.Change) error {
 	switch e := c.GetEntity().(type) {
 	case *pb.Change_User:
-		s.users.set(e.User.GetName(), e.User)
+		s.roles.Restore(e.User)
 	case *pb.Change_Instance:
-		s.instances.set(e.Instance.GetId(), e.Instance)
+		s.instances.Set(e.Instance.GetId(), e.Instance)
 	case *pb.Change_Schema:
-		s.schemas.set(e.Schema.GetName(), e.Schema)
+		s.schemas.Set(e.Schema.GetName(), e.Schema)
 	case *pb.Change_Table:
-		s.tables.set(tableKey(e.Table.GetId()), e.Table)
-		s.tableNames.set(nameKey(e.Table.GetName(), e.Table.GetType()), e.Table.GetId())
+		s.tables.Set(sortedmap.Key32(e.Table.GetId()), e.Table)
+		s.tableNames.Set(nameKey(e.Table.GetName(), e.Table.GetType()), e.Table.GetId())
 	case *pb.Change_TableVersion:
-		s.versions.set(versionKey(e.TableVersion), e.TableVersion)
+		s.versions.Set(versionKey(e.TableVersion), e.TableVersion)
 	case *pb.Change_Partition:
-		s.partitions.set(partitionKey(e.Partition.GetTableId(), e.Partition.GetId()), e.Partition)
+		s.partitions.Set(partitionKey(e.Partition.GetTableId(), e.Partition.GetId()), e.Partition)
 	case *pb.Change_Gap:
-		s.gaps.set(gapKey(e.Gap), e.Gap)
+		s.gaps.Set(gapKey(e.Gap), e.Gap)
 	case *pb.Change_History:
-		s.histories.set(tableKey(e.History.GetTableId()), e.History)
+		s.histories.Set(sortedmap.Key32(e.History.GetTableId()), e.History)
 	case *pb.Change_Segment:
-		if s.load == nil {
-			s.load = &segmentLoad{}
-		}
-		s.segments.load(s.load, e.Segment)
+		s.segments.Load(e.Segment)
 	case *pb.Change_WriteBlock:
-		s.blocks.set(blockKey(e.WriteBlock.GetTableId(), e.WriteBlock.GetFirstSeq()), e.WriteBlock)
+		s.blocks.Set(blockKey(e.WriteBlock.GetTableId(), e.WriteBlock.GetFirstSeq()), e.WriteBlock)
 	case *pb.Change_Job:
-		s.jobs.set(indexKey(e.Job.GetNumber()), e.Job)
+		s.work.RestoreJob(e.Job)
 	case *pb.Change_Object:
-		s.objects.set(tableKey(e.Object.GetId()), e.Object)
+		s.objects.Restore(e.Object)
 	case *pb.Change_Commit:
-		s.addCommit(e.Commit)
+		s.commits.Add(e.Commit)
 	case *pb.Change_CommitRun:
-		s.addRun(e.CommitRun)
+		s.commits.AddRun(e.CommitRun)
 	default:
-		return fmt.Errorf("%w: an entity of unknown kind", ErrSnapshot)
+		return fmt.Errorf("%w: an entity of unknown kind", recordio.ErrSnapshot)
 	}
 	return nil
 }
@@ -389,6 +251,22 @@ func Assemble(entities iter.Seq[*pb.Change]) (*State, error) {
 	return FromRecords(func(yield func(*pb.SnapshotRecord) bool) {
 		for c := range entities {
 			if !yield(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: c}}) {
+				return
+			}
+		}
+	})
+}
+
+// buildIndexes builds the derived state after a snapshot is read. It makes a single pass over the
+// segments, because every pass decodes the packed ones.
+func (s *State) buildIndexes() {
+	s.segments.FinishLoad()
+	s.totals.Rebuild(func(yield func(*pb.Segment) bool) {
+		for seg := range s.Segments() {
+			if seg.FileOf != "" {
+				s.addFileRefs(fileID(seg.Uri), 1)
+			}
+			if !yield(seg) {
 				return
 			}
 		}

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // A snapshot reads a table as of an earlier log index. To allow that, replaced, truncated and
@@ -11,7 +12,7 @@ import (
 
 // History returns the oldest readable point of a table, or nil if nothing has expired.
 func (s *State) History(tableID uint32) *pb.TableHistory {
-	h, _ := s.histories.get(tableKey(tableID))
+	h, _ := s.histories.Get(sortedmap.Key32(tableID))
 	return h
 }
 
@@ -24,7 +25,7 @@ func (t *tx) expireBefore(h *pb.TableHistory) {
 	if t.Table(h.TableId) == nil || t.History(h.TableId).GetFromIndex() >= h.FromIndex {
 		return
 	}
-	t.histories.set(tableKey(h.TableId), h)
+	t.histories.Set(sortedmap.Key32(h.TableId), h)
 	t.changed(historyEntity(h))
 }
 

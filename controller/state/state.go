@@ -8,12 +8,17 @@
 package state
 
 import (
-	"encoding/binary"
 	"iter"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/treemap"
+	"github.com/alluviumdb/alluvium/controller/state/accounting"
+	"github.com/alluviumdb/alluvium/controller/state/commitlog"
+	"github.com/alluviumdb/alluvium/controller/state/concurrency"
+	"github.com/alluviumdb/alluvium/controller/state/delivery"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state/segindex"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
 )
 
 // State is the state of the cluster after the log entry Index.
@@ -26,47 +31,38 @@ type State struct {
 	version     uint32 // highest applied command version
 	release     string // release that proposed that command
 	nextTableID uint32
-	schemas     table[*pb.Schema]
-	tables      table[*pb.Table] // by tableKey
-	tableNames  table[uint32]    // by nameKey
-	segments    segmentMap
-	load        *segmentLoad            // while the state is read
-	versions    table[*pb.TableVersion] // by partitionKey of table and version
-	partitions  table[*pb.Partition]    // by partitionKey
-	gaps        table[*pb.Gap]          // by gapKey: table, partition, generation, offset
-	instances   table[*pb.Instance]
-	users       table[*pb.User]
-	settings    table[string]
-	deleted     table[*pb.Segment]    // deep-store copies still to be deleted, by name
-	results     table[*pb.Answer]     // by idempotency key
-	resultOrder table[string]         // index -> idempotency key, oldest first
-	loads       table[*pb.Load]       // by indexKey of the id
-	loadKeys    table[uint64]         // by loadKey: the latest load of that key
-	jobs        table[*pb.Job]        // by indexKey of the number
-	held        table[Held]           // by tableKey and instance, table 0 for all
-	unsettled   table[struct{}]       // segment names; see Unsettled
-	blocks      table[*pb.WriteBlock] // committed ones, by blockKey
-	writers     table[*pb.Writer]
-	lockLeases  table[*pb.LockLease]     // by id
-	keys        table[*pb.WrittenKeys]   // key hashes of recent commits, by blockKey
-	histories   table[*pb.TableHistory]  // by tableKey
-	objects     table[*pb.SQLObject]     // by tableKey of the id
-	commits     table[*pb.Commit]        // unarchived commits, by indexKey of the number
-	runs        table[*pb.CommitRun]     // archived commits, by indexKey of the last number
-	packed      table[*pb.CommitRecords] // inline records of runs, by indexKey of the first number
-	head        uint64                   // latest commit number, or 0
-	tokens      table[uint64]            // idempotency token -> commit number
-	backups     table[*pb.Backup]        // by name
-	fileRefs    table[int]               // reference counts, excluding the owner, by indexKey of fileID
-	parts       table[*pb.CommandPart]   // by partKey
-	touched     table[uint64]            // the latest commit of each temporal table, by tableKey
 
-	usage      [usageSpans]table[*pb.UsageRow] // by span and usageKey
-	usageMarks table[*pb.UsageMark]            // by source
+	// Tables and their contents. Most commands change several of these together.
+	schemas    sortedmap.Map[*pb.Schema]       // by name
+	tables     sortedmap.Map[*pb.Table]        // by ID
+	tableNames sortedmap.Map[uint32]           // by nameKey
+	versions   sortedmap.Map[*pb.TableVersion] // by versionKey
+	histories  sortedmap.Map[*pb.TableHistory] // by table ID
+	partitions sortedmap.Map[*pb.Partition]    // by partitionKey
+	gaps       sortedmap.Map[*pb.Gap]          // by gapKey
+	blocks     sortedmap.Map[*pb.WriteBlock]   // committed blocks, by blockKey
+	deleted    sortedmap.Map[*pb.Segment]      // deep store files still to be deleted, by name
+	backups    sortedmap.Map[*pb.Backup]       // by name
+	fileRefs   sortedmap.Map[int]              // reference counts, excluding the owner, by fileID
 
-	audit      table[*pb.AuditBlock] // by indexKey of the last entry
-	auditMarks table[*pb.UsageMark]  // by source
-	auditHead  *pb.AuditHead         // nil before the first entry
+	instances sortedmap.Map[*pb.Instance] // by ID
+	settings  sortedmap.Map[string]
+
+	// Components. Each is a persistent value whose zero value is empty, so copying the State isolates
+	// a command's changes, and discarding the copy rolls them back.
+	segments segindex.Map
+	totals   segindex.Totals
+	commits  commitlog.Log
+	work     jobstate.Tracker
+	roles    sqlcatalog.Roles
+	objects  sqlcatalog.Objects
+	locks    concurrency.Locks
+	keys     concurrency.RecentKeys
+	results  delivery.Results
+	writers  delivery.Writers
+	parts    delivery.Parts
+	usage    accounting.Usage
+	audit    accounting.AuditLog
 }
 
 // New returns the state before the first command.
@@ -74,161 +70,146 @@ func New() *State {
 	return &State{nextTableID: 1}
 }
 
-// stringKey adapts a string to treemap.Key.
-type stringKey string
-
-// Compare implements treemap.Key.
-func (t stringKey) Compare(o stringKey) int { return strings.Compare(string(t), string(o)) }
-
-// table is a persistent sorted map with string keys. The zero value is empty.
-//
-// The values are stored as interfaces so that all tables share one instantiation of treemap.Map.
-// The compiler repeats every instantiation that State refers to in each package that imports
-// State, which made these packages several times more expensive to compile.
-type table[V any] struct {
-	m treemap.Map[stringKey, any]
-}
-
-func (t table[V]) get(key string) (v V, ok bool) {
-	if stored, ok := t.m.Get(stringKey(key)); ok {
-		return stored.(V), true
-	}
-	return v, false
-}
-
-func (t table[V]) len() int { return t.m.Len() }
-
-func (t *table[V]) set(key string, v V) { t.m = t.m.Set(stringKey(key), v) }
-
-func (t *table[V]) delete(key string) { t.m = t.m.Delete(stringKey(key)) }
-
-// from iterates in key order over the entries whose key is at least start.
-func (t table[V]) from(start string) iter.Seq2[string, V] {
-	return func(yield func(string, V) bool) {
-		t.m.From(stringKey(start))(func(k stringKey, v any) bool { return yield(string(k), v.(V)) })
-	}
-}
-
-// all iterates in key order over the entries whose key has the prefix.
-func (t table[V]) all(prefix string) iter.Seq2[string, V] {
-	return func(yield func(string, V) bool) {
-		for k, v := range t.from(prefix) {
-			if !strings.HasPrefix(k, prefix) || !yield(k, v) {
-				return
-			}
-		}
-	}
-}
-
-func (t table[V]) values(prefix string) iter.Seq[V] {
-	return func(yield func(V) bool) {
-		for _, v := range t.all(prefix) {
-			if !yield(v) {
-				return
-			}
-		}
-	}
-}
-
-// Keys are big-endian, so that their byte order is the numbers' order.
-
-func tableKey(id uint32) string { return string(binary.BigEndian.AppendUint32(nil, id)) }
-
 func partitionKey(tableID, partition uint32) string {
-	return tableKey(tableID) + tableKey(partition)
+	return sortedmap.Key32(tableID) + sortedmap.Key32(partition)
 }
 
 func gapKey(g *pb.Gap) string {
-	return partitionKey(g.TableId, g.Partition) + tableKey(g.Generation) + string(g.ToOffset)
+	return partitionKey(g.TableId, g.Partition) + sortedmap.Key32(g.Generation) + string(g.ToOffset)
 }
-
-func indexKey(index uint64) string { return string(binary.BigEndian.AppendUint64(nil, index)) }
 
 // Table returns the table with that id, nil if there is none.
 func (s *State) Table(id uint32) *pb.Table {
-	t, _ := s.tables.get(tableKey(id))
+	t, _ := s.tables.Get(sortedmap.Key32(id))
 	return t
 }
 
 // Tables iterates over the tables by id.
-func (s *State) Tables() iter.Seq[*pb.Table] { return s.tables.values("") }
+func (s *State) Tables() iter.Seq[*pb.Table] { return s.tables.Values("") }
 
 // NumTables returns the number of tables.
-func (s *State) NumTables() int { return s.tables.len() }
+func (s *State) NumTables() int { return s.tables.Len() }
 
 // Schema returns the schema with that name, nil if there is none.
 func (s *State) Schema(name string) *pb.Schema {
-	v, _ := s.schemas.get(name)
+	v, _ := s.schemas.Get(name)
 	return v
 }
 
 // Schemas iterates over the schemas by name.
-func (s *State) Schemas() iter.Seq[*pb.Schema] { return s.schemas.values("") }
+func (s *State) Schemas() iter.Seq[*pb.Schema] { return s.schemas.Values("") }
 
 // Segment returns the segment with that name, nil if there is none.
 func (s *State) Segment(name string) *pb.Segment {
-	return s.segments.get(name)
+	return s.segments.Get(name)
 }
 
 // Segments iterates over all segments by table, partition and sequence.
-func (s *State) Segments() iter.Seq[*pb.Segment] {
-	return s.segments.from(position{}, func(position) bool { return true })
-}
+func (s *State) Segments() iter.Seq[*pb.Segment] { return s.segments.All() }
 
 // NumSegments returns the number of segments.
-func (s *State) NumSegments() int { return s.segments.len() }
+func (s *State) NumSegments() int { return s.segments.Len() }
 
 // TableSegments iterates over a table's segments by partition and sequence.
-func (s *State) TableSegments(tableID uint32) iter.Seq[*pb.Segment] {
-	return s.segments.from(position{table: tableID}, func(at position) bool { return at.table == tableID })
-}
+func (s *State) TableSegments(tableID uint32) iter.Seq[*pb.Segment] { return s.segments.Table(tableID) }
 
 // PartitionSegments iterates over a partition's segments by sequence.
 func (s *State) PartitionSegments(tableID, partition uint32) iter.Seq[*pb.Segment] {
-	return s.segments.from(position{table: tableID, partition: partition}, func(at position) bool { return at.table == tableID && at.partition == partition })
+	return s.segments.Partition(tableID, partition)
 }
 
 // Partition returns a partition, nil if it is not known.
 func (s *State) Partition(tableID, id uint32) *pb.Partition {
-	v, _ := s.partitions.get(partitionKey(tableID, id))
+	v, _ := s.partitions.Get(partitionKey(tableID, id))
 	return v
 }
 
 // TablePartitions iterates over a table's partitions by id.
 func (s *State) TablePartitions(tableID uint32) iter.Seq[*pb.Partition] {
-	return s.partitions.values(tableKey(tableID))
+	return s.partitions.Values(sortedmap.Key32(tableID))
 }
 
 // Gaps iterates over all gaps by table, partition and offset.
-func (s *State) Gaps() iter.Seq[*pb.Gap] { return s.gaps.values("") }
+func (s *State) Gaps() iter.Seq[*pb.Gap] { return s.gaps.Values("") }
 
 // Instance returns the instance with that id, nil if there is none.
 func (s *State) Instance(id string) *pb.Instance {
-	v, _ := s.instances.get(id)
+	v, _ := s.instances.Get(id)
 	return v
 }
 
 // Instances iterates over the instances by id.
-func (s *State) Instances() iter.Seq[*pb.Instance] { return s.instances.values("") }
+func (s *State) Instances() iter.Seq[*pb.Instance] { return s.instances.Values("") }
 
 // User returns the user with that name, nil if there is none.
-func (s *State) User(name string) *pb.User {
-	v, _ := s.users.get(name)
-	return v
-}
+func (s *State) User(name string) *pb.User { return s.roles.Get(name) }
 
 // Users iterates over the users by name.
-func (s *State) Users() iter.Seq[*pb.User] { return s.users.values("") }
+func (s *State) Users() iter.Seq[*pb.User] { return s.roles.All() }
 
 // Setting returns a cluster setting, "" if it is not set.
 func (s *State) Setting(key string) string {
-	v, _ := s.settings.get(key)
+	v, _ := s.settings.Get(key)
 	return v
 }
 
 // Settings iterates over the cluster settings by key.
-func (s *State) Settings() iter.Seq2[string, string] { return s.settings.all("") }
+func (s *State) Settings() iter.Seq2[string, string] { return s.settings.All("") }
 
 // Deleted iterates over the deleted segments whose deep-store copy is still to
 // be deleted.
-func (s *State) Deleted() iter.Seq[*pb.Segment] { return s.deleted.values("") }
+func (s *State) Deleted() iter.Seq[*pb.Segment] { return s.deleted.Values("") }
+
+// SegmentsOf iterates over the segments that an instance holds, without scanning others.
+func (s *State) SegmentsOf(instance string) iter.Seq[*pb.Segment] { return s.segments.Of(instance) }
+
+// RetiredSegments iterates over the replaced, truncated and deleted segments that are retained for
+// snapshots.
+func (s *State) RetiredSegments() iter.Seq[*pb.Segment] { return s.segments.Retired() }
+
+// ChangedSegments yields the old and new version, nil if absent, of each segment that changed since
+// before. Its cost depends on the size of the change, not of the state.
+func (s *State) ChangedSegments(before *State) iter.Seq2[*pb.Segment, *pb.Segment] {
+	return s.segments.ChangedSegments(&before.segments)
+}
+
+// ChangedTables returns the sorted IDs of the tables with ChangedSegments.
+func (s *State) ChangedTables(before *State) (ids []uint32) {
+	return s.segments.ChangedTables(&before.segments)
+}
+
+// Held returns an instance's totals for a table, or for all tables if tableID is 0. They are
+// maintained incrementally, so that placement need not scan segments.
+func (s *State) Held(tableID uint32, instance string) segindex.Held {
+	return s.totals.Held(tableID, instance)
+}
+
+// Holds iterates over a table's totals per instance, in ID order.
+func (s *State) Holds(tableID uint32) iter.Seq2[string, segindex.Held] {
+	return s.totals.Holds(tableID)
+}
+
+// Unsettled iterates over the segments that are moving, have no replica, or are served by only some
+// of their replicas.
+func (s *State) Unsettled() iter.Seq[*pb.Segment] { return s.totals.Unsettled(&s.segments) }
+
+// NumUnsettled returns how many Unsettled yields.
+func (s *State) NumUnsettled() int { return s.totals.NumUnsettled() }
+
+// CommitLog returns a copy of the commit log of the temporal tables.
+func (s *State) CommitLog() *commitlog.Log {
+	c := s.commits
+	return &c
+}
+
+// AuditLog returns a copy of the audit log.
+func (s *State) AuditLog() *accounting.AuditLog {
+	c := s.audit
+	return &c
+}
+
+// Usage returns a copy of the usage totals.
+func (s *State) Usage() *accounting.Usage {
+	c := s.usage
+	return &c
+}

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"iter"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +14,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/delivery"
+	"github.com/alluviumdb/alluvium/controller/state/recordio"
 )
 
 // machine applies commands one after the other.
@@ -33,7 +38,7 @@ func (m *machine) apply(cmd *pb.Command) *Result {
 		cmd.TimeMicros = int64(m.index) * 1_000_000
 	}
 	if cmd.Version == 0 {
-		SetVersion(cmd, CommandVersion)
+		cmdversion.Set(cmd, cmdversion.Newest)
 	}
 	next, res := m.st.Apply(m.index, cmd)
 	if next.Index != m.index {
@@ -231,11 +236,11 @@ func TestIdempotencyKey(t *testing.T) {
 	if res := m.apply(other); res.Code != 409 {
 		t.Errorf("a refusal again: %+v", res)
 	}
-	for i := range maxCachedResults {
+	for i := range delivery.MaxResults {
 		m.must(&pb.Command{Key: fmt.Sprint("n", i), Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "x", Value: "1"}}})
 	}
-	if m.st.results.len() != maxCachedResults || m.st.resultOrder.len() != maxCachedResults {
-		t.Errorf("%d answers, %d in order", m.st.results.len(), m.st.resultOrder.len())
+	if countRecords(m.st.results.Snapshot) != delivery.MaxResults {
+		t.Errorf("%d answers", countRecords(m.st.results.Snapshot))
 	}
 }
 
@@ -604,7 +609,7 @@ func TestSnapshotDamage(t *testing.T) {
 		}
 	}
 	for i := range len(good) {
-		if _, err := Read(bytes.NewReader(good[:i])); !errors.Is(err, ErrSnapshot) {
+		if _, err := Read(bytes.NewReader(good[:i])); !errors.Is(err, recordio.ErrSnapshot) {
 			t.Errorf("cut at %d: %v", i, err)
 		}
 	}
@@ -658,3 +663,17 @@ func FuzzReadSnapshot(f *testing.F) {
 		}
 	})
 }
+
+func TestNewerSnapshot(t *testing.T) {
+	s := New()
+	s, _ = s.Apply(7, &pb.Command{Version: cmdversion.Newest + 1, Release: "9.9", Body: &pb.Command_Bootstrap{
+		Bootstrap: &pb.Bootstrap{ClusterId: "c"}}})
+	s, _ = s.Apply(8, &pb.Command{Version: 1, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a", Value: "b"}}})
+	_, err := Read(bytes.NewReader(snapshotOf(t, s)))
+	var newer *cmdversion.NewerError
+	if !errors.As(err, &newer) || newer.Needs != cmdversion.Newest+1 || newer.Release != "9.9" || newer.Index != 8 {
+		t.Errorf("reading a newer snapshot: %v", err)
+	}
+}
+
+func countRecords(records iter.Seq[*pb.SnapshotRecord]) int { return len(slices.Collect(records)) }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // Transactional stream ingestion lets a temporal or upsert table take both SQL writes and a stream.
@@ -23,18 +24,18 @@ func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, ranges []*pb.FedRang
 		return nil
 	}
 	if !tab.Temporal && !t.hasWritePartition(tab) {
-		return invalid("table %q does not use transactional stream ingestion", tab.Name)
+		return apierr.Invalid("table %q does not use transactional stream ingestion", tab.Name)
 	}
 	p.Fed = slices.Clone(p.Fed)
 	for _, r := range ranges {
 		at := slices.IndexFunc(p.Fed, func(f *pb.FedPartition) bool { return f.Partition == r.To.GetPartition() })
 		switch {
 		case r.To == nil:
-			return invalid("a stream range of table %q has no end offset", tab.Name)
+			return apierr.Invalid("a stream range of table %q has no end offset", tab.Name)
 		case at < 0 && r.From == nil:
 			p.Fed = append(p.Fed, r.To)
 		case at < 0 || r.From == nil || !bytes.Equal(p.Fed[at].Offset, r.From.Offset) || p.Fed[at].Stream != r.From.Stream:
-			return conflict("partition %d of table %q is committed up to offset %s, but the new records start at offset %s",
+			return apierr.Conflict("partition %d of table %q is committed up to offset %s, but the new records start at offset %s",
 				r.To.Partition, tab.Name, offsetText(p.Fed, at), r.From.GetOffsetText())
 		default:
 			p.Fed[at] = r.To

@@ -6,6 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // Offsets are ordered only within one stream. When a stream is re-created under the same name, each
@@ -126,7 +128,7 @@ func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
 			since = p.Stop.TimeMicros
 		}
 		p.Stop = &pb.PartitionStop{Segment: seg.Name, Reason: r.Reason, TimeMicros: since}
-		if t.cmd.Version >= withReplicas {
+		if t.cmd.Version >= cmdversion.WithReplicas {
 			p.Stop.Instance = r.InstanceId
 		}
 	}
@@ -138,7 +140,7 @@ func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
 func (t *tx) resumePartitions(c *pb.ResumePartitions) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	if tab == nil {
-		return nil, notFound("table with id %d does not exist", c.TableId)
+		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
 	}
 	for _, p := range slices.Collect(t.TablePartitions(tab.Id)) {
 		if p.Stop == nil || len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p.Id) {

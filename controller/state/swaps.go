@@ -11,6 +11,10 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
 
 // Tasks rewrite segments. A task is a job whose parameters list its subtasks, and each attempt at a
@@ -20,32 +24,18 @@ import (
 // A subtask is reassigned only after its attempt is aborted, which fences the old worker.
 
 // JobLoads iterates over a job's subtask attempts, oldest first.
-func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] {
-	return func(yield func(*pb.Load) bool) {
-		for _, l := range s.loads.from(indexKey(job)) {
-			if l.Job == job && !yield(l) {
-				return
-			}
-		}
-	}
-}
-
-// JobByNumber returns the job with that number, nil if there is none.
-func (s *State) JobByNumber(number uint64) *pb.Job {
-	j, _ := s.jobs.get(indexKey(number))
-	return j
-}
+func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] { return s.work.JobLoads(job) }
 
 // beginSwap opens an attempt at a subtask. It is idempotent per worker.
 func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	job := t.JobByNumber(c.Job)
 	switch {
 	case job.GetStatus() != pb.JobStatus_JOB_RUNNING:
-		return nil, conflict("job %d is not running", c.Job)
+		return nil, apierr.Conflict("job %d is not running", c.Job)
 	case c.Worker == "":
-		return nil, invalid("the subtask attempt does not name a worker")
+		return nil, apierr.Invalid("the subtask attempt does not name a worker")
 	case c.TableId != 0 && t.Table(c.TableId) == nil:
-		return nil, notFound("table with id %d does not exist", c.TableId)
+		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
 	}
 	for l := range t.JobLoads(c.Job) {
 		switch {
@@ -53,7 +43,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 		case l.Status == pb.LoadStatus_LOAD_OPEN && l.Worker == c.Worker:
 			return l, nil
 		default:
-			return nil, conflict("subtask %d of job %s is complete or assigned to %s", c.Unit, job.Id, l.Worker)
+			return nil, apierr.Conflict("subtask %d of job %s is complete or assigned to %s", c.Unit, job.Id, l.Worker)
 		}
 	}
 	l := &pb.Load{
@@ -65,7 +55,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	if _, err := t.swapInputs(l); err != nil {
 		return nil, err
 	}
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return l, nil
 }
 
@@ -73,7 +63,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 	for _, name := range l.Reads {
 		if !clusterstate.Visible(s.Segment(name)) || s.Segment(name) == nil {
-			return nil, conflict("segment %s was deleted or replaced concurrently", name)
+			return nil, apierr.Conflict("segment %s was deleted or replaced concurrently", name)
 		}
 	}
 	var out []*pb.Segment
@@ -81,16 +71,16 @@ func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 		seg := s.Segment(name)
 		switch {
 		case seg == nil || !clusterstate.Visible(seg):
-			return nil, conflict("segment %s was deleted or replaced concurrently", name)
+			return nil, apierr.Conflict("segment %s was deleted or replaced concurrently", name)
 		case seg.TableId != l.TableId:
-			return nil, invalid("segment %s belongs to another table", name)
+			return nil, apierr.Invalid("segment %s belongs to another table", name)
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
-			return nil, conflict("segment %s is not in the deep store yet", name)
+			return nil, apierr.Conflict("segment %s is not in the deep store yet", name)
 		case clusterstate.DeadIndex(seg) > l.Id:
-			return nil, conflict("rows of segment %s were deleted concurrently", name)
+			return nil, apierr.Conflict("rows of segment %s were deleted concurrently", name)
 		}
 		if other := s.rereading(seg.TableId, seg.Partition); other != 0 {
-			return nil, conflict("partition %d is being re-ingested by load %d", seg.Partition, other)
+			return nil, apierr.Conflict("partition %d is being re-ingested by load %d", seg.Partition, other)
 		}
 		out = append(out, seg)
 	}
@@ -104,7 +94,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	case err != nil:
 		return nil, err
 	case l.Mode != pb.LoadMode_LOAD_SWAP:
-		return nil, conflict("load %d does not belong to a task", l.Id)
+		return nil, apierr.Conflict("load %d does not belong to a task", l.Id)
 	case l.Built:
 		return l, nil
 	}
@@ -115,23 +105,23 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 		return nil, err
 	}
 	forgets, _ := t.removesHistory(l)
-	if err := checkRowsPreserved(t.Table(l.TableId), forgets && t.cmd.Version >= withHorizons, old, c.Segments); err != nil {
+	if err := checkRowsPreserved(t.Table(l.TableId), forgets && t.cmd.Version >= cmdversion.WithHorizons, old, c.Segments); err != nil {
 		return nil, err
 	}
 	for _, in := range c.Segments {
 		switch {
 		case in.GetName() == "" || in.GetUri() == "":
-			return nil, invalid("a new segment has no name or no deep store location")
+			return nil, apierr.Invalid("a new segment has no name or no deep store location")
 		case l.TableId == 0:
-			return nil, invalid("segment %s: the task has no table", in.Name)
+			return nil, apierr.Invalid("segment %s: the task has no table", in.Name)
 		case t.Segment(in.Name) != nil:
-			return nil, conflict("segment %s already exists", in.Name)
+			return nil, apierr.Conflict("segment %s already exists", in.Name)
 		}
 		t.setSegment(t.swapOutput(l, in, old))
 		l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+in.Rows, l.Bytes+in.Bytes
 	}
 	l.Built, l.Result, l.TouchedMicros = true, c.Result, t.cmd.TimeMicros
-	t.setLoad(l)
+	t.work.SetLoad(l)
 	return l, nil
 }
 
@@ -186,11 +176,11 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 	}
 	switch {
 	case dropped != 0 && tab.GetTemporal() && !forgets:
-		return invalid("table %q is temporal, so its new segments must contain all rows of the segments that they replace", tab.Name)
+		return apierr.Invalid("table %q is temporal, so its new segments must contain all rows of the segments that they replace", tab.Name)
 	case was != is:
-		return invalid("the new segments cover %d rows, but the old ones cover %d", is, was)
+		return apierr.Invalid("the new segments cover %d rows, but the old ones cover %d", is, was)
 	case dropped == 0 && known && len(versions) == 1 && wasSum != isSum:
-		return invalid("the rows of the new segments differ from the old ones: checksum is %x, expected %x", isSum, wasSum)
+		return apierr.Invalid("the rows of the new segments differ from the old ones: checksum is %x, expected %x", isSum, wasSum)
 	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return clusterstate.InPlace(tab.GetType(), s) }):
 		return nil
 	}
@@ -199,29 +189,28 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 
 // checkRangesPreserved checks that each new segment of a stream covers a run of old ones.
 func checkRangesPreserved(old, made []*pb.Segment) error {
-	byPlace := func(a, b *pb.Segment) int { return positionOf(a).compare(positionOf(b)) }
-	old, made = slices.SortedFunc(slices.Values(old), byPlace), slices.SortedFunc(slices.Values(made), byPlace)
+	old, made = slices.SortedFunc(slices.Values(old), segindex.Compare), slices.SortedFunc(slices.Values(made), segindex.Compare)
 	for _, s := range made {
 		n := slices.IndexFunc(old, func(o *pb.Segment) bool {
 			return clusterstate.LastSequence(o) == clusterstate.LastSequence(s) && o.Partition == s.Partition
 		})
 		if n < 0 {
-			return invalid("cannot replace segments: the last sequence number of new segment %s does not match that of any old segment in its partition", s.Name)
+			return apierr.Invalid("cannot replace segments: the last sequence number of new segment %s does not match that of any old segment in its partition", s.Name)
 		}
 		first, last := old[0], old[n]
 		if s.Partition != first.Partition || s.Sequence != first.Sequence || s.FirstSeq != first.FirstSeq || s.Generation != first.Generation ||
 			!bytes.Equal(s.StartOffset, first.StartOffset) || !bytes.Equal(s.EndOffset, last.EndOffset) {
-			return invalid("segment %s does not cover the same offsets and rows as segments %s to %s, which it replaces", s.Name, first.Name, last.Name)
+			return apierr.Invalid("segment %s does not cover the same offsets and rows as segments %s to %s, which it replaces", s.Name, first.Name, last.Name)
 		}
 		for i, o := range old[:n] {
 			if next := old[i+1]; !Contiguous(o, next) {
-				return invalid("segment %s replaces segments %s and %s, which are not consecutive", s.Name, o.Name, next.Name)
+				return apierr.Invalid("segment %s replaces segments %s and %s, which are not consecutive", s.Name, o.Name, next.Name)
 			}
 		}
 		old = old[n+1:]
 	}
 	if len(old) > 0 {
-		return invalid("no new segment covers %s", old[0].Name)
+		return apierr.Invalid("no new segment covers %s", old[0].Name)
 	}
 	return nil
 }
@@ -237,10 +226,10 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	for _, m := range marks {
 		tab := t.Table(m.TableId)
 		if tab == nil {
-			return notFound("table with id %d does not exist", m.TableId)
+			return apierr.NotFound("table with id %d does not exist", m.TableId)
 		}
 		if m.Type == "" {
-			return invalid("the watermark has no task type")
+			return apierr.Invalid("the watermark has no task type")
 		}
 		tab = clone(tab)
 		if m.Value == "" {
@@ -256,25 +245,16 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	return nil
 }
 
-// dropSwaps deletes a finished job's attempts that have been cleaned up.
-func (t *tx) dropSwaps(j *pb.Job) {
-	for _, l := range slices.Collect(t.JobLoads(j.Number)) {
-		if l.Tidied {
-			t.dropLoad(l)
-		}
-	}
-}
-
 // checkSwapReady fails unless the attempt's job is running and its output is staged.
 func (t *tx) checkSwapReady(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_SWAP {
 		return nil
 	}
 	if job := t.JobByNumber(l.Job); job.GetStatus() != pb.JobStatus_JOB_RUNNING {
-		return conflict("load %d belongs to a job that is not running (status %s)", l.Id, JobStatusName(job.GetStatus()))
+		return apierr.Conflict("load %d belongs to a job that is not running (status %s)", l.Id, jobstate.JobStatusName(job.GetStatus()))
 	}
 	if !l.Built {
-		return conflict("load %d is still in progress", l.Id)
+		return apierr.Conflict("load %d is still in progress", l.Id)
 	}
 	return nil
 }

@@ -9,6 +9,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // maxVersions limits the version history of a table.
@@ -22,12 +25,12 @@ func versionChange(v *pb.TableVersion) *pb.Change {
 
 // TableVersions iterates over a table's retained definitions, oldest first.
 func (s *State) TableVersions(tableID uint32) iter.Seq[*pb.TableVersion] {
-	return s.versions.values(tableKey(tableID))
+	return s.versions.Values(sortedmap.Key32(tableID))
 }
 
 // TableVersion returns a definition that a table had, nil if it is not known.
 func (s *State) TableVersion(tableID, version uint32) *pb.TableVersion {
-	v, _ := s.versions.get(partitionKey(tableID, version))
+	v, _ := s.versions.Get(partitionKey(tableID, version))
 	return v
 }
 
@@ -42,7 +45,7 @@ func (t *tx) define(tab *pb.Table, change string) {
 			t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: t.written(tab.Id), EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion})
 		}
 	}
-	if t.cmd.Version < withReplicas {
+	if t.cmd.Version < cmdversion.WithReplicas {
 		return
 	}
 	if old != nil && t.TableVersion(old.Id, old.Version) == nil {
@@ -63,12 +66,12 @@ func (t *tx) firstVersion(tableID uint32) *pb.TableVersion {
 
 func (t *tx) setVersion(v *pb.TableVersion, tab *pb.Table) {
 	v.TableId, v.SchemaVersion, v.SchemaJson, v.ConfigJson = tab.Id, tab.SchemaVersion, tab.SchemaJson, tab.ConfigJson
-	t.versions.set(versionKey(v), v)
+	t.versions.Set(versionKey(v), v)
 	t.changed(versionChange(v))
 }
 
 func (t *tx) dropVersion(v *pb.TableVersion) {
-	t.versions.delete(versionKey(v))
+	t.versions.Delete(versionKey(v))
 	c := versionChange(v)
 	c.Deleted = true
 	t.changed(c)
@@ -88,7 +91,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	case err != nil:
 		return nil, err
 	case len(c.SchemaJson) > 0 && len(c.Columns) == 0 && c.Name == "":
-		return nil, invalid("the schema has no columns")
+		return nil, apierr.Invalid("the schema has no columns")
 	}
 	if err := t.checkRename(old, c); err != nil {
 		return nil, err
@@ -111,7 +114,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	if len(c.ConfigJson) > 0 {
 		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
 	}
-	if c.Proved && t.cmd.Version >= withLoadAborts {
+	if c.Proved && t.cmd.Version >= cmdversion.WithLoadAborts {
 		if err := t.abortFileLoads(tab.Id, "ALTER TABLE rewrote or validated the rows of the table during the load"); err != nil {
 			return nil, err
 		}
@@ -142,9 +145,9 @@ func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
 	other := t.OtherHalf(tab)
 	switch {
 	case c.Other != nil && other == nil:
-		return conflict("table %s_%s is not part of a hybrid table", tab.Name, tab.Type)
+		return apierr.Conflict("table %s_%s is not part of a hybrid table", tab.Name, tab.Type)
 	case c.Other != nil && c.Other.ExpectedVersion != other.Version:
-		return conflict("table %s_%s was modified concurrently (version %d, expected %d)", other.Name, other.Type, other.Version, c.Other.ExpectedVersion)
+		return apierr.Conflict("table %s_%s was modified concurrently (version %d, expected %d)", other.Name, other.Type, other.Version, c.Other.ExpectedVersion)
 	case other == nil || len(c.SchemaJson) == 0 && len(c.Other.GetConfigJson()) == 0:
 		return nil
 	}
@@ -184,7 +187,7 @@ func knownColumns(tab *pb.Table, c *pb.ChangeTable) (map[string]uint32, error) {
 			}
 		}
 		if out[next] == 0 {
-			return nil, notFound("table %q has no column %q to rename", tab.Name, old)
+			return nil, apierr.NotFound("table %q has no column %q to rename", tab.Name, old)
 		}
 	}
 	return out, nil
@@ -196,7 +199,7 @@ func (t *tx) batch(c *pb.Batch) (proto.Message, error) {
 	defer func() { t.cmd = outer }()
 	for _, part := range c.Commands {
 		if part.GetBatch() != nil {
-			return nil, invalid("batches cannot be nested")
+			return nil, apierr.Invalid("batches cannot be nested")
 		}
 		t.cmd = clone(part)
 		t.cmd.User, t.cmd.TimeMicros = outer.User, outer.TimeMicros

@@ -73,7 +73,7 @@ func TestChangeTable(t *testing.T) {
 		t.Errorf("%d versions are kept", n)
 	}
 	m.must(deleteTable("t"))
-	if n := m.st.versions.len(); n != 0 {
+	if n := m.st.versions.Len(); n != 0 {
 		t.Errorf("%d versions of a deleted table", n)
 	}
 }

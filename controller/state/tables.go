@@ -8,6 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
@@ -16,16 +19,16 @@ import (
 func (t *tx) putSchema(c *pb.PutSchema) (proto.Message, error) {
 	in := c.Schema
 	if in.GetName() == "" || len(c.Columns) == 0 {
-		return nil, invalid("the schema has no name or no columns")
+		return nil, apierr.Invalid("the schema has no name or no columns")
 	}
 	old := t.Schema(in.Name)
 	switch {
 	case old == nil && c.ExpectedVersion != 0:
-		return nil, conflict("schema %q was deleted concurrently", in.Name)
+		return nil, apierr.Conflict("schema %q was deleted concurrently", in.Name)
 	case old != nil && c.Create:
-		return nil, conflict("schema %q already exists", in.Name)
+		return nil, apierr.Conflict("schema %q already exists", in.Name)
 	case old != nil && c.ExpectedVersion != 0 && c.ExpectedVersion != old.Version:
-		return nil, conflict("schema %q was modified concurrently (version %d, expected %d)", in.Name, old.Version, c.ExpectedVersion)
+		return nil, apierr.Conflict("schema %q was modified concurrently (version %d, expected %d)", in.Name, old.Version, c.ExpectedVersion)
 	}
 	next := &pb.Schema{Name: in.Name, Version: old.GetVersion() + 1, Json: in.Json}
 	t.setSchema(next)
@@ -47,7 +50,7 @@ func (s *State) schemaUsers(name string) []*pb.Table {
 // IDs of renamed or restored columns.
 func (t *tx) changeSchema(tab *pb.Table, json []byte, columns []string, known map[string]uint32) {
 	old := &pb.Schema{Name: tab.Name, Version: tab.SchemaVersion, Json: tab.SchemaJson}
-	if t.cmd.Version >= withReplicas {
+	if t.cmd.Version >= cmdversion.WithReplicas {
 		old.ColumnIds = tab.ColumnIds
 	}
 	tab.SchemaHistory = append(tab.SchemaHistory, old)
@@ -80,12 +83,12 @@ func bindColumns(tab *pb.Table, columns []string, known map[string]uint32) {
 func (t *tx) deleteSchema(c *pb.DeleteSchema) (proto.Message, error) {
 	old := t.Schema(c.Name)
 	if old == nil {
-		return nil, notFound("schema %q does not exist", c.Name)
+		return nil, apierr.NotFound("schema %q does not exist", c.Name)
 	}
 	for _, tab := range t.schemaUsers(c.Name) {
-		return nil, conflict("schema %q is used by table %s_%s", c.Name, tab.Name, tab.Type)
+		return nil, apierr.Conflict("schema %q is used by table %s_%s", c.Name, tab.Name, tab.Type)
 	}
-	t.schemas.delete(c.Name)
+	t.schemas.Delete(c.Name)
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Schema{Schema: old}})
 	return nil, nil
 }
@@ -95,31 +98,31 @@ func (t *tx) deleteSchema(c *pb.DeleteSchema) (proto.Message, error) {
 func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	in := c.Table
 	if in.GetName() == "" || len(c.Columns) == 0 {
-		return nil, invalid("the table has no name or no columns")
+		return nil, apierr.Invalid("the table has no name or no columns")
 	}
-	if t.cmd.Owner != "" && !t.hasRole(t.cmd.Owner) {
-		return nil, notFound("role %q does not exist", t.cmd.Owner)
+	if t.cmd.Owner != "" && !t.roles.Exists(t.cmd.Owner) {
+		return nil, apierr.NotFound("role %q does not exist", t.cmd.Owner)
 	}
 	other, err := t.checkTableName(in)
 	if err != nil {
 		return nil, err
 	}
 	if other == nil {
-		if err := t.checkRelationName(in.Name, 0); err != nil {
+		if err := t.objects.CheckRelationName(in.Name, 0); err != nil {
 			return nil, err
 		}
 	}
 	sch := t.Schema(in.Name)
 	switch {
 	case other != nil && c.Schema != nil && string(sch.GetJson()) != string(c.Schema.Json):
-		return nil, conflict("schema %q is also used by table %s_%s; update that table's schema first", in.Name, other.Name, other.Type)
+		return nil, apierr.Conflict("schema %q is also used by table %s_%s; update that table's schema first", in.Name, other.Name, other.Type)
 	case c.Schema != nil && (sch == nil || string(sch.Json) != string(c.Schema.Json)):
 		sch = &pb.Schema{Name: in.Name, Version: sch.GetVersion() + 1, Json: c.Schema.Json}
 		t.setSchema(sch)
 	case sch == nil:
-		return nil, notFound("schema %q does not exist; create it before the table", in.Name)
+		return nil, apierr.NotFound("schema %q does not exist; create it before the table", in.Name)
 	case string(sch.Json) != string(in.SchemaJson):
-		return nil, conflict("schema %q was modified concurrently", in.Name)
+		return nil, apierr.Conflict("schema %q was modified concurrently", in.Name)
 	}
 	tab := &pb.Table{
 		Id: t.nextTableID, Name: in.Name, Type: in.Type,
@@ -136,10 +139,10 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	}
 	t.setKeys(tab, in.Keys)
 	t.nextTableID++
-	t.tableNames.set(nameKey(tab.Name, tab.Type), tab.Id)
+	t.tableNames.Set(nameKey(tab.Name, tab.Type), tab.Id)
 	t.define(tab, "created")
 	if other == nil {
-		t.initACL(access.Table, tab.Id, tab.Name)
+		t.objects.InitACL(t.entry(), access.Table, tab.Id, tab.Name)
 	}
 	return tab, nil
 }
@@ -150,11 +153,11 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 	for _, old := range t.TablesNamed(in.Name) {
 		switch {
 		case old.Name != in.Name:
-			return nil, conflict("table %q differs only by case from table %q", in.Name, old.Name)
+			return nil, apierr.Conflict("table %q differs only by case from table %q", in.Name, old.Name)
 		case old.Type == in.Type:
-			return nil, conflict("table %s_%s already exists", old.Name, old.Type)
-		case t.cmd.Version < withReplicas:
-			return nil, conflict("table %s_%s exists; hybrid tables are not supported until the cluster has been upgraded", old.Name, old.Type)
+			return nil, apierr.Conflict("table %s_%s already exists", old.Name, old.Type)
+		case t.cmd.Version < cmdversion.WithReplicas:
+			return nil, apierr.Conflict("table %s_%s exists; hybrid tables are not supported until the cluster has been upgraded", old.Name, old.Type)
 		}
 		other = old
 	}
@@ -166,9 +169,9 @@ func (t *tx) tableAt(id, version uint32) (*pb.Table, error) {
 	tab := t.Table(id)
 	switch {
 	case tab == nil:
-		return nil, notFound("table with id %d does not exist", id)
+		return nil, apierr.NotFound("table with id %d does not exist", id)
 	case tab.Version != version:
-		return nil, conflict("table %s_%s was modified concurrently (version %d, expected %d)", tab.Name, tab.Type, tab.Version, version)
+		return nil, apierr.Conflict("table %s_%s was modified concurrently (version %d, expected %d)", tab.Name, tab.Type, tab.Version, version)
 	}
 	return tab, nil
 }
@@ -181,7 +184,7 @@ func (t *tx) updateTable(c *pb.UpdateTable) (proto.Message, error) {
 	case err != nil:
 		return nil, err
 	case len(c.ConfigJson) == 0:
-		return nil, invalid("the config is missing")
+		return nil, apierr.Invalid("the config is missing")
 	}
 	tab := clone(old)
 	tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
@@ -194,10 +197,10 @@ func (t *tx) updateTable(c *pb.UpdateTable) (proto.Message, error) {
 func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	list := slices.DeleteFunc(t.TablesNamed(c.Name), func(tab *pb.Table) bool { return c.Type != "" && tab.Type != c.Type })
 	if len(list) == 0 {
-		return nil, notFound("table %q does not exist", strings.TrimSuffix(c.Name+"_"+c.Type, "_"))
+		return nil, apierr.NotFound("table %q does not exist", strings.TrimSuffix(c.Name+"_"+c.Type, "_"))
 	}
 	if other := t.OtherHalf(list[0]); other == nil || len(list) == 2 { // otherwise dependents use the remaining table
-		if err := t.checkUnused(list[0].Id, "table "+list[0].Name); err != nil {
+		if err := t.objects.CheckUnused(list[0].Id, "table "+list[0].Name); err != nil {
 			return nil, err
 		}
 	}
@@ -221,26 +224,26 @@ func (t *tx) dropTable(tab *pb.Table) {
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
 		t.dropSegment(seg)
 	}
-	t.dropLoads(tab.Id)
-	t.endJobsOf(tab)
-	t.dropKeys(tab.Id)
-	t.touched.delete(tableKey(tab.Id))
-	for k, p := range t.partitions.all(tableKey(tab.Id)) {
-		t.partitions.delete(k)
+	t.work.DropLoadsOf(tab.Id)
+	t.work.CancelJobsOf(t.entry(), tab)
+	t.keys.DropTable(tab.Id)
+	t.commits.DropTable(tab.Id)
+	for k, p := range t.partitions.All(sortedmap.Key32(tab.Id)) {
+		t.partitions.Delete(k)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Partition{Partition: p}})
 	}
-	for k, g := range t.gaps.all(tableKey(tab.Id)) {
-		t.gaps.delete(k)
+	for k, g := range t.gaps.All(sortedmap.Key32(tab.Id)) {
+		t.gaps.Delete(k)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Gap{Gap: g}})
 	}
 	if h := t.History(tab.Id); h != nil {
-		t.histories.delete(tableKey(tab.Id))
+		t.histories.Delete(sortedmap.Key32(tab.Id))
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_History{History: h}})
 	}
 	t.dropVersions(tab.Id)
 	t.transferAccess(tab)
-	t.dropDependents(tab.Id)
-	t.tables.delete(tableKey(tab.Id))
-	t.tableNames.delete(nameKey(tab.Name, tab.Type))
+	t.objects.DropDependents(t.entry(), tab.Id)
+	t.tables.Delete(sortedmap.Key32(tab.Id))
+	t.tableNames.Delete(nameKey(tab.Name, tab.Type))
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: tab}})
 }

@@ -1,6 +1,10 @@
 package state
 
-import "github.com/alluviumdb/alluvium/api/pb"
+import (
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+)
 
 // CheckUncommitted returns a conflict if the deleted rows or the keys of an open transaction
 // conflict with a committed transaction, so that the open one can no longer commit. It ignores row
@@ -8,7 +12,7 @@ import "github.com/alluviumdb/alluvium/api/pb"
 func (s *State) CheckUncommitted(w *pb.TableWrites) error {
 	tab := s.Table(w.TableId)
 	if tab == nil {
-		return notFound("table with id %d does not exist", w.TableId)
+		return apierr.NotFound("table with id %d does not exist", w.TableId)
 	}
 	for _, d := range w.Dead {
 		seg, err := s.chosenSegment(tab, d)
@@ -19,5 +23,5 @@ func (s *State) CheckUncommitted(w *pb.TableWrites) error {
 			return err
 		}
 	}
-	return s.checkKeyConflicts(tab, w.Keys, 0)
+	return s.keys.Check(tab, s.Partition(tab.Id, clusterstate.WritePartition), w.Keys, 0)
 }

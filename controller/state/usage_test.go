@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 var usageEpoch = time.Date(2026, 1, 30, 22, 10, 0, 0, time.UTC)
@@ -21,7 +22,7 @@ func reported(t *testing.T, s *State, now time.Time, source string, number uint6
 	for _, name := range tables {
 		c.Rows = append(c.Rows, &pb.UsageRow{Start: at.Unix(), Table: name, Tenant: "a", Counts: &pb.UsageCounts{Queries: 1}})
 	}
-	s, res := s.Apply(s.Index+1, &pb.Command{Version: withUsage, TimeMicros: now.UnixMicro(), Body: &pb.Command_RecordUsage{RecordUsage: c}})
+	s, res := s.Apply(s.Index+1, &pb.Command{Version: cmdversion.WithUsage, TimeMicros: now.UnixMicro(), Body: &pb.Command_RecordUsage{RecordUsage: c}})
 	if res.Code != 0 || len(res.Changes) > 0 {
 		t.Fatalf("%d %s, %d changes", res.Code, res.Error, len(res.Changes))
 	}
@@ -33,7 +34,7 @@ func TestUsage(t *testing.T) {
 	want := func(rows ...string) {
 		t.Helper()
 		var got []string
-		for r := range s.Usage() {
+		for r := range s.Usage().Rows() {
 			got = append(got, fmt.Sprint(r.Span, " ", time.Unix(r.Start, 0).UTC().Format("06-01-02T15"), " ", r.Table, " ", r.Counts.Queries))
 		}
 		if !slices.Equal(got, rows) {
@@ -46,14 +47,14 @@ func TestUsage(t *testing.T) {
 	s = reported(t, s, now, "q", 1, now.Add(5*time.Hour), "x") // by a clock that is ahead
 	s = reported(t, s, now, "p", 2, now.Add(-time.Hour), "x")
 	want("USAGE_HOUR 26-01-30T21 x 1", "USAGE_HOUR 26-01-30T22 x 2", "USAGE_HOUR 26-01-30T22 y 1")
-	if first := slices.Collect(before.Usage())[0]; first.Counts.Queries != 1 {
+	if first := slices.Collect(before.Usage().Rows())[0]; first.Counts.Queries != 1 {
 		t.Errorf("an earlier state was changed: %v", first)
 	}
 
 	now = now.AddDate(0, 0, 36)
 	s = reported(t, s, now, "r", 1, now, "x")
 	want("USAGE_DAY 26-01-30T00 x 3", "USAGE_DAY 26-01-30T00 y 1", "USAGE_HOUR 26-03-07T22 x 1")
-	if s.UsageReported("p") != 0 || s.UsageReported("r") != 1 {
+	if s.Usage().Reported("p") != 0 || s.Usage().Reported("r") != 1 {
 		t.Error("sources that are long gone are kept, or others are not")
 	}
 
@@ -69,7 +70,7 @@ func TestUsage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.EqualFunc(slices.Collect(read.Usage()), slices.Collect(s.Usage()), func(a, b *pb.UsageRow) bool { return proto.Equal(a, b) }) || read.UsageReported("s") != 7 {
+	if !slices.EqualFunc(slices.Collect(read.Usage().Rows()), slices.Collect(s.Usage().Rows()), func(a, b *pb.UsageRow) bool { return proto.Equal(a, b) }) || read.Usage().Reported("s") != 7 {
 		t.Error("a snapshot has other usage")
 	}
 }
@@ -86,9 +87,9 @@ func TestUsageIsBounded(t *testing.T) {
 		now := usageEpoch.Add(time.Duration(h) * time.Hour)
 		s = reported(t, s, now, "p", uint64(h+1), now, tables...)
 	}
-	var rows [usageSpans]int
+	var rows [pb.UsageSpan_USAGE_MONTH + 1]int
 	sum := 0
-	for r := range s.Usage() {
+	for r := range s.Usage().Rows() {
 		rows[r.Span]++
 		sum += int(r.Counts.Queries)
 	}

@@ -1,8 +1,11 @@
 package state
 
 import (
+	"iter"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
 
 // Interest filters the state for a watcher. The zero value passes everything.
@@ -16,7 +19,7 @@ type Interest struct {
 }
 
 func (i Interest) wants(seg *pb.Segment) bool {
-	return i.Server == "" || pending(seg) || Holds(seg, i.Server)
+	return i.Server == "" || segindex.IsPending(seg) || segindex.Holds(seg, i.Server)
 }
 
 // Filter returns the changes to send for c, if any. s is a state that includes c, and before is the
@@ -28,13 +31,13 @@ func (i Interest) Filter(s *State, c *pb.Change, before *pb.Segment) []*pb.Chang
 		return nil
 	case i.Broker != nil:
 		return []*pb.Change{withoutDeadRows(c)}
-	case block != nil && i.Server != "" && !c.Deleted && !s.consumes(i.Server, blockPartition(block)):
+	case block != nil && i.Server != "" && !c.Deleted && !s.segments.Consumes(i.Server, blockPartition(block)):
 		return nil
 	case seg == nil || c.Deleted || i.Server == "":
 		return []*pb.Change{c}
-	case pending(seg) && Holds(seg, i.Server) && (before == nil || !Holds(before, i.Server)):
+	case segindex.IsPending(seg) && segindex.Holds(seg, i.Server) && (before == nil || !segindex.Holds(before, i.Server)):
 		return append(i.backlog(s, seg, before == nil), c)
-	case i.wants(seg) || before != nil && i.wants(before) && s.consumes(i.Server, seg):
+	case i.wants(seg) || before != nil && i.wants(before) && s.segments.Consumes(i.Server, seg):
 		return []*pb.Change{c}
 	case before != nil && i.wants(before):
 		return []*pb.Change{{Hidden: true, Entity: &pb.Change_Segment{Segment: seg}}}
@@ -46,9 +49,8 @@ func (i Interest) Filter(s *State, c *pb.Change, before *pb.Segment) []*pb.Chang
 // It returns nil if seg was just opened and the server holds its predecessor. For a reassigned
 // segment, holding the predecessor does not imply that the server is up to date.
 func (i Interest) backlog(s *State, seg *pb.Segment, opened bool) (out []*pb.Change) {
-	at := position{seg.TableId, seg.Partition, seg.Sequence - 1}
-	for last := range s.segments.from(at, func(o position) bool { return o == at }) {
-		if opened && Holds(last, i.Server) {
+	for last := range s.segments.At(seg.TableId, seg.Partition, seg.Sequence-1) {
+		if opened && segindex.Holds(last, i.Server) {
 			return nil
 		}
 	}
@@ -63,20 +65,6 @@ func (i Interest) backlog(s *State, seg *pb.Segment, opened bool) (out []*pb.Cha
 		}
 	}
 	return out
-}
-
-// consumes reports whether a server holds a segment of the partition of seg that is
-// not in the deep store yet.
-func (s *State) consumes(server string, seg *pb.Segment) bool {
-	for p := range s.segments.pending.From(segmentKey{position: position{table: seg.TableId, partition: seg.Partition}}) {
-		if p.table != seg.TableId || p.partition != seg.Partition {
-			return false
-		}
-		if Holds(s.Segment(p.name), server) {
-			return true
-		}
-	}
-	return false
 }
 
 // EntitiesOf is Entities filtered by i. It does not scan unrelated durable segments.
@@ -96,22 +84,41 @@ func (s *State) EntitiesOf(i Interest, yield func(*pb.Change) bool) {
 // others iterates over the segments that a server watches but does not hold.
 func (i Interest) others(s *State) func(yield func(*pb.Segment) bool) {
 	return func(yield func(*pb.Segment) bool) {
-		var last position // the last partition whose backlog was sent
-		for p := range s.segments.pending.All() {
-			seg := s.Segment(p.name)
-			if !Holds(seg, i.Server) {
+		var last [2]uint32 // the last partition whose backlog was sent
+		for seg := range s.segments.Pending() {
+			if !segindex.Holds(seg, i.Server) {
 				if !yield(seg) {
 					return
 				}
 				continue
 			}
-			if at := (position{table: p.table, partition: p.partition + 1}); at != last {
+			if at := [2]uint32{seg.TableId, seg.Partition + 1}; at != last {
 				last = at
-				for old := range s.PartitionSegments(p.table, p.partition) {
+				for old := range s.PartitionSegments(seg.TableId, seg.Partition) {
 					if !i.wants(old) && !yield(old) {
 						return
 					}
 				}
+			}
+		}
+	}
+}
+
+// blockPartition returns a dummy segment that identifies the partition of b.
+func blockPartition(b *pb.WriteBlock) *pb.Segment {
+	return &pb.Segment{TableId: b.TableId, Partition: clusterstate.WritePartition}
+}
+
+// blocks iterates over the blocks that a server may have to read.
+func (i Interest) blocks(s *State) iter.Seq[*pb.WriteBlock] {
+	return func(yield func(*pb.WriteBlock) bool) {
+		last, wanted := uint32(0), false
+		for b := range s.blocks.Values("") {
+			if b.TableId != last {
+				last, wanted = b.TableId, s.segments.Consumes(i.Server, blockPartition(b))
+			}
+			if wanted && !yield(b) {
+				return
 			}
 		}
 	}

@@ -1,13 +1,15 @@
 package state
 
 import (
-	"cmp"
 	"iter"
 	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // SQL writes rows in blocks, which are staged on the replicas of the table's write partition or
@@ -16,47 +18,26 @@ import (
 // and can end the consuming segment itself, as it does on a schema change. A block is dropped once
 // its segment is in the deep store.
 
-// maxWriters limits the processes whose commits are deduplicated.
-const maxWriters = 1000
-
 // blockKey orders blocks by table and first row.
-func blockKey(tableID uint32, firstSeq uint64) string { return tableKey(tableID) + indexKey(firstSeq) }
+func blockKey(tableID uint32, firstSeq uint64) string {
+	return sortedmap.Key32(tableID) + sortedmap.Key64(firstSeq)
+}
 
 // TableBlocks iterates over the committed blocks of a table whose rows are not in the deep
 // store yet, in the order of their rows.
 func (s *State) TableBlocks(tableID uint32) iter.Seq[*pb.WriteBlock] {
-	return s.blocks.values(tableKey(tableID))
-}
-
-// blockPartition returns a dummy segment that identifies the partition of b.
-func blockPartition(b *pb.WriteBlock) *pb.Segment {
-	return &pb.Segment{TableId: b.TableId, Partition: clusterstate.WritePartition}
-}
-
-// blocks iterates over the blocks that a server may have to read.
-func (i Interest) blocks(s *State) iter.Seq[*pb.WriteBlock] {
-	return func(yield func(*pb.WriteBlock) bool) {
-		last, wanted := uint32(0), false
-		for b := range s.blocks.values("") {
-			if b.TableId != last {
-				last, wanted = b.TableId, s.consumes(i.Server, blockPartition(b))
-			}
-			if wanted && !yield(b) {
-				return
-			}
-		}
-	}
+	return s.blocks.Values(sortedmap.Key32(tableID))
 }
 
 // commitWrites atomically publishes the writes of transactions. It is idempotent.
 func (t *tx) commitWrites(c *pb.CommitWrites) error {
-	if t.deduplicate(c) {
+	if t.writers.Deduplicate(t.entry(), c) {
 		return nil
 	}
 	if done, err := t.beginCommit(c); done || err != nil {
 		return err
 	}
-	if err := t.checkRowLocks(c); err != nil {
+	if err := t.locks.CheckCommit(t.entry(), c, t.Table); err != nil {
 		return err
 	}
 	for _, w := range c.Tables {
@@ -67,52 +48,22 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	return nil
 }
 
-// deduplicate reports whether c was already applied, and otherwise records it.
-func (t *tx) deduplicate(c *pb.CommitWrites) bool {
-	if c.Writer == "" {
-		return false // deduplicated by Command.Key instead
-	}
-	old, _ := t.writers.get(c.Writer)
-	if old == nil {
-		t.evictWriters()
-		old = &pb.Writer{Id: c.Writer}
-	}
-	at, known := slices.BinarySearch(old.Applied, c.Number)
-	if known || c.Number <= old.Settled {
-		return true
-	}
-	w := &pb.Writer{Id: c.Writer, Settled: max(old.Settled, c.Settled), TimeMicros: t.cmd.TimeMicros}
-	w.Applied = slices.DeleteFunc(slices.Insert(slices.Clone(old.Applied), at, c.Number), func(n uint64) bool { return n <= w.Settled })
-	t.writers.set(w.Id, w)
-	return false
-}
-
-// evictWriters evicts the least recently active writers until another fits.
-func (t *tx) evictWriters() {
-	for t.writers.len() >= maxWriters {
-		oldest := slices.MinFunc(slices.Collect(t.writers.values("")), func(a, b *pb.Writer) int {
-			return cmp.Or(cmp.Compare(a.TimeMicros, b.TimeMicros), cmp.Compare(a.Id, b.Id))
-		})
-		t.writers.delete(oldest.Id)
-	}
-}
-
 // write publishes what was written to one table.
 func (t *tx) write(w *pb.TableWrites) error {
 	tab := t.Table(w.TableId)
 	switch {
 	case tab == nil:
-		return notFound("table with id %d does not exist", w.TableId)
+		return apierr.NotFound("table with id %d does not exist", w.TableId)
 	case t.recordsLateRows(tab, w):
 		return t.markDeleted(tab, w.Dead)
 	case t.streamOnly(tab):
-		return invalid("table %q is populated from a stream and does not accept writes", tab.Name)
+		return apierr.Invalid("table %q is populated from a stream and does not accept writes", tab.Name)
 	case tab.Disabled.GetCode() == clusterstate.TableLocked:
-		return conflict("%s", clusterstate.Locked(tab.Name, tab.Disabled))
+		return apierr.Conflict("%s", clusterstate.Locked(tab.Name, tab.Disabled))
 	case tab.Disabled != nil:
-		return conflict("table %q is disabled", tab.Name)
+		return apierr.Conflict("table %q is disabled", tab.Name)
 	case tab.Temporal && (w.Truncate && w.Rollback == 0 || len(w.Dead) > 0):
-		return invalid("table %q is temporal: its rows cannot be physically deleted", tab.Name)
+		return apierr.Invalid("table %q is temporal: its rows cannot be physically deleted", tab.Name)
 	}
 	if w.Horizon != nil {
 		return t.moveHorizon(tab, w.Horizon)
@@ -123,7 +74,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if err := t.checkReadSet(tab, w.Held); err != nil {
 		return err
 	}
-	if err := t.checkKeyConflicts(tab, w.Keys, t.own[tab.Id]); err != nil {
+	if err := t.keys.Check(tab, t.Partition(tab.Id, clusterstate.WritePartition), w.Keys, t.own[tab.Id]); err != nil {
 		return err
 	}
 	if w.Truncate && !tab.Temporal {
@@ -142,22 +93,22 @@ func (t *tx) write(w *pb.TableWrites) error {
 	}
 	first := p.GetWritten()
 	if p == nil || !p.Opened {
-		return conflict("table %q has no servers ready to accept rows yet", tab.Name)
+		return apierr.Conflict("table %q has no servers ready to accept rows yet", tab.Name)
 	}
 	p = clone(p)
 	if err := t.advanceOffsets(tab, p, w.Fed); err != nil {
 		return err
 	}
-	t.recordKeys(tab, p, w.Keys)
+	t.keys.Record(tab, p, w.Keys)
 	for _, in := range w.Blocks {
 		if in.SchemaVersion != tab.SchemaVersion {
-			return conflict("the columns of table %q were modified concurrently", tab.Name)
+			return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
 		}
 		if len(in.Data) == 0 && t.cmd.TimeMicros-in.StagedMicros > clusterstate.StagedFor.Microseconds() {
 			return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedFor)
 		}
 		if in.StagedMicros < p.StagedFromMicros { // also for inline blocks, which servers write to files later
-			return conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
+			return apierr.Conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
 		}
 		b := clone(in)
 		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, p.Written, t.cmd.TimeMicros
@@ -167,7 +118,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 		}
 		t.own[tab.Id] += b.Rows
 		p.HeldBytes += uint64(len(b.Data))
-		t.blocks.set(blockKey(tab.Id, b.FirstSeq), b)
+		t.blocks.Set(blockKey(tab.Id, b.FirstSeq), b)
 		t.changed(blockEntity(b))
 		for _, d := range fresh {
 			if d.rows.Segment == b.Id {
@@ -197,7 +148,7 @@ func (t *tx) releaseBlocks(seg *pb.Segment) {
 // dropBlocks drops the blocks whose first row is in [from, to).
 func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 	var gone []*pb.WriteBlock
-	for _, b := range t.blocks.from(blockKey(tableID, from)) {
+	for _, b := range t.blocks.From(blockKey(tableID, from)) {
 		if b.TableId != tableID || b.FirstSeq >= to {
 			break
 		}
@@ -206,7 +157,7 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 	held := uint64(0)
 	for _, b := range gone {
 		held += uint64(len(b.Data))
-		t.blocks.delete(blockKey(b.TableId, b.FirstSeq))
+		t.blocks.Delete(blockKey(b.TableId, b.FirstSeq))
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_WriteBlock{WriteBlock: b}})
 	}
 	if p := t.Partition(tableID, clusterstate.WritePartition); held > 0 && p != nil {
@@ -223,7 +174,7 @@ func (t *tx) streamOnly(tab *pb.Table) bool {
 
 // hasWritePartition reports whether a table accepts SQL writes even if it has a stream.
 func (t *tx) hasWritePartition(tab *pb.Table) bool {
-	return t.cmd.Version >= withHorizons && t.Partition(tab.Id, clusterstate.WritePartition) != nil
+	return t.cmd.Version >= cmdversion.WithHorizons && t.Partition(tab.Id, clusterstate.WritePartition) != nil
 }
 
 // skipLost advances next.FirstSeq past a gap in the write partition, where offsets are row sequence
@@ -240,7 +191,7 @@ func checkWriteGap(seg *pb.Segment, r *pb.EndSegmentRequest, resume *pb.Partitio
 	if seg.Partition != clusterstate.WritePartition || r.Gap == nil || resume != nil {
 		return nil
 	}
-	return conflict("segment %s: cannot skip committed rows %s to %s because they have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)
+	return apierr.Conflict("segment %s: cannot skip committed rows %s to %s because they have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)
 }
 
 // writeSegment returns the consuming segment of the write partition, or nil.
@@ -264,7 +215,7 @@ func (t *tx) endWritten(tab *pb.Table, reason string) {
 	ended.Status = pb.SegmentStatus_SEGMENT_ENDED
 	ended.EndOffset, ended.EndOffsetText = clusterstate.WriteOffset(written), clusterstate.WriteOffsetText(written)
 	ended.Rows = written - seg.FirstSeq
-	for _, b := range t.blocks.from(blockKey(tab.Id, seg.FirstSeq)) {
+	for _, b := range t.blocks.From(blockKey(tab.Id, seg.FirstSeq)) {
 		if b.TableId != tab.Id {
 			break
 		}

@@ -46,7 +46,7 @@ func (a *Accountant) Run(ctx context.Context) {
 // number of non-empty tables.
 func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables int, err error) {
 	st := a.Cluster.State()
-	from := time.Unix(int64(st.UsageReported(storageSource)), 0)
+	from := time.Unix(int64(st.Usage().Reported(storageSource)), 0)
 	now = now.Truncate(time.Second)
 	if now.Sub(from) > time.Hour { // the cluster was empty or down
 		from = now.Add(-metering.Period)

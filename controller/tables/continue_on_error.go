@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
@@ -32,7 +32,7 @@ func (mgr *Manager) ActivateContinueOnError(ctx context.Context) (err error) {
 		if cfg, _, _, _, err := pinotconf.ParsePinotTable(tab.ConfigJson); err != nil || !continuesOnError(cfg) {
 			continue
 		}
-		if level, _ := mgr.Cluster.VotersVersion(st); level < state.CommandVersion {
+		if level, _ := mgr.Cluster.VotersVersion(st); level < cmdversion.Newest {
 			return nil
 		}
 		d, failed := mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), clusterstate.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
@@ -113,7 +114,7 @@ func (mgr *Manager) createdTables(cmds []*pb.Command) []*pb.Change {
 func (d *ddlChecker) apply(cmd *pb.Command, user string) error {
 	cmd = proto.Clone(cmd).(*pb.Command)
 	cmd.User, cmd.TimeMicros = user, d.mgr.Now().UnixMicro()
-	state.SetVersion(cmd, state.CommandVersion)
+	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := d.st.ApplyPart(d.st.Index+1, cmd)
 	d.st, d.changes = next, append(d.changes, res.Changes...)
 	return res.Err()
@@ -129,7 +130,7 @@ func (d *ddlChecker) check(ctx context.Context, cmd *pb.Command) (*pb.Command, e
 	case *pb.Command_DeleteTable, *pb.Command_DeleteSchema, *pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutUser:
 		return cmd, nil
 	}
-	return nil, apierr.Invalid("command %s is not a DDL command", state.Kind(cmd))
+	return nil, apierr.Invalid("command %s is not a DDL command", cmdversion.Kind(cmd))
 }
 
 func (d *ddlChecker) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, error) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // SubtasksOf returns the subtask states and the plan of an open or finished task. Unfinished
@@ -14,7 +15,7 @@ func SubtasksOf(st *state.State, job *pb.Job) ([]UnitState, Plan, error) {
 	if err != nil {
 		return nil, plan, err
 	}
-	if state.JobOpen(job) {
+	if jobstate.JobOpen(job) {
 		return SubtaskStates(st, job, plan), plan, nil
 	}
 	var p Progress

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // day is the beginning of a day in µs, long ago.
@@ -23,7 +24,7 @@ func offline(t *testing.T, tasks string, times ...[2]int64) *state.State {
 	apply := func(cmd *pb.Command, out proto.Message) {
 		t.Helper()
 		cmd.TimeMicros = day(1)
-		state.SetVersion(cmd, state.CommandVersion)
+		cmdversion.Set(cmd, cmdversion.Newest)
 		next, res := st.Apply(st.Index+1, cmd)
 		if err := res.Err(); err != nil {
 			t.Fatal(err)

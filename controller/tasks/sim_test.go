@@ -17,6 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -108,7 +110,7 @@ func (s *sim) fail(format string, args ...any) {
 // apply applies a command and decodes its response into out.
 func (s *sim) apply(cmd *pb.Command, out proto.Message) error {
 	cmd.TimeMicros = s.now.UnixMicro()
-	state.SetVersion(cmd, state.CommandVersion)
+	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := s.st.Apply(s.st.Index+1, cmd)
 	s.st = next
 	if err := res.Err(); err != nil || out == nil {
@@ -119,7 +121,7 @@ func (s *sim) apply(cmd *pb.Command, out proto.Message) error {
 
 func (s *sim) must(cmd *pb.Command) {
 	if err := s.apply(cmd, nil); err != nil {
-		s.fail("%s: %v", state.Kind(cmd), err)
+		s.fail("%s: %v", cmdversion.Kind(cmd), err)
 	}
 }
 
@@ -193,7 +195,7 @@ func (s *sim) leader() {
 		}
 	}
 	for l := range s.st.Loads() {
-		switch over := !state.JobOpen(s.st.JobByNumber(l.Job)); {
+		switch over := !jobstate.JobOpen(s.st.JobByNumber(l.Job)); {
 		case l.Status == pb.LoadStatus_LOAD_OPEN && over:
 			s.must(&pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: l.Id, Reason: "its task is over"}}})
 		case l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied:
@@ -332,7 +334,7 @@ func (s *sim) event() {
 
 func (s *sim) steer(to pb.JobStatus) {
 	for job := range s.st.Jobs() {
-		if state.JobOpen(job) {
+		if jobstate.JobOpen(job) {
 			s.say("%s becomes %v", job.Id, to)
 			s.must(&pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: job.Id, Status: to}}})
 			return
@@ -383,7 +385,7 @@ func (s *sim) atRest() {
 			s.fail("%s never ends: %s", job.Id, job.Progress)
 		}
 	}
-	if slices.ContainsFunc(slices.Collect(s.st.Jobs()), state.JobOpen) {
+	if slices.ContainsFunc(slices.Collect(s.st.Jobs()), jobstate.JobOpen) {
 		return // a paused task keeps what it has made
 	}
 	for seg := range s.st.TableSegments(s.table) {

@@ -20,8 +20,9 @@ var layers = map[string][]string{
 	},
 	"cmd/alluvium": {"cli shell", "sqlcmd", "loadcmd", "*cmd", "."},
 	"controller": {
+		"apierr state/sortedmap state/logentry state/recordio state/cmdversion", "state/*",
 		"state dashboard ui", "raft assign ledger", "balance archive", "scale tasks",
-		"apierr jsondoc", "lookup settings", "proposer", "members authz proposer/proposertest", "proxy jobs",
+		"jsondoc", "lookup settings", "proposer", "members authz proposer/proposertest", "proxy jobs",
 		"placement", "status", "tables", "recovery", "loads", "gc", "subtasks auditlog",
 		"httpapi", "httpapi/*", ".",
 	},

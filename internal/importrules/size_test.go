@@ -18,7 +18,6 @@ const (
 var oversizedPackages = map[string]int{
 	"bench":              7600,
 	"broker/catalog":     6700,
-	"controller/state":   8500,
 	"ingest/decode":      6700,
 	"ingest/file":        8200,
 	"query/agg":          8100,
@@ -28,8 +27,7 @@ var oversizedPackages = map[string]int{
 
 // oversizedTypes holds the limits of the types that exceed maxMethods.
 var oversizedTypes = map[string]int{
-	"controller/state.State": 147,
-	"controller/state.tx":    209,
+	"controller/state.tx": 164, // see controller/state/DESIGN.md
 }
 
 func TestPackageAndTypeSizes(t *testing.T) {

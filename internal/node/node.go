@@ -23,7 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -373,7 +373,7 @@ func (n *Node) instance(role pb.Role, prefix string, main net.Listener) *pb.Inst
 	return &pb.Instance{
 		Id: fmt.Sprintf("%s_%s_%d", prefix, host, port), Role: role, Host: host, Port: uint32(port), Tags: tags, Pool: n.cfg.Pool,
 		ProtocolVersion: api.ProtocolVersion, Build: obs.BuildVersion(), JoinedMicros: time.Now().UnixMicro(),
-		Processor: simd.Processor(), Kernels: simd.Summary(), CommandVersion: state.CommandVersion, ClusterKey: n.keys.ClusterKey(),
+		Processor: simd.Processor(), Kernels: simd.Summary(), CommandVersion: cmdversion.Newest, ClusterKey: n.keys.ClusterKey(),
 	}
 }
 

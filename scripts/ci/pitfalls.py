@@ -17,8 +17,8 @@ T = "segment/temporal"
 
 # pitfall, file, fix, replacement, package, test
 PITFALLS = [
-    ("system time from a clock", "controller/state/commits.go",
-     "max(t.cmd.TimeMicros, last.GetTimeMicros()+1)", "t.cmd.TimeMicros", "controller/state", "TestCommits"),
+    ("system time from a clock", "controller/state/commitlog/log.go",
+     "max(e.Command.TimeMicros, last.GetTimeMicros()+1)", "e.Command.TimeMicros", "controller/state", "TestCommits"),
     ("ends far away and stale keys have all rows read", T + "/lookup.go",
      "*lookUpCost < rows", "*lookUpCost < 0", T, "TestFarEventsCostLittle"),
     ("order within a commit lost by compaction", T + "/order.go",

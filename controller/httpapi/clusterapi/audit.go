@@ -52,7 +52,7 @@ func (h *Handlers) getAudit(r *http.Request) (any, error) {
 		return nil, err
 	}
 	st := h.Cluster.State()
-	p, head, faults := audit.Read(st.Setting), st.AuditHead(), h.leaderHealth(r.Context())
+	p, head, faults := audit.Read(st.Setting), st.AuditLog().Head(), h.leaderHealth(r.Context())
 	out := auditStatus{
 		Events: []string{}, Mode: cmp.Or(st.Setting(audit.SettingMode), "strict"), Last: head.GetLast(), Hash: head.GetHash(),
 		HeldBytes: head.GetHeldBytes(), StoredBytes: head.GetStoredBytes(), MaxBytes: p.MaxBytes, RetentionDays: p.Retention.Hours() / 24,
@@ -61,7 +61,7 @@ func (h *Handlers) getAudit(r *http.Request) (any, error) {
 	for _, k := range p.Kinds {
 		out.Events = append(out.Events, string(k))
 	}
-	for b := range st.AuditBlocks(0) {
+	for b := range st.AuditLog().Blocks(0) {
 		out.First = b.First
 		break
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
 // pinotRebalance is Pinot's rebalance response.
@@ -113,10 +113,10 @@ func (s *pinotSummary) add(srv rest.ServerPreview) {
 
 // pinotStatus is Pinot's word for the status of a job.
 func pinotStatus(j *pb.Job) string {
-	if state.JobOpen(j) {
+	if jobstate.JobOpen(j) {
 		return "IN_PROGRESS"
 	}
-	return state.JobStatusName(j.Status)
+	return jobstate.JobStatusName(j.Status)
 }
 
 func (h *Handlers) rebalanceStatus(r *http.Request) (any, error) {

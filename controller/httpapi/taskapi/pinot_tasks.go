@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -418,7 +418,7 @@ func (h *Handlers) subtaskProgress(r *http.Request) (any, error) {
 func (h *Handlers) eachOpenSubtask(f func(job *pb.Job, unit int, u *tasks.UnitState)) error {
 	st := h.Cluster.State()
 	for job := range st.Jobs() {
-		if tasks.ByName(job.Kind) == nil || !state.JobOpen(job) {
+		if tasks.ByName(job.Kind) == nil || !jobstate.JobOpen(job) {
 			continue
 		}
 		units, _, err := tasks.SubtasksOf(st, job)

@@ -122,3 +122,6 @@ func Moved(o *pb.SQLObject, table uint32) *pb.SQLObject {
 	out.Name = PolicyName(table, name)
 	return out
 }
+
+// IsACLOrPolicy reports whether o holds grants or a policy. o may be nil.
+func IsACLOrPolicy(o *pb.SQLObject) bool { return o.GetKind() == KindACL || o.GetKind() == KindPolicy }

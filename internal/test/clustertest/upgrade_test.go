@@ -23,7 +23,7 @@ import (
 // The settings that build this tree as an older release: one that knows only the
 // commands of the previous release, and one that reads no fragment of today's brokers.
 const (
-	oldCommands  = "-X github.com/alluviumdb/alluvium/controller/state.knownCap=7"
+	oldCommands  = "-X github.com/alluviumdb/alluvium/controller/state/cmdversion.knownCap=7"
 	oldFragments = "-X github.com/alluviumdb/alluvium/query/plan/fragcodec.knownCap=1"
 )
 

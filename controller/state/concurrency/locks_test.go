@@ -1,24 +1,27 @@
-package state
+package concurrency
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
 )
 
 // A lock command that arrives late does not undo a later release.
 func TestLateLockCommands(t *testing.T) {
-	m := newMachine(t)
+	m, e := &Locks{}, logentry.Entry{Command: &pb.Command{}}
 	lock := []*pb.Lock{{Key: 7}}
 	update := func(sequence uint64, session *pb.SessionLocks, want pb.LockOutcome) {
 		t.Helper()
 		c := &pb.UpdateLocks{Lease: "a", Create: true, Sequence: sequence, Session: session}
-		var got pb.UpdateLocksResult
-		if err := proto.Unmarshal(m.must(&pb.Command{Body: &pb.Command_UpdateLocks{UpdateLocks: c}}).Answer, &got); err != nil || got.Outcome != want {
-			t.Errorf("command %d: %v, %v; want %v", sequence, got.Outcome, err, want)
+		got, err := m.Update(e, c, func([]*pb.Lock) error { return nil })
+		if err != nil || !proto.Equal(got, &pb.UpdateLocksResult{Outcome: want}) {
+			t.Errorf("command %d: %v, %v; want %v", sequence, got, err, want)
 		}
 	}
 	request := &pb.SessionLocks{Session: 1, Wanted: lock}
@@ -32,18 +35,8 @@ func TestLateLockCommands(t *testing.T) {
 	update(4, nil, pb.LockOutcome_LOCK_GRANTED) // a renewal from before session 2 existed
 	update(6, &pb.SessionLocks{Session: 3, Wanted: lock}, pb.LockOutcome_LOCK_BUSY)
 
-	expired := &pb.Command{TimeMicros: 1e9, Body: &pb.Command_UpdateLocks{UpdateLocks: &pb.UpdateLocks{Lease: "a", Sequence: 7}}}
-	m.rejected(api.ErrFenced, "expired", expired)
-}
-
-func TestValidateReadsRejectsStreamTables(t *testing.T) {
-	m := newMachine(t)
-	m.must(putSchema("t", "a"))
-	m.must(createTable("t", "a"))
-	validate := func(table uint32) *pb.Command {
-		reads := &pb.ValidateReads{Tables: []*pb.TableRead{{TableId: table, Index: m.index}}}
-		return &pb.Command{Body: &pb.Command_ValidateReads{ValidateReads: reads}}
+	e.Command.TimeMicros = 1e9
+	if _, err := m.Update(e, &pb.UpdateLocks{Lease: "a", Sequence: 7}, nil); !errors.Is(err, api.ErrFenced) || !strings.Contains(err.Error(), "expired") {
+		t.Errorf("renewing an expired lease: %v", err)
 	}
-	m.rejected(api.ErrUnsupported, "stream table", validate(1))
-	m.rejected(api.ErrConflict, "dropped", validate(2))
 }

@@ -1,7 +1,10 @@
-package state
+// Package concurrency holds the parts of the cluster state that detect conflicts between
+// transactions: the lock table and the hashes of recently written keys.
+package concurrency
 
 import (
 	"iter"
+	"net/http"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -9,13 +12,19 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
-// Advisory locks and row locks are part of the replicated state, so they survive a failover. The
+// Locks holds advisory locks and row locks. They are replicated, so they survive a failover. The
 // locks of a broker's sessions belong to a lease that the broker renews; see package broker/locks.
 //
 // A command carries all locks that its session holds rather than a difference, and commands are
 // numbered. A command that is repeated or arrives late therefore cannot undo a later one.
+type Locks struct {
+	leases sortedmap.Map[*pb.LockLease] // by ID
+}
 
 // lockOwner identifies a session.
 type lockOwner struct {
@@ -23,36 +32,38 @@ type lockOwner struct {
 	session uint64
 }
 
-func (t *tx) updateLocks(c *pb.UpdateLocks) (proto.Message, error) {
-	t.dropLeases(func(l *pb.LockLease) bool {
+// Update renews a lease and sets the locks of a session. checkRows may reject the locks that are
+// about to be granted.
+func (m *Locks) Update(e logentry.Entry, c *pb.UpdateLocks, checkRows func([]*pb.Lock) error) (proto.Message, error) {
+	m.dropLeases(func(l *pb.LockLease) bool {
 		restarted := l.Instance == c.Instance && l.StartedMicros < c.StartedMicros
-		return restarted || t.leaseExpired(l)
+		return restarted || leaseExpired(e, l)
 	})
-	old, _ := t.lockLeases.get(c.Lease)
+	old, _ := m.leases.Get(c.Lease)
 	if old == nil && !c.Create {
-		return nil, fenced("the lock lease of %s has expired", c.Instance)
+		return nil, api.Errorf(http.StatusPreconditionFailed, "the lock lease of %s has expired", c.Instance)
 	}
 	lease := &pb.LockLease{
 		Id: c.Lease, Instance: c.Instance, StartedMicros: c.StartedMicros,
-		ExpiresMicros:   max(old.GetExpiresMicros(), t.cmd.TimeMicros+api.LockLeaseTime.Microseconds()),
+		ExpiresMicros:   max(old.GetExpiresMicros(), e.Command.TimeMicros+api.LockLeaseTime.Microseconds()),
 		RenewedSequence: old.GetRenewedSequence(), Sessions: slices.Clone(old.GetSessions()),
 	}
 	result := &pb.UpdateLocksResult{}
 	var err error
 	if c.Session != nil {
-		result.Outcome, err = t.setSessionLocks(lease, c)
+		result.Outcome, err = m.setSessionLocks(lease, c, checkRows)
 	} else {
 		lease.RenewedSequence = max(lease.RenewedSequence, c.Sequence)
 		lease.Sessions = slices.DeleteFunc(lease.Sessions, func(s *pb.SessionLocks) bool {
 			return s.Sequence < c.Sequence && !slices.Contains(c.Live, s.Session)
 		})
 	}
-	t.lockLeases.set(lease.Id, lease)
+	m.leases.Set(lease.Id, lease)
 	return result, err
 }
 
 // setSessionLocks replaces the locks of a session in lease, and grants all wanted locks or none.
-func (t *tx) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks) (pb.LockOutcome, error) {
+func (m *Locks) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks, checkRows func([]*pb.Lock) error) (pb.LockOutcome, error) {
 	at := slices.IndexFunc(lease.Sessions, func(s *pb.SessionLocks) bool { return s.Session == c.Session.Session })
 	// A session without a record may have been removed by a renewal that overtook this command.
 	if at >= 0 && c.Sequence < lease.Sessions[at].Sequence || at < 0 && c.Sequence < lease.RenewedSequence {
@@ -62,13 +73,13 @@ func (t *tx) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks) (pb.LockOut
 	record := &pb.SessionLocks{Session: owner.session, Sequence: c.Sequence, Held: c.Session.Held}
 	outcome := pb.LockOutcome_LOCK_BUSY
 	switch {
-	case !t.blocked(owner, wanted):
-		if err := t.checkRowsExist(wanted); err != nil {
+	case !m.blocked(owner, wanted):
+		if err := checkRows(wanted); err != nil {
 			return 0, err
 		}
 		outcome, record.Held = pb.LockOutcome_LOCK_GRANTED, slices.Concat(record.Held, wanted)
 	case !c.Wait:
-	case t.waitsFor(owner, wanted, owner, map[lockOwner]bool{}):
+	case m.waitsFor(owner, wanted, owner, map[lockOwner]bool{}):
 		outcome = pb.LockOutcome_LOCK_DEADLOCK
 	default:
 		record.Wanted = wanted
@@ -81,37 +92,22 @@ func (t *tx) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks) (pb.LockOut
 	return outcome, nil
 }
 
-// checkRowsExist fails if a row was updated or deleted between being read and being locked.
-func (t *tx) checkRowsExist(locks []*pb.Lock) error {
-	for _, l := range locks {
-		if l.Segment == "" {
-			continue
-		}
-		tab := t.Table(l.TableId)
-		if tab == nil {
-			return notFound("table with id %d does not exist", l.TableId)
-		}
-		if err := t.checkReadSet(tab, []*pb.DeadRows{{Segment: l.Segment, Rows: l.Rows}}); err != nil {
-			return err
-		}
-	}
-	return nil
+func leaseExpired(e logentry.Entry, l *pb.LockLease) bool {
+	return l.ExpiresMicros <= e.Command.TimeMicros
 }
 
-func (t *tx) leaseExpired(l *pb.LockLease) bool { return l.ExpiresMicros <= t.cmd.TimeMicros }
-
-func (t *tx) dropLeases(drop func(*pb.LockLease) bool) {
-	for _, l := range slices.Collect(t.lockLeases.values("")) {
+func (m *Locks) dropLeases(drop func(*pb.LockLease) bool) {
+	for _, l := range slices.Collect(m.leases.Values("")) {
 		if drop(l) {
-			t.lockLeases.delete(l.Id)
+			m.leases.Delete(l.Id)
 		}
 	}
 }
 
 // otherSessions iterates over the locks of all sessions except one.
-func (s *State) otherSessions(except lockOwner) iter.Seq2[lockOwner, *pb.SessionLocks] {
+func (m *Locks) otherSessions(except lockOwner) iter.Seq2[lockOwner, *pb.SessionLocks] {
 	return func(yield func(lockOwner, *pb.SessionLocks) bool) {
-		for lease := range s.lockLeases.values("") {
+		for lease := range m.leases.Values("") {
 			for _, locks := range lease.Sessions {
 				if owner := (lockOwner{lease.Id, locks.Session}); owner != except && !yield(owner, locks) {
 					return
@@ -122,8 +118,8 @@ func (s *State) otherSessions(except lockOwner) iter.Seq2[lockOwner, *pb.Session
 }
 
 // blocked reports whether another session holds a lock that conflicts with a wanted one.
-func (s *State) blocked(owner lockOwner, wanted []*pb.Lock) bool {
-	for _, other := range s.otherSessions(owner) {
+func (m *Locks) blocked(owner lockOwner, wanted []*pb.Lock) bool {
+	for _, other := range m.otherSessions(owner) {
 		if anyConflict(other.Held, wanted) {
 			return true
 		}
@@ -133,10 +129,10 @@ func (s *State) blocked(owner lockOwner, wanted []*pb.Lock) bool {
 
 // waitsFor reports whether a session that wants some locks waits for target, directly or through
 // other waiting sessions.
-func (s *State) waitsFor(waiter lockOwner, wanted []*pb.Lock, target lockOwner, visited map[lockOwner]bool) bool {
+func (m *Locks) waitsFor(waiter lockOwner, wanted []*pb.Lock, target lockOwner, visited map[lockOwner]bool) bool {
 	visited[waiter] = true
-	for owner, other := range s.otherSessions(waiter) {
-		if anyConflict(other.Held, wanted) && (owner == target || !visited[owner] && s.waitsFor(owner, other.Wanted, target, visited)) {
+	for owner, other := range m.otherSessions(waiter) {
+		if anyConflict(other.Held, wanted) && (owner == target || !visited[owner] && m.waitsFor(owner, other.Wanted, target, visited)) {
 			return true
 		}
 	}
@@ -166,14 +162,14 @@ func rowsOverlap(a, b []byte) bool {
 	return err == nil && x.Intersects(y)
 }
 
-// checkRowLocks fails if a commit updates, deletes or references rows that another session has
+// CheckCommit fails if a commit updates, deletes or references rows that another session has
 // locked.
-func (t *tx) checkRowLocks(c *pb.CommitWrites) error {
-	if t.lockLeases.len() == 0 {
+func (m *Locks) CheckCommit(e logentry.Entry, c *pb.CommitWrites, tableByID func(uint32) *pb.Table) error {
+	if m.leases.Len() == 0 {
 		return nil
 	}
-	t.dropLeases(t.leaseExpired)
-	for _, other := range t.otherSessions(lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}) {
+	m.dropLeases(func(l *pb.LockLease) bool { return leaseExpired(e, l) })
+	for _, other := range m.otherSessions(lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}) {
 		for _, l := range other.Held {
 			if l.Segment == "" {
 				continue
@@ -181,10 +177,22 @@ func (t *tx) checkRowLocks(c *pb.CommitWrites) error {
 			locked := func(d *pb.DeadRows) bool { return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) }
 			for _, w := range c.Tables {
 				if w.TableId == l.TableId && (w.Truncate || slices.ContainsFunc(w.Dead, locked) || l.BlocksReferences && slices.ContainsFunc(w.Held, locked)) {
-					return conflict("table %q: another transaction has locked some of the rows", t.Table(w.TableId).GetName())
+					return apierr.Conflict("table %q: another transaction has locked some of the rows", tableByID(w.TableId).GetName())
 				}
 			}
 		}
 	}
 	return nil
+}
+
+// Snapshot emits the snapshot records in a deterministic order.
+func (m *Locks) Snapshot(put func(*pb.SnapshotRecord) bool) {
+	for l := range m.leases.Values("") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_LockLease{LockLease: l}})
+	}
+}
+
+// Restore loads a record that Snapshot emitted.
+func (m *Locks) Restore(v *pb.LockLease) {
+	m.leases.Set(v.GetId(), v)
 }

@@ -1,4 +1,6 @@
-package state
+// Package segindex stores the segments of the cluster state, with the indexes and totals that let
+// placement and watches avoid scanning all segments.
+package segindex
 
 import (
 	"cmp"
@@ -11,27 +13,30 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// segmentMap indexes segments by position, name and server.
+// Map indexes segments by position, name and server.
 //
-// Beyond maxUnpackedSegments, committed segments are stored serialized, which halves their memory
+// Beyond MaxUnpacked, committed segments are stored serialized, which halves their memory
 // and leaves the garbage collector little to scan. Each lookup of such a segment decodes a new
 // message.
-type segmentMap struct {
+type Map struct {
 	byKey  treemap.Map[segmentKey, entry]
-	byName treemap.Map[stringKey, position]
+	byName treemap.Map[sortedmap.Key, position]
 	// held indexes positions by assigned or serving server. numbers interns server IDs and is local
 	// to this process.
 	held    treemap.Map[holderKey, struct{}]
-	numbers treemap.Map[stringKey, uint32]
+	numbers treemap.Map[sortedmap.Key, uint32]
 	// pending indexes the non-durable segments, and retired the retired ones.
 	pending, retired treemap.Map[segmentKey, struct{}]
+	// loading is set between Load and FinishLoad.
+	loading *segmentLoad
 }
 
-// maxUnpackedSegments is how many segments are kept as messages. Tests lower it.
-var maxUnpackedSegments = 50_000
+// MaxUnpacked is how many segments are kept as messages. Tests lower it.
+var MaxUnpacked = 50_000
 
 // position orders segments.
 type position struct {
@@ -80,7 +85,7 @@ const (
 
 // pack encodes a segment: the length of the message, the message, the statistics.
 func pack(seg *pb.Segment) string {
-	c := clone(seg)
+	c := proto.CloneOf(seg)
 	c.Name, c.ColumnStats = "", nil
 	c.Uri = strings.Replace(c.Uri, seg.Name, ownName, 1)
 	if len(c.Serving) > 0 && slices.Equal(c.Serving, c.Replicas) {
@@ -118,10 +123,12 @@ func (e entry) open(name string) *pb.Segment {
 	return seg
 }
 
-func (m *segmentMap) len() int { return m.byName.Len() }
+// Len returns the number of segments.
+func (m *Map) Len() int { return m.byName.Len() }
 
-func (m *segmentMap) get(name string) *pb.Segment {
-	at, ok := m.byName.Get(stringKey(name))
+// Get returns the segment with that name, or nil.
+func (m *Map) Get(name string) *pb.Segment {
+	at, ok := m.byName.Get(sortedmap.Key(name))
 	if !ok {
 		return nil
 	}
@@ -130,7 +137,7 @@ func (m *segmentMap) get(name string) *pb.Segment {
 }
 
 // from iterates over the segments from first while more returns true.
-func (m *segmentMap) from(first position, more func(position) bool) iter.Seq[*pb.Segment] {
+func (m *Map) from(first position, more func(position) bool) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		for p, e := range m.byKey.From(segmentKey{position: first}) {
 			if !more(p.position) || !yield(e.open(p.name)) {
@@ -140,20 +147,21 @@ func (m *segmentMap) from(first position, more func(position) bool) iter.Seq[*pb
 	}
 }
 
-func (m *segmentMap) set(seg *pb.Segment) {
-	old := m.get(seg.Name)
+// Set adds or replaces a segment.
+func (m *Map) Set(seg *pb.Segment) {
+	old := m.Get(seg.Name)
 	if old != nil && positionOf(old) != positionOf(seg) {
 		m.remove(old)
 		old = nil
 	}
 	at := segmentKey{positionOf(seg), seg.Name}
-	e := m.entryOf(seg, m.len())
+	e := m.entryOf(seg, m.Len())
 	if old == nil {
 		at.name = strings.Clone(seg.Name) // do not retain the message's memory
-		m.byName = m.byName.Set(stringKey(at.name), at.position)
+		m.byName = m.byName.Set(sortedmap.Key(at.name), at.position)
 	}
 	m.byKey = m.byKey.Set(at, e)
-	m.pending = mark(m.pending, at, pending(seg))
+	m.pending = mark(m.pending, at, IsPending(seg))
 	m.retired = mark(m.retired, at, seg.RetiredMicros != 0)
 	if old == nil || !sameHolders(old, seg) {
 		m.unindexHolders(old, seg)
@@ -164,8 +172,8 @@ func (m *segmentMap) set(seg *pb.Segment) {
 }
 
 // entryOf returns the entry for seg, given the number of segments already stored.
-func (m *segmentMap) entryOf(seg *pb.Segment, others int) entry {
-	if others >= maxUnpackedSegments && seg.Status >= pb.SegmentStatus_SEGMENT_COMMITTED {
+func (m *Map) entryOf(seg *pb.Segment, others int) entry {
+	if others >= MaxUnpacked && seg.Status >= pb.SegmentStatus_SEGMENT_COMMITTED {
 		return entry{packed: pack(seg)}
 	}
 	return entry{msg: seg}
@@ -182,22 +190,23 @@ func mark(set treemap.Map[segmentKey, struct{}], at segmentKey, in bool) treemap
 	return set.Delete(at)
 }
 
-func (m *segmentMap) delete(seg *pb.Segment) {
-	if old := m.get(seg.Name); old != nil {
+// Delete removes the segment with the name of seg.
+func (m *Map) Delete(seg *pb.Segment) {
+	if old := m.Get(seg.Name); old != nil {
 		m.remove(old)
 	}
 }
 
-func (m *segmentMap) remove(old *pb.Segment) {
-	m.byName = m.byName.Delete(stringKey(old.Name))
+func (m *Map) remove(old *pb.Segment) {
+	m.byName = m.byName.Delete(sortedmap.Key(old.Name))
 	m.byKey = m.byKey.Delete(segmentKey{positionOf(old), old.Name})
 	m.pending = m.pending.Delete(segmentKey{positionOf(old), old.Name})
 	m.retired = m.retired.Delete(segmentKey{positionOf(old), old.Name})
 	m.unindexHolders(old, nil)
 }
 
-// pending reports whether a segment is not in the deep store yet.
-func pending(seg *pb.Segment) bool { return seg.Status != pb.SegmentStatus_SEGMENT_DURABLE }
+// IsPending reports whether a segment is not in the deep store yet.
+func IsPending(seg *pb.Segment) bool { return seg.Status != pb.SegmentStatus_SEGMENT_DURABLE }
 
 func holders(seg *pb.Segment) []string {
 	out := slices.Clone(seg.GetReplicas())
@@ -215,7 +224,7 @@ func sameHolders(a, b *pb.Segment) bool {
 
 // unindexHolders removes the held entries of servers that no longer have any segment at old's
 // position.
-func (m *segmentMap) unindexHolders(old, now *pb.Segment) {
+func (m *Map) unindexHolders(old, now *pb.Segment) {
 	for _, id := range holders(old) {
 		if slices.Contains(holders(now), id) {
 			continue
@@ -231,19 +240,19 @@ func (m *segmentMap) unindexHolders(old, now *pb.Segment) {
 }
 
 // number returns the number of a server.
-func (m *segmentMap) number(id string) uint32 {
-	n, ok := m.numbers.Get(stringKey(id))
+func (m *Map) number(id string) uint32 {
+	n, ok := m.numbers.Get(sortedmap.Key(id))
 	if !ok {
 		n = uint32(m.numbers.Len())
-		m.numbers = m.numbers.Set(stringKey(strings.Clone(id)), n)
+		m.numbers = m.numbers.Set(sortedmap.Key(strings.Clone(id)), n)
 	}
 	return n
 }
 
-// of iterates over the segments that a server is assigned or serves.
-func (m *segmentMap) of(id string) iter.Seq[*pb.Segment] {
+// Of iterates over the segments that a server is assigned or serves.
+func (m *Map) Of(id string) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		n, ok := m.numbers.Get(stringKey(id))
+		n, ok := m.numbers.Get(sortedmap.Key(id))
 		if !ok {
 			return
 		}
@@ -265,15 +274,29 @@ func Holds(seg *pb.Segment, id string) bool {
 	return slices.Contains(seg.GetReplicas(), id) || slices.Contains(seg.GetServing(), id)
 }
 
-// SegmentsOf iterates over the segments that an instance holds, without scanning others.
-func (s *State) SegmentsOf(instance string) iter.Seq[*pb.Segment] { return s.segments.of(instance) }
+// All iterates over all segments by table, partition and sequence.
+func (m *Map) All() iter.Seq[*pb.Segment] {
+	return m.from(position{}, func(position) bool { return true })
+}
 
-// RetiredSegments iterates over the replaced, truncated and deleted segments that are retained for
+// Table iterates over a table's segments by partition and sequence.
+func (m *Map) Table(tableID uint32) iter.Seq[*pb.Segment] {
+	return m.from(position{table: tableID}, func(at position) bool { return at.table == tableID })
+}
+
+// Partition iterates over a partition's segments by sequence.
+func (m *Map) Partition(tableID, partition uint32) iter.Seq[*pb.Segment] {
+	return m.from(position{table: tableID, partition: partition}, func(at position) bool { return at.table == tableID && at.partition == partition })
+}
+
+// Retired iterates over the replaced, truncated and deleted segments that are retained for
 // snapshots.
-func (s *State) RetiredSegments() iter.Seq[*pb.Segment] {
+func (m *Map) Retired() iter.Seq[*pb.Segment] { return m.resolve(m.retired) }
+
+func (m *Map) resolve(set treemap.Map[segmentKey, struct{}]) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for p := range s.segments.retired.All() {
-			if !yield(s.Segment(p.name)) {
+		for p := range set.All() {
+			if !yield(m.Get(p.name)) {
 				return
 			}
 		}
@@ -282,9 +305,9 @@ func (s *State) RetiredSegments() iter.Seq[*pb.Segment] {
 
 // ChangedSegments yields the old and new version, nil if absent, of each segment that changed since
 // before. Its cost depends on the size of the change, not of the state.
-func (s *State) ChangedSegments(before *State) iter.Seq2[*pb.Segment, *pb.Segment] {
+func (m *Map) ChangedSegments(before *Map) iter.Seq2[*pb.Segment, *pb.Segment] {
 	return func(yield func(old, now *pb.Segment) bool) {
-		for p, c := range treemap.Diff(before.segments.byKey, s.segments.byKey) {
+		for p, c := range treemap.Diff(before.byKey, m.byKey) {
 			var old, now *pb.Segment
 			if c.Had {
 				old = c.Old.open(p.name)
@@ -300,11 +323,37 @@ func (s *State) ChangedSegments(before *State) iter.Seq2[*pb.Segment, *pb.Segmen
 }
 
 // ChangedTables returns the sorted IDs of the tables with ChangedSegments.
-func (s *State) ChangedTables(before *State) (ids []uint32) {
-	for p := range treemap.Diff(before.segments.byKey, s.segments.byKey) {
+func (m *Map) ChangedTables(before *Map) (ids []uint32) {
+	for p := range treemap.Diff(before.byKey, m.byKey) {
 		if len(ids) == 0 || ids[len(ids)-1] != p.table {
 			ids = append(ids, p.table)
 		}
 	}
 	return ids
 }
+
+// Consumes reports whether a server holds a segment of the partition of seg that is
+// not in the deep store yet.
+func (m *Map) Consumes(server string, seg *pb.Segment) bool {
+	for p := range m.pending.From(segmentKey{position: position{table: seg.TableId, partition: seg.Partition}}) {
+		if p.table != seg.TableId || p.partition != seg.Partition {
+			return false
+		}
+		if Holds(m.Get(p.name), server) {
+			return true
+		}
+	}
+	return false
+}
+
+// At iterates over the segments at one sequence number of a partition.
+func (m *Map) At(tableID, partition uint32, sequence uint64) iter.Seq[*pb.Segment] {
+	at := position{tableID, partition, sequence}
+	return m.from(at, func(o position) bool { return o == at })
+}
+
+// Pending iterates over the segments that are not in the deep store yet, in the order of All.
+func (m *Map) Pending() iter.Seq[*pb.Segment] { return m.resolve(m.pending) }
+
+// Compare orders segments by table, partition and sequence.
+func Compare(a, b *pb.Segment) int { return positionOf(a).compare(positionOf(b)) }

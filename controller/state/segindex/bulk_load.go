@@ -1,10 +1,11 @@
-package state
+package segindex
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
@@ -18,7 +19,12 @@ type segmentLoad struct {
 	twice   bool // duplicate or unsorted input: insert one by one, last wins
 }
 
-func (m *segmentMap) load(l *segmentLoad, seg *pb.Segment) {
+// Load adds a segment of a snapshot to an empty map. It becomes visible with FinishLoad.
+func (m *Map) Load(seg *pb.Segment) {
+	if m.loading == nil {
+		m.loading = &segmentLoad{}
+	}
+	l := m.loading
 	at := segmentKey{positionOf(seg), strings.Clone(seg.Name)}
 	if n := len(l.at); n > 0 && at.Compare(l.at[n-1]) <= 0 {
 		l.twice = true
@@ -27,7 +33,7 @@ func (m *segmentMap) load(l *segmentLoad, seg *pb.Segment) {
 	for _, id := range holders(seg) {
 		l.held = append(l.held, holderKey{m.number(id), at.position})
 	}
-	if pending(seg) {
+	if IsPending(seg) {
 		l.pending = append(l.pending, at)
 	}
 	if seg.RetiredMicros != 0 {
@@ -35,21 +41,26 @@ func (m *segmentMap) load(l *segmentLoad, seg *pb.Segment) {
 	}
 }
 
-// finish builds the maps.
-func (m *segmentMap) finish(l *segmentLoad) {
+// FinishLoad indexes the segments that were passed to Load.
+func (m *Map) FinishLoad() {
+	l := m.loading
+	if l == nil {
+		return
+	}
+	m.loading = nil
 	names := make([]int, len(l.at))
 	for i := range names {
 		names[i] = i
 	}
 	slices.SortFunc(names, func(a, b int) int { return strings.Compare(l.at[a].name, l.at[b].name) })
-	keys, spots := make([]stringKey, len(names)), make([]position, len(names))
+	keys, spots := make([]sortedmap.Key, len(names)), make([]position, len(names))
 	for i, n := range names {
-		keys[i], spots[i] = stringKey(l.at[n].name), l.at[n].position
+		keys[i], spots[i] = sortedmap.Key(l.at[n].name), l.at[n].position
 		l.twice = l.twice || i > 0 && keys[i] == keys[i-1]
 	}
 	if l.twice {
 		for i, at := range l.at {
-			m.set(l.entries[i].open(at.name))
+			m.Set(l.entries[i].open(at.name))
 		}
 		return
 	}

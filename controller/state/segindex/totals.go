@@ -1,11 +1,18 @@
-package state
+package segindex
 
 import (
 	"iter"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
+
+// Totals summarizes the placement of segments. It is derived, and not part of snapshots.
+type Totals struct {
+	held      sortedmap.Map[Held]     // by table ID and instance; table 0 stands for all tables
+	unsettled sortedmap.Map[struct{}] // by segment name
+}
 
 // Held totals the segments assigned to an instance.
 type Held struct {
@@ -15,16 +22,16 @@ type Held struct {
 
 // Held returns an instance's totals for a table, or for all tables if tableID is 0. They are
 // maintained incrementally, so that placement need not scan segments.
-func (s *State) Held(tableID uint32, instance string) Held {
-	h, _ := s.held.get(tableKey(tableID) + instance)
+func (t *Totals) Held(tableID uint32, instance string) Held {
+	h, _ := t.held.Get(sortedmap.Key32(tableID) + instance)
 	return h
 }
 
 // Holds iterates over a table's totals per instance, in ID order.
-func (s *State) Holds(tableID uint32) iter.Seq2[string, Held] {
+func (t *Totals) Holds(tableID uint32) iter.Seq2[string, Held] {
 	return func(yield func(string, Held) bool) {
-		key := tableKey(tableID)
-		for k, h := range s.held.all(key) {
+		key := sortedmap.Key32(tableID)
+		for k, h := range t.held.All(key) {
 			if !yield(k[len(key):], h) {
 				return
 			}
@@ -34,10 +41,10 @@ func (s *State) Holds(tableID uint32) iter.Seq2[string, Held] {
 
 // Unsettled iterates over the segments that are moving, have no replica, or are served by only some
 // of their replicas.
-func (s *State) Unsettled() iter.Seq[*pb.Segment] {
+func (t *Totals) Unsettled(segments *Map) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for name := range s.unsettled.all("") {
-			if seg := s.Segment(name); seg != nil && !yield(seg) {
+		for name := range t.unsettled.All("") {
+			if seg := segments.Get(name); seg != nil && !yield(seg) {
 				return
 			}
 		}
@@ -45,18 +52,18 @@ func (s *State) Unsettled() iter.Seq[*pb.Segment] {
 }
 
 // NumUnsettled returns how many Unsettled yields.
-func (s *State) NumUnsettled() int { return s.unsettled.len() }
+func (t *Totals) NumUnsettled() int { return t.unsettled.Len() }
 
 func isUnsettled(seg *pb.Segment) bool {
 	return seg != nil && (len(seg.Leaving) > 0 || len(seg.Replicas) == 0 || len(seg.Serving) > 0 && len(seg.Serving) < len(seg.Replicas))
 }
 
-// count updates held and unsettled for a segment change. Either argument may be nil.
-func (t *tx) count(old, next *pb.Segment) {
+// Update accounts for a segment change. Either argument may be nil.
+func (t *Totals) Update(old, next *pb.Segment) {
 	if was, is := isUnsettled(old), isUnsettled(next); is && !was {
-		t.unsettled.set(next.Name, struct{}{})
+		t.unsettled.Set(next.Name, struct{}{})
 	} else if was && !is {
-		t.unsettled.delete(old.Name)
+		t.unsettled.Delete(old.Name)
 	}
 	if old != nil && next != nil && slices.Equal(old.Replicas, next.Replicas) && weigh(old) == weigh(next) {
 		return
@@ -80,44 +87,32 @@ func (h Held) plus(o Held, sign int) Held {
 	return Held{h.Consuming + sign*o.Consuming, h.Sealed + sign*o.Sealed, h.Bytes + int64(sign)*o.Bytes}
 }
 
-func (s *State) hold(tableID uint32, instance string, h Held, sign int) {
-	for _, key := range []string{tableKey(tableID) + instance, tableKey(0) + instance} {
-		old, _ := s.held.get(key)
+func (t *Totals) hold(tableID uint32, instance string, h Held, sign int) {
+	for _, key := range []string{sortedmap.Key32(tableID) + instance, sortedmap.Key32(0) + instance} {
+		old, _ := t.held.Get(key)
 		if next := old.plus(h, sign); next != (Held{}) {
-			s.held.set(key, next)
+			t.held.Set(key, next)
 		} else {
-			s.held.delete(key)
+			t.held.Delete(key)
 		}
 	}
 }
 
-// buildIndexes builds the derived segment indexes after a snapshot is read.
-func (s *State) buildIndexes() {
-	if s.load != nil {
-		s.segments.finish(s.load)
-		s.load = nil
-	}
-	s.countAll()
-}
-
-// countAll computes held, unsettled and the file reference counts from all segments.
-func (s *State) countAll() {
+// Rebuild fills empty totals from all segments.
+func (t *Totals) Rebuild(segments iter.Seq[*pb.Segment]) {
 	sums := map[string]Held{}
-	for seg := range s.Segments() {
-		if seg.FileOf != "" {
-			s.addFileRefs(fileID(seg.Uri), 1)
-		}
+	for seg := range segments {
 		if isUnsettled(seg) {
-			s.unsettled.set(seg.Name, struct{}{})
+			t.unsettled.Set(seg.Name, struct{}{})
 		}
 		for _, id := range seg.Replicas {
 			for _, table := range []uint32{seg.TableId, 0} {
-				key := tableKey(table) + id
+				key := sortedmap.Key32(table) + id
 				sums[key] = sums[key].plus(weigh(seg), 1)
 			}
 		}
 	}
 	for key, h := range sums {
-		s.held.set(key, h)
+		t.held.Set(key, h)
 	}
 }

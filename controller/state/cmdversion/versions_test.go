@@ -1,8 +1,6 @@
-package state
+package cmdversion
 
 import (
-	"bytes"
-	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
 // TestEveryCommandHasAVersion fails for a command that was added without a line
@@ -99,7 +98,7 @@ func TestSetVersion(t *testing.T) {
 	versioned = sync.OnceValue(findVersioned)
 	f := func(cmd *pb.Command, level, want uint32, ok bool) {
 		t.Helper()
-		if got := SetVersion(cmd, level); got != ok || cmd.Version != want {
+		if got := Set(cmd, level); got != ok || cmd.Version != want {
 			t.Errorf("%v at level %d: version %d, %v; want %d, %v", cmd, level, cmd.Version, got, want, ok)
 		}
 	}
@@ -115,18 +114,6 @@ func TestSetVersion(t *testing.T) {
 	f(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: partitions}}, 2, 3, false)
 }
 
-func TestNewerSnapshot(t *testing.T) {
-	s := New()
-	s, _ = s.Apply(7, &pb.Command{Version: CommandVersion + 1, Release: "9.9", Body: &pb.Command_Bootstrap{
-		Bootstrap: &pb.Bootstrap{ClusterId: "c"}}})
-	s, _ = s.Apply(8, &pb.Command{Version: 1, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a", Value: "b"}}})
-	_, err := Read(bytes.NewReader(snapshotOf(t, s)))
-	var newer *NewerError
-	if !errors.As(err, &newer) || newer.Needs != CommandVersion+1 || newer.Release != "9.9" || newer.Index != 8 {
-		t.Errorf("reading a newer snapshot: %v", err)
-	}
-}
-
 // TestUnknownCommand reads a command whose body a newer program added.
 func TestUnknownCommand(t *testing.T) {
 	raw, err := proto.Marshal(&pb.Command{Version: 1})
@@ -137,10 +124,10 @@ func TestUnknownCommand(t *testing.T) {
 	if err := proto.Unmarshal(append(raw, 0x82, 0x7d, 0), cmd); err != nil { // field 2000, empty message
 		t.Fatal(err)
 	}
-	if err := CheckVersion(1, cmd); err == nil {
+	if err := Check(1, cmd); err == nil {
 		t.Error("a command of an unknown kind is applied")
 	}
-	if err := CheckVersion(1, &pb.Command{Version: 1}); err != nil {
+	if err := Check(1, &pb.Command{Version: 1}); err != nil {
 		t.Errorf("a command without a body: %v", err)
 	}
 }
@@ -149,7 +136,7 @@ func TestUnknownCommand(t *testing.T) {
 func TestValuesNeedVersions(t *testing.T) {
 	f := func(want uint32, cmd *pb.Command) {
 		t.Helper()
-		if SetVersion(cmd, withReplicas) != (want <= withReplicas) || cmd.Version != want {
+		if Set(cmd, WithReplicas) != (want <= WithReplicas) || cmd.Version != want {
 			t.Errorf("%s has version %d, not %d", Kind(cmd), cmd.Version, want)
 		}
 	}
@@ -159,10 +146,16 @@ func TestValuesNeedVersions(t *testing.T) {
 	write := func(w *pb.TableWrites) *pb.Command {
 		return &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}}
 	}
-	f(withStreams, resume(0, 1))
-	f(withHorizons, resume(clusterstate.WritePartition))
-	f(withHorizons, &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{}}})
-	f(withReplicas, write(&pb.TableWrites{Truncate: true}))
-	f(withReplicas, write(&pb.TableWrites{Rollback: 1}))
-	f(withHorizons, write(&pb.TableWrites{Rollback: clusterstate.RollbackToEmpty, Truncate: true}))
+	f(WithStreams, resume(0, 1))
+	f(WithHorizons, resume(clusterstate.WritePartition))
+	f(WithHorizons, &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{}}})
+	f(WithReplicas, write(&pb.TableWrites{Truncate: true}))
+	f(WithReplicas, write(&pb.TableWrites{Rollback: 1}))
+	f(WithHorizons, write(&pb.TableWrites{Rollback: clusterstate.RollbackToEmpty, Truncate: true}))
+}
+
+func TestOldVotersAndAudit(t *testing.T) {
+	if Set(&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: audit.SettingEvents, Value: "all"}}}, WithAudit-1) {
+		t.Error("the audit is turned on before all voters can keep its entries")
+	}
 }

@@ -1,0 +1,143 @@
+package commitlog
+
+import (
+	"bytes"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+)
+
+// A busy stream produces hundreds of thousands of commits a day, so the state keeps only recent
+// commits in full. Older commits are archived into runs, which take a few bytes per commit and
+// suffice for time travel. Authors, messages and digests move to records in the deep store, or stay
+// in the state if there is no deep store.
+
+func runEntity(r *pb.CommitRun) *pb.Change {
+	return &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: r}}
+}
+
+// Entities yields the archived runs, then the unarchived commits.
+func (l *Log) Entities(yield func(*pb.Change) bool) bool {
+	for r := range l.runs.Values("") {
+		if !yield(runEntity(r)) {
+			return false
+		}
+	}
+	for c := range l.All() {
+		if !yield(commitEntity(c)) {
+			return false
+		}
+	}
+	return true
+}
+
+// AddRun stores a run and indexes its tokens and tables.
+func (l *Log) AddRun(r *pb.CommitRun) {
+	l.runs.Set(sortedmap.Key64(r.GetLast()), r)
+	l.head = max(l.head, r.GetLast())
+	for _, k := range r.GetTokens() {
+		l.tokens.Set(k.Token, k.Number)
+	}
+	for _, t := range r.GetTables() {
+		key := sortedmap.Key32(t.GetTableId())
+		last, _ := l.touched.Get(key)
+		l.touched.Set(key, max(last, t.GetLast()))
+	}
+}
+
+// runOf returns the run that contains a commit, or nil if the commit is not archived.
+func (l *Log) runOf(number uint64) *pb.CommitRun {
+	for _, r := range l.runs.From(sortedmap.Key64(number)) {
+		if r.First <= number {
+			return r
+		}
+		break
+	}
+	return nil
+}
+
+// PastCommit returns the time and log index of a commit, archived or not, or zero if it does not
+// exist.
+func (l *Log) PastCommit(number uint64) clusterstate.PastCommit {
+	for c := range clusterstate.PastCommits(l.runOf(number)) {
+		if c.Number == number {
+			return c
+		}
+	}
+	c := l.Commit(number)
+	return clusterstate.PastCommit{Number: c.GetNumber(), Micros: c.GetTimeMicros(), Index: c.GetIndex()}
+}
+
+// CommitRecords returns the run that starts at commit first, or nil, and its records if they are
+// stored inline.
+func (l *Log) CommitRecords(first uint64) (*pb.CommitRun, []byte) {
+	r := l.runOf(first)
+	if r.GetFirst() != first {
+		return nil, nil
+	}
+	packed, _ := l.packed.Get(sortedmap.Key64(first))
+	return r, packed.GetData()
+}
+
+// OldCommits returns the oldest n unarchived commits and the hash of their predecessor. It returns
+// nil if fewer than keep would remain.
+func (l *Log) OldCommits(n, keep int) (before []byte, list []*pb.Commit) {
+	if l.commits.Len() < n+keep {
+		return nil, nil
+	}
+	for c := range l.All() {
+		if list = append(list, c); len(list) == n {
+			break
+		}
+	}
+	last, _ := l.runs.Get(sortedmap.Key64(list[0].Number - 1))
+	return last.GetHash(), list
+}
+
+// Archive replaces the oldest commits with a run.
+func (l *Log) Archive(e logentry.Entry, c *pb.ArchiveCommits) (proto.Message, error) {
+	r := c.GetRun()
+	if old, ok := l.runs.Get(sortedmap.Key64(r.GetLast())); ok && old.First == r.First {
+		return nil, nil
+	}
+	last, first := l.Commit(r.GetLast()), uint64(0)
+	for oldest := range l.All() {
+		first = oldest.Number
+		break
+	}
+	switch {
+	case last == nil || r.GetFirst() != first || !bytes.Equal(last.Hash, r.Hash):
+		return nil, apierr.Conflict("cannot archive commits %d to %d: they do not match the oldest unarchived commits, which begin at commit %d", r.GetFirst(), r.GetLast(), first)
+	case last.Number == l.head:
+		return nil, apierr.Conflict("cannot archive commit %d because it is the latest commit", last.Number)
+	case r.Object == "" && len(c.Records) == 0:
+		return nil, apierr.Invalid("cannot archive commits %d to %d: the command has neither their records nor a deep store location", r.First, r.Last)
+	}
+	for n := r.First; n <= r.Last; n++ {
+		l.commits.Delete(sortedmap.Key64(n))
+	}
+	l.AddRun(r)
+	if r.Object == "" {
+		l.packed.Set(sortedmap.Key64(r.First), &pb.CommitRecords{First: r.First, Data: slices.Clone(c.Records)})
+	}
+	e.Emit(runEntity(r))
+	return nil, nil
+}
+
+// Snapshot emits the inline records of runs. The rest of the log is in Entities.
+func (l *Log) Snapshot(put func(*pb.SnapshotRecord) bool) {
+	for r := range l.packed.Values("") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitRecords{CommitRecords: r}})
+	}
+}
+
+// Restore loads a record that Snapshot emitted.
+func (l *Log) Restore(v *pb.CommitRecords) {
+	l.packed.Set(sortedmap.Key64(v.GetFirst()), v)
+}

@@ -1,0 +1,165 @@
+// Package commitlog holds the hash-chained commits of temporal tables in the cluster state.
+//
+// Temporal tables are append-only, and commits identify their past versions. A log entry creates at
+// most one commit, however many tables it writes. The state machine assigns the commit's number,
+// time and hash, because they depend on the previous commit, which the proposer cannot know.
+package commitlog
+
+import (
+	"bytes"
+	"iter"
+	"slices"
+	"sort"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+)
+
+// Log holds the recent commits in full and older commits as archived runs.
+type Log struct {
+	commits sortedmap.Map[*pb.Commit]        // unarchived commits, by number
+	runs    sortedmap.Map[*pb.CommitRun]     // archived commits, by last number
+	packed  sortedmap.Map[*pb.CommitRecords] // inline records of runs, by first number
+	tokens  sortedmap.Map[uint64]            // commit numbers by idempotency token
+	touched sortedmap.Map[uint64]            // latest commit by table ID
+	head    uint64
+}
+
+// Head returns the number of the latest commit, or 0.
+func (l *Log) Head() uint64 { return l.head }
+
+// ByToken returns the number of the commit that used an idempotency token.
+func (l *Log) ByToken(token string) (uint64, bool) { return l.tokens.Get(token) }
+
+// LastChange returns the latest commit that transactions on a table can conflict with, or 0.
+func (l *Log) LastChange(tableID uint32) uint64 {
+	last, _ := l.touched.Get(sortedmap.Key32(tableID))
+	return last
+}
+
+// DropTable forgets the LastChange of a dropped table. Its commits stay in the hash chain.
+func (l *Log) DropTable(tableID uint32) { l.touched.Delete(sortedmap.Key32(tableID)) }
+
+// Append assigns the number, time and hash of c, and stores it.
+func (l *Log) Append(e logentry.Entry, c *pb.Commit) {
+	last := l.Commit(l.head)
+	c.Number, c.Index = l.head+1, e.Index
+	c.TimeMicros = max(e.Command.TimeMicros, last.GetTimeMicros()+1)
+	c.Hash = clusterstate.CommitHash(last.GetHash(), c)
+	l.Add(c)
+	e.Emit(commitEntity(c))
+}
+
+func commitEntity(c *pb.Commit) *pb.Change {
+	return &pb.Change{Entity: &pb.Change_Commit{Commit: c}}
+}
+
+// All iterates over the unarchived commits in order.
+func (l *Log) All() iter.Seq[*pb.Commit] { return l.commits.Values("") }
+
+// Commit returns a commit, or nil if it is archived or does not exist.
+func (l *Log) Commit(number uint64) *pb.Commit {
+	c, _ := l.commits.Get(sortedmap.Key64(number))
+	return c
+}
+
+// Add stores a commit and indexes its token and tables.
+func (l *Log) Add(c *pb.Commit) {
+	l.commits.Set(sortedmap.Key64(c.GetNumber()), c)
+	l.head = max(l.head, c.GetNumber())
+	if c.GetToken() != "" && !c.GetStreamed() {
+		l.tokens.Set(c.GetToken(), c.GetNumber())
+	}
+	for _, t := range c.GetTables() {
+		if !onlyExpires(t) {
+			l.touched.Set(sortedmap.Key32(t.GetTableId()), c.GetNumber())
+		}
+	}
+}
+
+// onlyExpires reports whether a commit only expired history. RETAIN does that in the background, so
+// it must not conflict with transactions. An erasure must, because a transaction could write the
+// erased data back.
+func onlyExpires(t *pb.TableCommit) bool {
+	r := t.GetRemoval()
+	return r != nil && !r.Erased && t.FirstSeq == t.EndSeq && t.Rollback == 0
+}
+
+// IsRetryOf reports whether the proposed changes have the same content as the commit with that number.
+func (l *Log) IsRetryOf(e logentry.Entry, number uint64, is []*pb.TableCommit) bool {
+	if e.Command.Version >= cmdversion.WithHorizons {
+		adoptLegacyDigests(l.Commit(number).GetTables(), is)
+	}
+	return bytes.Equal(l.contentOf(number), clusterstate.CommitContent(is))
+}
+
+// adoptLegacyDigests copies a digest from was to is if their lengths differ, so that only row
+// counts are compared. Such digests come from different releases, and a retry during a rolling
+// upgrade must not fail because of that.
+func adoptLegacyDigests(was, is []*pb.TableCommit) {
+	for _, tab := range is {
+		i := slices.IndexFunc(was, func(x *pb.TableCommit) bool { return x.TableId == tab.TableId })
+		if i < 0 || len(was[i].Blocks) != len(tab.Blocks) {
+			continue
+		}
+		for n, b := range tab.Blocks {
+			if old := was[i].Blocks[n]; old.Rows == b.Rows && len(old.Digest) != len(b.Digest) {
+				b.Digest = old.Digest
+			}
+		}
+	}
+}
+
+// contentOf returns the clusterstate.CommitContent of a commit. It covers temporal tables only.
+func (l *Log) contentOf(number uint64) []byte {
+	if c := l.Commit(number); c != nil {
+		return clusterstate.CommitContent(c.Tables)
+	}
+	for _, k := range l.runOf(number).GetTokens() {
+		if k.Number == number {
+			return k.Content
+		}
+	}
+	return nil
+}
+
+// CommitAt returns the latest commit up to a time in µs, 0 for none.
+func (l *Log) CommitAt(micros int64) uint64 {
+	for r := range l.runs.Values("") {
+		if r.LastMicros <= micros {
+			continue
+		}
+		for c := range clusterstate.PastCommits(r) {
+			if c.Micros > micros {
+				return c.Number - 1
+			}
+		}
+	}
+	// All archived commits are earlier. They read as time 0, which keeps the search monotonic.
+	return uint64(sort.Search(int(l.head), func(i int) bool { return l.Commit(uint64(i)+1).GetTimeMicros() > micros }))
+}
+
+// CommitMicros returns the time of a commit, 0 for none.
+func (l *Log) CommitMicros(commit uint64) int64 { return l.PastCommit(commit).Micros }
+
+// Changed reports whether a commit in (after, last] changed a temporal table other than by a
+// removal. Archived commits can cause false positives.
+func (l *Log) Changed(tab *pb.Table, after, last uint64) bool {
+	for n := last; n > after; {
+		if r := l.runOf(n); r != nil {
+			if slices.ContainsFunc(r.Tables, func(t *pb.TableRun) bool { return clusterstate.OwnCommit(tab, t.TableId, t.First) }) {
+				return true
+			}
+			n = r.First - 1
+			continue
+		}
+		if slices.ContainsFunc(l.Commit(n).GetTables(), func(t *pb.TableCommit) bool { return clusterstate.OwnCommit(tab, t.TableId, n) && t.Removal == nil }) {
+			return true
+		}
+		n--
+	}
+	return false
+}

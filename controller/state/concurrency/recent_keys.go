@@ -1,0 +1,118 @@
+package concurrency
+
+import (
+	"encoding/binary"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+)
+
+// RecentKeys enforces unique and foreign keys optimistically. A broker checks keys against its
+// snapshot, and RecentKeys against the commits since. The state has no rows, so it keeps hashes of
+// recently written keys. A hash collision causes only a retry.
+type RecentKeys struct {
+	keys sortedmap.Map[*pb.WrittenKeys] // by commitKey
+}
+
+func commitKey(tableID uint32, firstSeq uint64) string {
+	return sortedmap.Key32(tableID) + sortedmap.Key64(firstSeq)
+}
+
+// MaxRecentKeys limits the hashes kept per table. A transaction whose snapshot predates them must
+// retry.
+const MaxRecentKeys = 1 << 17
+
+// Check returns a conflict if a concurrent commit may have inserted one of the new keys
+// or referenced one of the deleted keys. own is the number of rows that the same log entry has
+// already added to p, the table's write partition.
+func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, own uint64) error {
+	if w == nil {
+		return nil
+	}
+	switch {
+	case len(w.Hashes)%8+len(w.Refers)%8+len(w.Freed)%8 != 0:
+		return apierr.Invalid("table %q: key hashes must be 8 bytes each", tab.Name)
+	case w.Still && p.GetWritten() != w.Written+own:
+		return apierr.Conflict("table %q: rows were written by a concurrent transaction", tab.Name)
+	case !w.Any && len(w.Hashes)+len(w.Freed) == 0:
+		return nil
+	}
+	taken, others := w.Written < p.GetKeysFrom(), p.GetWritten()-own
+	for _, k := range r.keys.From(commitKey(tab.Id, w.Written)) {
+		if taken || k.TableId != tab.Id || k.FirstSeq >= others {
+			break
+		}
+		taken = k.Any || w.Any || intersect(k.Hashes, w.Hashes) || intersect(k.Refers, w.Freed)
+	}
+	if taken {
+		return apierr.Conflict("table %q: a concurrent transaction wrote rows that may have the same key", tab.Name)
+	}
+	return nil
+}
+
+// Record records the keys of new rows for later conflict checks. It updates the counters in p.
+func (r *RecentKeys) Record(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites) {
+	if w != nil {
+		r.add(p, &pb.WrittenKeys{TableId: tab.Id, FirstSeq: p.Written, Hashes: w.Hashes, Any: w.Any, Refers: w.Refers})
+	}
+}
+
+// add stores key hashes and evicts the oldest.
+func (r *RecentKeys) add(p *pb.Partition, k *pb.WrittenKeys) {
+	r.keys.Set(commitKey(k.TableId, k.FirstSeq), k)
+	p.KeysKept += weightOfKeys(k)
+	var gone []*pb.WrittenKeys
+	for _, old := range r.keys.From(sortedmap.Key32(k.TableId)) {
+		if p.KeysKept <= MaxRecentKeys || old == k {
+			break
+		}
+		p.KeysKept -= weightOfKeys(old)
+		p.KeysFrom = old.FirstSeq + 1
+		gone = append(gone, old)
+	}
+	for _, old := range gone {
+		r.keys.Delete(commitKey(old.TableId, old.FirstSeq))
+	}
+}
+
+// weightOfKeys returns the number of hashes in k plus a fixed overhead.
+func weightOfKeys(k *pb.WrittenKeys) uint64 { return uint64(len(k.Hashes)+len(k.Refers))/8 + 8 }
+
+// DropTable deletes the key hashes of a dropped table.
+func (r *RecentKeys) DropTable(tableID uint32) {
+	var gone []string
+	for key := range r.keys.All(sortedmap.Key32(tableID)) {
+		gone = append(gone, key)
+	}
+	for _, key := range gone {
+		r.keys.Delete(key)
+	}
+}
+
+// intersect reports whether two sorted lists of 8-byte hashes share an element.
+func intersect(a, b []byte) bool {
+	for len(a) > 0 && len(b) > 0 {
+		switch x, y := binary.LittleEndian.Uint64(a), binary.LittleEndian.Uint64(b); {
+		case x == y:
+			return true
+		case x < y:
+			a = a[8:]
+		default:
+			b = b[8:]
+		}
+	}
+	return false
+}
+
+// Snapshot emits the snapshot records in a deterministic order.
+func (r *RecentKeys) Snapshot(put func(*pb.SnapshotRecord) bool) {
+	for k := range r.keys.Values("") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_WrittenKeys{WrittenKeys: k}})
+	}
+}
+
+// Restore loads a record that Snapshot emitted.
+func (r *RecentKeys) Restore(v *pb.WrittenKeys) {
+	r.keys.Set(commitKey(v.GetTableId(), v.GetFirstSeq()), v)
+}

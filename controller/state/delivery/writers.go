@@ -1,0 +1,60 @@
+package delivery
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+)
+
+// maxWriters limits the processes whose commits are deduplicated.
+const maxWriters = 1000
+
+// Writers deduplicates the numbered commits of each writing process.
+type Writers struct {
+	byID sortedmap.Map[*pb.Writer]
+}
+
+// Deduplicate reports whether c was already applied, and otherwise records it.
+func (ws *Writers) Deduplicate(e logentry.Entry, c *pb.CommitWrites) bool {
+	if c.Writer == "" {
+		return false // deduplicated by Command.Key instead
+	}
+	old, _ := ws.byID.Get(c.Writer)
+	if old == nil {
+		ws.evict()
+		old = &pb.Writer{Id: c.Writer}
+	}
+	at, known := slices.BinarySearch(old.Applied, c.Number)
+	if known || c.Number <= old.Settled {
+		return true
+	}
+	w := &pb.Writer{Id: c.Writer, Settled: max(old.Settled, c.Settled), TimeMicros: e.Command.TimeMicros}
+	w.Applied = slices.DeleteFunc(slices.Insert(slices.Clone(old.Applied), at, c.Number), func(n uint64) bool { return n <= w.Settled })
+	ws.byID.Set(w.Id, w)
+	return false
+}
+
+// evict evicts the least recently active writers until another fits.
+func (ws *Writers) evict() {
+	for ws.byID.Len() >= maxWriters {
+		oldest := slices.MinFunc(slices.Collect(ws.byID.Values("")), func(a, b *pb.Writer) int {
+			return cmp.Or(cmp.Compare(a.TimeMicros, b.TimeMicros), cmp.Compare(a.Id, b.Id))
+		})
+		ws.byID.Delete(oldest.Id)
+	}
+}
+
+// Snapshot emits the snapshot records in a deterministic order.
+func (ws *Writers) Snapshot(put func(*pb.SnapshotRecord) bool) {
+	for w := range ws.byID.Values("") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Writer{Writer: w}})
+	}
+}
+
+// Restore loads a record that Snapshot emitted.
+func (ws *Writers) Restore(v *pb.Writer) {
+	ws.byID.Set(v.GetId(), v)
+}

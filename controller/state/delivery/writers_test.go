@@ -1,0 +1,21 @@
+package delivery
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+)
+
+func TestDeduplicateOutOfOrder(t *testing.T) {
+	var ws Writers
+	for i, c := range []struct {
+		number, settled uint64
+		duplicate       bool
+	}{{3, 0, false}, {2, 0, false}, {3, 0, true}, {4, 3, false}, {1, 0, true}} {
+		commit := &pb.CommitWrites{Writer: "w", Number: c.number, Settled: c.settled}
+		if got := ws.Deduplicate(logentry.Entry{Command: &pb.Command{}}, commit); got != c.duplicate {
+			t.Errorf("step %d: duplicate = %v", i, got)
+		}
+	}
+}

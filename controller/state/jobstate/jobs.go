@@ -1,0 +1,210 @@
+// Package jobstate holds the records of long-running work in the cluster state: jobs, and loads, which
+// include the attempts at the subtasks of a job. The segments of a load belong to package state.
+package jobstate
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+)
+
+// Limits on the history of finished jobs: per kind and table, so that frequent jobs do not evict
+// rare ones, and in total.
+const (
+	MaxFinishedJobsPerKind = 50
+	maxFinishedJobs        = 2000
+)
+
+// JobOpen reports whether a job is running or paused.
+func JobOpen(j *pb.Job) bool {
+	return j.GetStatus() == pb.JobStatus_JOB_RUNNING || j.GetStatus() == pb.JobStatus_JOB_PAUSED
+}
+
+// JobStatusName returns the status without its JOB_ prefix.
+func JobStatusName(s pb.JobStatus) string { return strings.TrimPrefix(s.String(), "JOB_") }
+
+// Tracker holds the jobs and loads.
+type Tracker struct {
+	jobs     sortedmap.Map[*pb.Job]  // by number
+	loads    sortedmap.Map[*pb.Load] // by ID
+	loadKeys sortedmap.Map[uint64]   // ID of the latest load, by loadKey
+}
+
+// Jobs iterates over the jobs, oldest first.
+func (w *Tracker) Jobs() iter.Seq[*pb.Job] { return w.jobs.Values("") }
+
+// Job returns the job with that id, nil if there is none.
+func (w *Tracker) Job(id string) *pb.Job {
+	number, err := strconv.ParseUint(id[strings.LastIndexByte(id, '-')+1:], 10, 64)
+	if err != nil {
+		return nil
+	}
+	if j, ok := w.jobs.Get(sortedmap.Key64(number)); ok && j.Id == id {
+		return j
+	}
+	return nil
+}
+
+// JobByNumber returns the job with that number, nil if there is none.
+func (w *Tracker) JobByNumber(number uint64) *pb.Job {
+	j, _ := w.jobs.Get(sortedmap.Key64(number))
+	return j
+}
+
+// RestoreJob loads a job from a snapshot.
+func (w *Tracker) RestoreJob(j *pb.Job) { w.jobs.Set(sortedmap.Key64(j.GetNumber()), j) }
+
+// JobChange wraps a job as a change for watchers and snapshots.
+func JobChange(j *pb.Job) *pb.Change { return &pb.Change{Entity: &pb.Change_Job{Job: j}} }
+
+func (w *Tracker) setJob(e logentry.Entry, j *pb.Job) {
+	j.Version, j.ChangedMicros = e.Index, e.Command.TimeMicros
+	w.jobs.Set(sortedmap.Key64(j.Number), j)
+	e.Emit(JobChange(j))
+}
+
+// BeginJob opens a job, unless an open one holds one of its locks.
+func (w *Tracker) BeginJob(e logentry.Entry, in *pb.Job) (*pb.Job, error) {
+	for other := range w.Jobs() {
+		if !JobOpen(other) {
+			continue
+		}
+		for _, lock := range in.Locks {
+			if slices.Contains(other.Locks, lock) {
+				return nil, apierr.Conflict("conflicting job %s (%s of %s) is %s: wait for it or cancel it",
+					other.Id, other.Kind, other.Subject, strings.ToLower(JobStatusName(other.Status)))
+			}
+		}
+	}
+	j := &pb.Job{
+		Id: fmt.Sprintf("%s-%d", in.Kind, e.Index), Number: e.Index, Kind: in.Kind, TableId: in.TableId, Subject: in.Subject,
+		Status: pb.JobStatus_JOB_RUNNING, Owner: in.Owner, Parameters: in.Parameters, Progress: in.Progress, Total: in.Total,
+		Locks: in.Locks, Parent: in.Parent, CreatedMicros: e.Command.TimeMicros,
+	}
+	w.setJob(e, j)
+	return j, nil
+}
+
+// openJob returns a job that can still change.
+func (w *Tracker) openJob(id string) (*pb.Job, error) {
+	j := w.Job(id)
+	if j == nil {
+		return nil, apierr.NotFound("job %q does not exist", id)
+	}
+	if !JobOpen(j) {
+		return nil, apierr.Conflict("job %s has already finished with status %s", id, JobStatusName(j.Status))
+	}
+	return proto.CloneOf(j), nil
+}
+
+// AdvanceJob records a job's progress or completion.
+func (w *Tracker) AdvanceJob(e logentry.Entry, c *pb.AdvanceJob) (proto.Message, error) {
+	j, err := w.openJob(c.Id)
+	if err != nil {
+		return nil, err
+	}
+	if c.ExpectedVersion != j.Version {
+		return nil, apierr.Conflict("job %s was modified concurrently", j.Id)
+	}
+	j.Progress, j.Done, j.Total, j.Error = c.Progress, c.Done, c.Total, c.Error
+	switch c.Status {
+	case pb.JobStatus_JOB_STATUS_UNSPECIFIED, pb.JobStatus_JOB_RUNNING:
+		w.setJob(e, j)
+	case pb.JobStatus_JOB_DONE, pb.JobStatus_JOB_FAILED:
+		w.finishJob(e, j, c.Status, c.Error)
+	default:
+		return nil, apierr.Invalid("a progress update cannot set the job status to %s", JobStatusName(c.Status))
+	}
+	return j, nil
+}
+
+// SteerJob pauses, resumes or cancels a job and its open child jobs.
+func (w *Tracker) SteerJob(e logentry.Entry, c *pb.SteerJob) (proto.Message, error) {
+	j, err := w.openJob(c.Id)
+	if err != nil {
+		return nil, err
+	}
+	for _, part := range slices.Collect(w.Jobs()) {
+		if part.Parent == j.Number && JobOpen(part) {
+			if err := w.steer(e, proto.CloneOf(part), c); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return j, w.steer(e, j, c)
+}
+
+func (w *Tracker) steer(e logentry.Entry, j *pb.Job, c *pb.SteerJob) error {
+	switch c.Status {
+	case pb.JobStatus_JOB_RUNNING, pb.JobStatus_JOB_PAUSED:
+		j.Status, j.Error = c.Status, c.Reason
+		w.setJob(e, j)
+	case pb.JobStatus_JOB_CANCELLED:
+		w.finishJob(e, j, c.Status, c.Reason)
+	default:
+		return apierr.Invalid("cannot set the job status to %s", JobStatusName(c.Status))
+	}
+	return nil
+}
+
+// finishJob ends a job and trims the job history.
+func (w *Tracker) finishJob(e logentry.Entry, j *pb.Job, status pb.JobStatus, why string) {
+	j.Status, j.Error, j.FinishedMicros = status, why, e.Command.TimeMicros
+	w.setJob(e, j)
+	w.dropSwaps(j)
+	var alike, over []*pb.Job // oldest first
+	for other := range w.Jobs() {
+		if JobOpen(other) {
+			continue
+		}
+		over = append(over, other)
+		if other.Kind == j.Kind && other.TableId == j.TableId {
+			alike = append(alike, other)
+		}
+	}
+	switch {
+	case len(alike) > MaxFinishedJobsPerKind:
+		w.dropJob(e, alike[0])
+	case len(over) > maxFinishedJobs:
+		w.dropJob(e, over[0])
+	}
+}
+
+func (w *Tracker) dropJob(e logentry.Entry, j *pb.Job) {
+	w.jobs.Delete(sortedmap.Key64(j.Number))
+	c := JobChange(j)
+	c.Deleted = true
+	e.Emit(c)
+}
+
+// ForgetJobs deletes finished jobs.
+func (w *Tracker) ForgetJobs(e logentry.Entry, c *pb.ForgetJobs) error {
+	for _, number := range c.Jobs {
+		switch j := w.JobByNumber(number); {
+		case j == nil:
+		case JobOpen(j):
+			return apierr.Conflict("job %s has not finished", j.Id)
+		default:
+			w.dropJob(e, j)
+		}
+	}
+	return nil
+}
+
+// CancelJobsOf cancels the open jobs of a dropped table.
+func (w *Tracker) CancelJobsOf(e logentry.Entry, tab *pb.Table) {
+	for _, j := range slices.Collect(w.Jobs()) {
+		if j.TableId == tab.Id && JobOpen(j) {
+			w.finishJob(e, proto.CloneOf(j), pb.JobStatus_JOB_CANCELLED, "the table was deleted")
+		}
+	}
+}

@@ -1,0 +1,27 @@
+package jobstate
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+)
+
+func TestCancelReleasesLocksAndAttempts(t *testing.T) {
+	w, e := &Tracker{}, logentry.Entry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
+	job := &pb.Job{Kind: "merge", TableId: 7, Locks: []string{"t"}}
+	if _, err := w.BeginJob(e, job); err != nil {
+		t.Fatal(err)
+	}
+	w.SetLoad(&pb.Load{Id: 2, Job: 1, Tidied: true})
+	e.Index = 3
+	if _, err := w.BeginJob(e, job); !errors.Is(err, api.ErrConflict) {
+		t.Errorf("a second job with the same lock: %v", err)
+	}
+	w.CancelJobsOf(e, &pb.Table{Id: 7})
+	if _, err := w.BeginJob(e, job); err != nil || w.Load(2) != nil {
+		t.Errorf("after cancellation: %v, attempt %v", err, w.Load(2))
+	}
+}

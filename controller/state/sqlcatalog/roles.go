@@ -1,0 +1,133 @@
+// Package sqlcatalog holds the SQL catalog of the cluster state, except for tables: roles, and
+// objects such as views, sequences, grants and policies.
+package sqlcatalog
+
+import (
+	"iter"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/internal/security/access"
+)
+
+// Roles holds the users and roles.
+//
+// The proposer authorizes role changes. Roles enforces the invariants that concurrent changes
+// could break: an administrator remains, membership has no cycles, and no grant names a dropped
+// role, whose privileges a new role of that name would inherit.
+type Roles struct {
+	users sortedmap.Map[*pb.User] // by name
+}
+
+// Get returns the user with that name, nil if there is none.
+func (r *Roles) Get(name string) *pb.User {
+	v, _ := r.users.Get(name)
+	return v
+}
+
+// All iterates over the users by name.
+func (r *Roles) All() iter.Seq[*pb.User] { return r.users.Values("") }
+
+// Restore stores a role without notifying watchers.
+func (r *Roles) Restore(u *pb.User) { r.users.Set(u.GetName(), u) }
+
+// Set stores a role without validating it.
+func (r *Roles) Set(e logentry.Entry, v *pb.User) {
+	r.users.Set(v.Name, v)
+	e.Emit(&pb.Change{Entity: &pb.Change_User{User: v}})
+}
+
+// Put creates, alters or drops a role.
+func (r *Roles) Put(e logentry.Entry, c *pb.PutUser, objects *Objects) (proto.Message, error) {
+	name := c.User.GetName()
+	old := r.Get(name)
+	switch {
+	case name == "":
+		return nil, apierr.Invalid("the user has no name")
+	case c.Deleted && old == nil:
+		return nil, apierr.NotFound("user %q does not exist", name)
+	case c.Checked && c.Before == nil && old != nil:
+		return nil, apierr.Conflict("role %q already exists", name)
+	case c.Checked && c.Before != nil && !proto.Equal(c.Before, old):
+		return nil, apierr.Conflict("role %q was modified concurrently", name)
+	case c.Deleted && !access.RequiresAuth(old):
+		return nil, r.drop(e, old, objects)
+	case !c.Deleted && !access.RequiresAuth(c.User) && !old.GetAdmin(): // allowed in a demo cluster without an administrator
+	case e.Command.Version >= 2 && (c.Deleted || !permanentAdmin(e, c.User)) && !r.otherAdmin(e, name):
+		if c.Deleted {
+			return nil, apierr.Conflict("user %q cannot be deleted: there is no other administrator", name)
+		}
+		return nil, apierr.Conflict("user %q is the only administrator, so it must keep the ADMIN role and a non-expiring password login", name)
+	case c.Deleted:
+		return nil, r.drop(e, old, objects)
+	}
+	for _, m := range c.User.MemberOf {
+		if !r.Exists(m.Role) {
+			return nil, apierr.NotFound("role %q does not exist", m.Role)
+		}
+		if slices.Contains(access.Reach(r.Get, []string{m.Role}, access.AnyMembership), name) {
+			return nil, apierr.Conflict("role %q is a member of role %q: circular membership is not allowed", m.Role, name)
+		}
+	}
+	r.Set(e, proto.CloneOf(c.User))
+	return nil, nil
+}
+
+// permanentAdmin reports whether u is an administrator who can always log in. That requires a
+// password, because the state does not record whether certificates are accepted.
+func permanentAdmin(e logentry.Entry, u *pb.User) bool {
+	return u.Admin && !u.NoLogin && u.ValidUntilMicros == 0 && (u.ScramVerifier != "" || e.Command.Version < cmdversion.WithErasure)
+}
+
+// otherAdmin reports whether an administrator of another name exists.
+func (r *Roles) otherAdmin(e logentry.Entry, name string) bool {
+	for u := range r.All() {
+		if permanentAdmin(e, u) && u.Name != name {
+			return true
+		}
+	}
+	return false
+}
+
+// Exists reports whether a stored or predefined role has that name.
+func (r *Roles) Exists(name string) bool { return r.Get(name) != nil || access.Predefined(name) }
+
+// drop drops a role and its memberships. It fails if an object references the role.
+func (r *Roles) drop(e logentry.Entry, u *pb.User, objects *Objects) error {
+	for o := range objects.All() {
+		if roles, _ := access.RolesOf(o); slices.Contains(roles, u.Name) {
+			return apierr.Conflict("role %q cannot be dropped because it owns objects or is referenced by privileges or policies: use DROP OWNED BY or REASSIGN OWNED BY first", u.Name)
+		}
+	}
+	r.users.Delete(u.Name)
+	e.Emit(&pb.Change{Deleted: true, Entity: &pb.Change_User{User: u}})
+	for _, member := range slices.Collect(r.All()) {
+		if slices.ContainsFunc(member.MemberOf, func(m *pb.Membership) bool { return m.Role == u.Name }) {
+			member = proto.CloneOf(member)
+			access.Leave(member, u.Name)
+			r.Set(e, member)
+		}
+	}
+	return nil
+}
+
+// CheckReferences rejects grants, policies and owners that name unknown roles.
+func (r *Roles) CheckReferences(e logentry.Entry, o *pb.SQLObject) error {
+	roles, err := access.RolesOf(o)
+	if err != nil {
+		return apierr.Invalid("could not read %s %s: %v", o.Kind, o.Name, err)
+	}
+	if e.Command.Owner != "" { // a view without an owner would run with administrator privileges
+		roles = append(roles, e.Command.Owner)
+	}
+	if i := slices.IndexFunc(roles, func(name string) bool { return !r.Exists(name) }); i >= 0 {
+		return apierr.NotFound("role %q does not exist", roles[i])
+	}
+	return nil
+}

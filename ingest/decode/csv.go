@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -15,10 +16,13 @@ import (
 type csvRows struct {
 	d *jsonDecoder
 	schema.RecordFormat
-	columns [][]*target // targets of each CSV field, in header order
-	names   []string    // of the header
-	cell    []byte      // buffer for an unquoted cell
+	columns   [][]*target // targets of each CSV field, in header order
+	names     []string    // of the header
+	tokenizer *csvtext.Tokenizer
 }
+
+// csvFieldsPerSplit bounds the tokenizer's memory. A line with more fields is split in parts.
+const csvFieldsPerSplit = 1024
 
 func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	d, err := newDecoder(s, opt)
@@ -29,6 +33,7 @@ func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 		return nil, errors.New("paths into arrays are not supported for CSV records")
 	}
 	r := &csvRows{d: d, RecordFormat: opt.Format}
+	r.tokenizer = csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Message, Delimiter: r.Delimiter, Quote: r.Quote, MaxFields: csvFieldsPerSplit})
 	if d.plain = r; r.Header == "" {
 		return d, nil
 	}
@@ -41,10 +46,12 @@ func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 // header reads the names of the cells.
 func (r *csvRows) header(b []byte) (rest []byte, reason string) {
 	r.columns, r.names = r.columns[:0], r.names[:0]
-	rest, reason = r.line(b, func(_ int, name []byte, _ bool) string {
-		r.names = append(r.names, strings.TrimSpace(string(name)))
-		return ""
-	})
+	for more := true; more; {
+		b, more, reason = r.split(b)
+		for _, name := range r.tokenizer.Fields {
+			r.names = append(r.names, strings.TrimSpace(string(name.Text)))
+		}
+	}
 	for _, n := range r.d.matchNames(&r.d.root, r.names) {
 		var targets []*target
 		if n != nil {
@@ -52,7 +59,7 @@ func (r *csvRows) header(b []byte) (rest []byte, reason string) {
 		}
 		r.columns = append(r.columns, targets)
 	}
-	return rest, reason
+	return b, reason
 }
 
 func (r *csvRows) read(b []byte) (reason string) {
@@ -72,24 +79,27 @@ func (r *csvRows) read(b []byte) (reason string) {
 func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 	r.d.root.at.begin()
 	cells := 0
-	rest, reason = r.line(b, func(i int, cell []byte, quoted bool) string {
-		if cells++; i >= len(r.columns) {
-			return ""
-		}
-		for _, t := range r.columns[i] {
-			if reason := t.rejection(r.put(t.beginValue(), cell, quoted)); reason != "" {
-				return reason
+	for more := true; more; {
+		// An invalid value takes precedence over a syntax error later in the line.
+		b, more, reason = r.split(b)
+		for _, cell := range r.tokenizer.Fields {
+			if cells++; cells > len(r.columns) {
+				continue
+			}
+			for _, t := range r.columns[cells-1] {
+				if reason := t.rejection(r.put(t.beginValue(), cell.Text, cell.Quoted)); reason != "" {
+					return nil, reason
+				}
 			}
 		}
-		return ""
-	})
+	}
 	switch {
 	case reason != "":
 		return nil, reason
 	case cells != len(r.columns):
 		return nil, fmt.Sprintf("malformed CSV: found %d fields, but the header has %d", cells, len(r.columns))
 	}
-	return rest, r.d.endRow()
+	return b, r.d.endRow()
 }
 
 func (r *csvRows) put(f *Filler, cell []byte, quoted bool) string {
@@ -110,50 +120,15 @@ func (f *Filler) Cell(b []byte) string {
 	return f.Untyped(b)
 }
 
-// line calls f for the cells of the first line, and returns what follows it.
-func (r *csvRows) line(b []byte, f func(i int, cell []byte, quoted bool) string) (rest []byte, reason string) {
-	for i := 0; ; i++ {
-		var cell []byte
-		quoted := len(b) > 0 && b[0] == r.Quote
-		if quoted {
-			if cell, b = r.unquote(b[1:]); cell == nil {
-				return nil, "malformed CSV: unterminated quoted field"
-			}
-		} else {
-			end := 0
-			for end < len(b) && b[end] != r.Delimiter && b[end] != '\n' && b[end] != '\r' {
-				end++
-			}
-			cell, b = b[:end], b[end:]
-		}
-		if reason := f(i, cell, quoted); reason != "" {
-			return nil, reason
-		}
-		switch {
-		case len(b) == 0 || b[0] == '\n' || b[0] == '\r':
-			return b, ""
-		case b[0] != r.Delimiter:
-			return nil, "malformed CSV: text after the closing quote of a field"
-		}
-		b = b[1:]
-	}
-}
-
-// unquote reads a quoted cell, starting after the opening quote. cell is nil if the quote is
-// unterminated.
-func (r *csvRows) unquote(b []byte) (cell, rest []byte) {
-	if r.cell = r.cell[:0]; r.cell == nil {
-		r.cell = []byte{}
-	}
-	for {
-		at := bytes.IndexByte(b, r.Quote)
-		if at < 0 {
-			return nil, nil
-		}
-		r.cell, b = append(r.cell, b[:at]...), b[at+1:]
-		if len(b) == 0 || b[0] != r.Quote {
-			return r.cell, b
-		}
-		r.cell, b = append(r.cell, r.Quote), b[1:]
+// split reads the next fields of a line into r.tokenizer.Fields. more reports whether the line
+// continues in rest.
+func (r *csvRows) split(b []byte) (rest []byte, more bool, reason string) {
+	switch n, status := r.tokenizer.Split(b); status {
+	case csvtext.Incomplete:
+		return nil, false, "malformed CSV: unterminated quoted field"
+	case csvtext.TextAfterQuote:
+		return nil, false, "malformed CSV: text after the closing quote of a field"
+	default:
+		return b[n:], status == csvtext.TooManyFields, ""
 	}
 }

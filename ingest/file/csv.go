@@ -6,11 +6,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -35,7 +35,7 @@ func (r *csvReader) openText(ctx context.Context, in Input) error {
 	}
 	r.skipBOM()
 	r.delimiterLine()
-	r.dialect = detectDialect(in.Path, r.buf[r.at:], r.opt)
+	r.csvSplitter = detectDialect(in.Path, r.buf[r.at:], r.opt).newSplitter()
 	return nil
 }
 
@@ -61,11 +61,11 @@ func (r *csvReader) names() (names []string, err error) {
 	if ok, err := r.record(); err != nil || !ok {
 		return nil, err
 	}
-	for _, c := range r.cells {
-		if !utf8.Valid(c) {
+	for _, c := range r.Fields {
+		if !utf8.Valid(c.Text) {
 			return nil, r.rows.corrupt("%s", notUTF8)
 		}
-		names = append(names, strings.TrimSpace(string(c)))
+		names = append(names, strings.TrimSpace(string(c.Text)))
 	}
 	return names, nil
 }
@@ -132,12 +132,12 @@ func (r *csvReader) Next(ctx context.Context) (*column.Batch, error) {
 }
 
 func (r *csvReader) addRow() error {
-	if r.trim(len(r.fields)); len(r.cells) != len(r.fields) {
-		return r.rows.corrupt("found %d fields, but the header has %d", len(r.cells), len(r.fields))
+	if r.trim(len(r.fields)); len(r.Fields) != len(r.fields) {
+		return r.rows.corrupt("found %d fields, but the header has %d", len(r.Fields), len(r.fields))
 	}
 	for i, fields := range r.fields {
 		for _, f := range fields {
-			if reason := r.rows.fillers[f].Tolerate(r.cell(f, r.cells[i], r.quoted[i])); reason != "" {
+			if reason := r.rows.fillers[f].Tolerate(r.cell(f, r.Fields[i].Text, r.Fields[i].Quoted)); reason != "" {
 				if err := r.rows.reject(f, reason); err != nil {
 					return err
 				}
@@ -170,43 +170,44 @@ func (r *csvReader) Close() error {
 	return nil
 }
 
-// record reads the next record into r.cells, skipping empty lines. The cells are valid until the
+// record reads the next record into r.Fields, skipping empty lines. The cells are valid until the
 // next call. It returns false at EOF.
 func (r *csvReader) record() (bool, error) {
 	for {
-		end := r.split(r.buf[r.at:])
-		for end == needMore && r.fill() {
-			end = r.split(r.buf[r.at:])
+		end, status := r.Split(r.buf[r.at:])
+		for status == csvtext.Incomplete && r.fill() {
+			end, status = r.Split(r.buf[r.at:])
 		}
 		if r.err != nil {
 			return false, r.err
 		}
-		if end == needMore { // the last line is unterminated
-			end = r.split(append(r.buf[r.at:len(r.buf):len(r.buf)], r.eol))
+		if status == csvtext.Incomplete { // the last line is unterminated
+			end, status = r.Split(append(r.buf[r.at:len(r.buf):len(r.buf)], r.Terminator))
 			if end > 0 {
 				end--
 			}
 		}
 		switch {
-		case end == badQuotes && r.slashQuote && r.escape == 0 && r.opt.Escape == 0 && !r.slashes:
-			r.escape = '\\' // No earlier row would have been read differently.
+		case status == csvtext.TextAfterQuote && r.BackslashQuote && r.Escape == 0 && r.opt.Escape == 0 && !r.BackslashPair:
+			r.Escape = '\\' // No earlier row would have been read differently.
 			continue
-		case (end == badQuotes || end == needMore && r.at < len(r.buf)) && r.delim == '\t' && !r.noQuotes && !r.sawQuotes:
-			r.noQuotes = true // No earlier row would have been read differently.
+		case (status == csvtext.TextAfterQuote || status == csvtext.Incomplete && r.at < len(r.buf)) && r.Delimiter == '\t' && !r.NoQuotes && !r.sawQuotes:
+			r.NoQuotes = true // No earlier row would have been read differently.
 			continue
-		case end == tooManyCells:
+		case status == csvtext.TooManyFields:
 			return false, &Error{Path: r.in.Path, Row: r.rows.row, Err: fmt.Errorf("%w: more than %d fields in a row", ErrUnsupported, maxCells)}
-		case end == badQuotes && r.slashQuote:
+		case status == csvtext.TextAfterQuote && r.BackslashQuote:
 			return false, r.rows.corrupt(`text after the closing quote of a field; if backslashes escape quotes, use --csv-escape '\'`)
-		case end == badQuotes:
+		case status == csvtext.TextAfterQuote:
 			return false, r.rows.corrupt("text after the closing quote of a field; if fields are never quoted, use --csv-no-quotes")
-		case end == needMore && r.at < len(r.buf):
+		case status == csvtext.Incomplete && r.at < len(r.buf):
 			return false, r.rows.corrupt("the file ends within a quoted field")
-		case end == needMore || end == 0:
+		case status == csvtext.Incomplete || end == 0:
 			return false, nil
 		}
+		r.halve()
 		r.at, r.length = r.at+end, end
-		r.sawQuotes = r.sawQuotes || r.delim == '\t' && slices.Contains(r.quoted, true)
+		r.sawQuotes = r.sawQuotes || r.Delimiter == '\t' && r.anyQuoted()
 		if !r.blank() {
 			return true, nil
 		}

@@ -1,17 +1,17 @@
 package file
 
 import (
-	"bytes"
 	"path"
 	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/csvtext"
 )
 
 // dialect describes the syntax of a CSV file. Real files deviate from RFC 4180 with other
 // delimiters, backslash escapes and CR line endings.
 type dialect struct {
-	delim, escape, eol byte // escape 0: quotes are doubled
-	doubled            bool // the delimiter is doubled, e.g. ||
-	noQuotes           bool // a quote is an ordinary character, as in IANA's text/tab-separated-values
+	csvtext.Dialect
+	doubled bool // the delimiter is doubled, e.g. ||
 }
 
 // dialectRecords is the number of records sampled for dialect detection.
@@ -27,14 +27,17 @@ func detectDialect(name string, head []byte, opt Options) dialect {
 	if ext, _ := splitName(path.Base(name)); ext == ".tsv" {
 		usual = '\t'
 	}
-	d := dialect{delim: usual, escape: opt.Escape, eol: lineEnd(head), noQuotes: opt.NoQuotes}
+	d := dialect{Dialect: csvtext.Dialect{
+		Syntax: csvtext.File, Delimiter: usual, Quote: '"', Escape: opt.Escape, Terminator: lineEnd(head), NoQuotes: opt.NoQuotes, MaxFields: maxCells,
+	}}
 	if opt.Delimiter != 0 {
-		d.delim = opt.Delimiter
+		d.Delimiter = opt.Delimiter
 		return d.withEscape(head, opt).withQuoting(head)
 	}
-	best := 1
+	best, base := 1, d
 	for _, delim := range []byte(string(usual) + delimiters) {
-		try := dialect{delim: delim, escape: opt.Escape, eol: d.eol, noQuotes: opt.NoQuotes}.withEscape(head, opt).withQuoting(head)
+		base.Delimiter = delim
+		try := base.withEscape(head, opt).withQuoting(head)
 		n := try.columns(head, len(opt.Header))
 		if n > best {
 			best, d = n, try
@@ -50,21 +53,21 @@ func detectDialect(name string, head []byte, opt Options) dialect {
 // isDoubled reports whether every second cell of the first records is empty, which indicates a
 // doubled delimiter such as ||.
 func (d dialect) isDoubled(head []byte) bool {
-	s := csvSplitter{dialect: d}
+	s := d.newSplitter()
 	for at, k := 0, 0; at < len(head) && k < dialectRecords; k++ {
-		size := s.split(head[at:])
-		if size <= 0 {
+		size, status := s.Split(head[at:])
+		if status != csvtext.OK {
 			return k > 1
 		}
 		at += size
 		if s.blank() {
 			continue
 		}
-		if len(s.cells)%2 == 0 {
+		if len(s.Fields)%2 == 0 {
 			return false
 		}
-		for i := 1; i < len(s.cells); i += 2 {
-			if len(s.cells[i]) > 0 || s.quoted[i] {
+		for i := 1; i < len(s.Fields); i += 2 {
+			if !s.isEmpty(i) {
 				return false
 			}
 		}
@@ -94,13 +97,13 @@ func (d dialect) withEscape(head []byte, opt Options) dialect {
 	if opt.Escape != 0 {
 		return d
 	}
-	s := csvSplitter{dialect: d}
+	s := d.newSplitter()
 	for at := 0; at < len(head); {
-		n := s.split(head[at:])
-		if n == badQuotes && s.slashQuote {
-			d.escape = '\\'
+		n, status := s.Split(head[at:])
+		if status == csvtext.TextAfterQuote && s.BackslashQuote {
+			d.Escape = '\\'
 		}
-		if n <= 0 {
+		if status != csvtext.OK {
 			break
 		}
 		at += n
@@ -111,14 +114,14 @@ func (d dialect) withEscape(head []byte, opt Options) dialect {
 // withQuoting returns the dialect without quoting if the text is tab-separated, its first record
 // has no quoted cell, and a later quote is a syntax error.
 func (d dialect) withQuoting(head []byte) dialect {
-	if d.delim != '\t' {
+	if d.Delimiter != '\t' {
 		return d
 	}
-	s := csvSplitter{dialect: d}
+	s := d.newSplitter()
 	for at := 0; at < len(head); {
-		n := s.split(head[at:])
-		d.noQuotes = d.noQuotes || n == badQuotes
-		if n <= 0 || at == 0 && slices.Contains(s.quoted, true) {
+		n, status := s.Split(head[at:])
+		d.NoQuotes = d.NoQuotes || status == csvtext.TextAfterQuote
+		if status != csvtext.OK || at == 0 && s.anyQuoted() {
 			break
 		}
 		at += n
@@ -129,12 +132,12 @@ func (d dialect) withQuoting(head []byte) dialect {
 // columns returns the number of cells per record in head. It returns 0 if the records disagree with
 // each other or with a nonzero want.
 func (d dialect) columns(head []byte, want int) int {
-	s := csvSplitter{dialect: d}
+	s := d.newSplitter()
 	n := want
 	for at, k := 0, 0; at < len(head) && k < dialectRecords; k++ {
-		size := s.split(head[at:])
-		if size <= 0 {
-			if size == badQuotes {
+		size, status := s.Split(head[at:])
+		if status != csvtext.OK {
+			if status == csvtext.TextAfterQuote {
 				return 0
 			}
 			break // incomplete record at the end of head
@@ -144,83 +147,43 @@ func (d dialect) columns(head []byte, want int) int {
 			continue
 		}
 		if n == 0 {
-			n = len(s.cells)
+			n = len(s.Fields)
 		}
-		if s.trim(n); len(s.cells) != n {
+		if s.trim(n); len(s.Fields) != n {
 			return 0
 		}
 	}
 	return n
 }
 
-// csvSplitter divides text into records and cells.
-type csvSplitter struct {
-	dialect
-	cells   [][]byte
-	quoted  []bool
-	scratch []byte // cells that had escaped quotes
-	// slashQuote is true if the last closing quote followed a backslash. slashes is true once a
-	// quoted cell has contained two consecutive backslashes, which an escaping dialect would have
-	// read as one.
-	slashQuote, slashes bool
-}
-
-const (
-	needMore     = -1
-	badQuotes    = -2
-	tooManyCells = -3
-)
-
 // maxCells bounds the cells of a record, each of which takes more memory than its delimiter.
 const maxCells = 1 << 17
 
+// csvSplitter adds doubled and trailing delimiters to the tokenizer.
+type csvSplitter struct {
+	*csvtext.Tokenizer
+	doubled bool
+}
+
+func (d dialect) newSplitter() csvSplitter {
+	return csvSplitter{csvtext.NewTokenizer(d.Dialect), d.doubled}
+}
+
+// isEmpty reports whether cell i is empty and unquoted.
+func (s *csvSplitter) isEmpty(i int) bool { return len(s.Fields[i].Text) == 0 && !s.Fields[i].Quoted }
+
 // trim drops an empty cell after the first n, because some writers end each line with a delimiter.
 func (s *csvSplitter) trim(n int) {
-	if len(s.cells) == n+1 && len(s.cells[n]) == 0 && !s.quoted[n] {
-		s.cells = s.cells[:n]
+	if len(s.Fields) == n+1 && s.isEmpty(n) {
+		s.Fields = s.Fields[:n]
 	}
 }
 
 // blank reports whether the current record is an empty line.
-func (s *csvSplitter) blank() bool {
-	return len(s.cells) == 1 && len(s.cells[0]) == 0 && !s.quoted[0]
-}
+func (s *csvSplitter) blank() bool { return len(s.Fields) == 1 && s.isEmpty(0) }
 
-// split tokenizes the first record of b. It returns the length including the line terminator, or
-// needMore, badQuotes or tooManyCells.
-func (s *csvSplitter) split(b []byte) int {
-	s.cells, s.quoted, s.scratch, s.slashQuote = s.cells[:0], s.quoted[:0], s.scratch[:0], false
-	for i := 0; ; {
-		var cell []byte
-		quoted := i < len(b) && b[i] == '"' && !s.noQuotes
-		if quoted {
-			if cell, i = s.quotedCell(b, i+1); i < 0 {
-				return i
-			}
-		} else {
-			start := i
-			for i < len(b) && b[i] != s.delim && b[i] != s.eol {
-				i++
-			}
-			cell = b[start:i]
-		}
-		if i == len(b) {
-			return needMore
-		}
-		last := b[i] == s.eol
-		if n := len(cell); last && !quoted && n > 0 && cell[n-1] == '\r' {
-			cell = cell[:n-1]
-		}
-		s.cells, s.quoted = append(s.cells, cell), append(s.quoted, quoted)
-		i++
-		if last {
-			s.halve()
-			return i
-		}
-		if len(s.cells) == maxCells {
-			return tooManyCells
-		}
-	}
+func (s *csvSplitter) anyQuoted() bool {
+	return slices.ContainsFunc(s.Fields, func(f csvtext.Field) bool { return f.Quoted })
 }
 
 // halve drops the empty cells inside doubled delimiters.
@@ -228,78 +191,9 @@ func (s *csvSplitter) halve() {
 	if !s.doubled {
 		return
 	}
-	n := 0
-	for i := 0; i < len(s.cells); i += 2 {
-		s.cells[n], s.quoted[n] = s.cells[i], s.quoted[i]
-		n++
+	n := (len(s.Fields) + 1) / 2
+	for i := range n {
+		s.Fields[i] = s.Fields[2*i]
 	}
-	s.cells, s.quoted = s.cells[:n], s.quoted[:n]
-}
-
-// quotedCell reads a cell, starting after its opening quote. next is the position of the following
-// delimiter or line terminator, or a negative status as for split.
-func (s *csvSplitter) quotedCell(b []byte, i int) (cell []byte, next int) {
-	begin, start, from := i, i, len(s.scratch)
-	for {
-		k := s.specialByte(b[i:])
-		if k < 0 || i+k+1 == len(b) {
-			return nil, needMore
-		}
-		i += k
-		if b[i+1] != '"' && b[i+1] != b[i] {
-			if b[i] == '"' {
-				break
-			}
-			i++ // any other backslash is literal
-			continue
-		}
-		// Drop the escape and keep the next byte.
-		s.scratch = append(s.scratch, b[start:i]...)
-		start = i + 1
-		i += 2
-	}
-	cell = b[start:i]
-	s.slashQuote = i > begin && b[i-1] == '\\'
-	s.slashes = s.slashes || s.escape == 0 && hasPair(cell)
-	if len(s.scratch) > from {
-		// Earlier cells stay valid if scratch is reallocated.
-		s.scratch = append(s.scratch, cell...)
-		cell = s.scratch[from:]
-	}
-	i++
-	if s.eol == '\n' && b[i] == '\r' {
-		if i+1 == len(b) {
-			return nil, needMore
-		}
-		if b[i+1] == '\n' {
-			i++
-		}
-	}
-	if b[i] != s.delim && b[i] != s.eol {
-		return nil, badQuotes
-	}
-	return cell, i
-}
-
-// specialByte finds the next quote or escape of a quoted cell, -1 for none.
-func (s *csvSplitter) specialByte(b []byte) int {
-	k := bytes.IndexByte(b, '"')
-	if s.escape == 0 || s.escape == '"' {
-		return k
-	}
-	if k < 0 {
-		k = len(b)
-	}
-	if e := bytes.IndexByte(b[:k], s.escape); e >= 0 {
-		return e
-	}
-	if k == len(b) {
-		return -1
-	}
-	return k
-}
-
-func hasPair(cell []byte) bool {
-	k := bytes.IndexByte(cell, '\\')
-	return k >= 0 && bytes.Contains(cell[k:], []byte(`\\`))
+	s.Fields = s.Fields[:n]
 }

@@ -231,9 +231,9 @@ func (f *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 		}
 		f.rows++
 		for i, name := range names {
-			if i < len(r.cells) && (r.quoted[i] || !f.opt.File.null(r.cells[i])) {
+			if i < len(r.Fields) && (r.Fields[i].Quoted || !f.opt.File.null(r.Fields[i].Text)) {
 				c := f.column(name)
-				c.guess.cell(r.cells[i])
+				c.guess.cell(r.Fields[i].Text)
 				c.rows++
 			}
 		}

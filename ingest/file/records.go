@@ -142,7 +142,11 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 		}
 		var fault string
 		if record, fault = r.appendObject(record[:0], keys); fault != "" {
-			record = bytes.Join(r.cells, []byte{r.delim})
+			record = record[:0]
+			for _, f := range r.Fields {
+				record = append(append(record, f.Text...), r.Delimiter)
+			}
+			record = record[:len(record)-1]
 		}
 		if err := each(ingest.Record{Value: record, RejectReason: fault, File: info}); err != nil {
 			return err
@@ -152,13 +156,14 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 
 // appendObject appends the current record as a JSON object.
 func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault string) {
-	if r.trim(len(keys)); len(r.cells) != len(keys) {
-		return dst, fmt.Sprintf("found %d fields, but the header has %d", len(r.cells), len(keys))
+	if r.trim(len(keys)); len(r.Fields) != len(keys) {
+		return dst, fmt.Sprintf("found %d fields, but the header has %d", len(r.Fields), len(keys))
 	}
 	dst = append(dst, '{')
-	for i, cell := range r.cells {
+	for i, f := range r.Fields {
+		cell := f.Text
 		switch dst = append(dst, keys[i]...); {
-		case !r.quoted[i] && r.opt.null(cell):
+		case !f.Quoted && r.opt.null(cell):
 			dst = append(dst, "null"...)
 		case !ascii(cell) && !utf8.Valid(cell):
 			return dst, "text is not valid UTF-8"

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/dml"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -122,17 +123,18 @@ type CopyIn struct {
 	// Binary decodes a value. The caller must set it if IsBinary returns true.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)
 
-	fields []copyField // by column of the input
-	rest   []byte      // input after the last complete row
-	need   int         // length that rest must reach before it is scanned again
-	n      int         // buffered rows
-	lines  []int32     // line number of each buffered row
-	line   int32       // current line number
-	begun  bool        // the header has been read
-	ended  bool        // the end-of-data marker has been read
-	parts  []rawField  // fields of the current row
-	valid  bool        // the current chunk is known to be valid UTF-8
-	file   string      // current file; "" for STDIN
+	fields []copyField     // by column of the input
+	rest   []byte          // input after the last complete row
+	need   int             // length that rest must reach before it is scanned again
+	n      int             // buffered rows
+	lines  []int32         // line number of each buffered row
+	line   int32           // current line number
+	begun  bool            // the header has been read
+	ended  bool            // the end-of-data marker has been read
+	parts  []csvtext.Field // fields of the current row; in the text and binary formats, Quoted marks NULL
+	csv    *csvtext.Tokenizer
+	valid  bool   // the current chunk is known to be valid UTF-8
+	file   string // current file; "" for STDIN
 
 	partitions []hive.Partition // from the current file's path
 	// partitionErr is why a directory value is invalid. It is reported only if a row needs the value.
@@ -151,7 +153,8 @@ func (c *CopyIn) begin() {
 		f := &c.table.Schema.Fields[at]
 		c.fields[i] = newCopyField(f, c.opt)
 	}
-	c.parts = make([]rawField, 0, len(c.cols)+1)
+	c.parts = make([]csvtext.Field, 0, len(c.cols)+1)
+	c.csv = csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Postgres, Delimiter: c.opt.Delimiter, Quote: c.opt.Quote, Escape: c.opt.Escape})
 }
 
 // Write parses the next chunk of input. It does not retain data.

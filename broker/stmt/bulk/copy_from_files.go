@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -105,8 +106,8 @@ func (c *CopyIn) applyLinePartitions() {
 			return complete
 		}
 		want := c.fields[i].field.Name
-		return slices.ContainsFunc(first, func(p rawField) bool {
-			name := string(bytes.TrimSpace(p.text))
+		return slices.ContainsFunc(first, func(p csvtext.Field) bool {
+			name := string(bytes.TrimSpace(p.Text))
 			return name == want || strings.ToLower(name) == want
 		})
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -233,7 +234,7 @@ func (c *CopyIn) takeTuple(data []byte) (int, error) {
 		n := int32(binary.BigEndian.Uint32(data[at:]))
 		at += 4
 		if n == -1 {
-			c.parts = append(c.parts, rawField{quoted: true})
+			c.parts = append(c.parts, csvtext.Field{Quoted: true})
 			continue
 		}
 		if n < 0 || n > maxCopyLine {
@@ -242,15 +243,15 @@ func (c *CopyIn) takeTuple(data []byte) (int, error) {
 		if len(data) < at+int(n) {
 			return 0, nil
 		}
-		c.parts = append(c.parts, rawField{text: data[at : at+int(n)]})
+		c.parts = append(c.parts, csvtext.Field{Text: data[at : at+int(n)]})
 		at += int(n)
 	}
 	c.line++
 	for i := range c.fields {
 		f, p := &c.fields[i], &c.parts[i]
-		if p.quoted {
+		if p.Quoted {
 			f.v.AppendNull()
-		} else if err := f.addBinary(c, p.text); err != nil {
+		} else if err := f.addBinary(c, p.Text); err != nil {
 			return 0, c.at(err, c.line, f, nil)
 		}
 	}

@@ -2,18 +2,11 @@ package bulk
 
 import (
 	"bytes"
-	"slices"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
-
-// rawField is a field of an input row. In CSV, quoted means that the field was quoted. In the text
-// and binary formats, it marks NULL. escaped is true if a text field contains backslashes.
-type rawField struct {
-	text            []byte
-	quoted, escaped bool
-}
 
 // maxCopyLine bounds a line in bytes, because an incomplete line is buffered in memory.
 const maxCopyLine = 256 << 20
@@ -26,7 +19,7 @@ func (c *CopyIn) takeLines(data []byte, last bool) (used int, err error) {
 		rest := data[used:]
 		var end int
 		if csv {
-			end = c.endOfRecord(rest)
+			end = c.csv.RecordEnd(rest)
 		} else {
 			end = endOfLine(rest)
 		}
@@ -74,26 +67,6 @@ func endOfLine(data []byte) int {
 	}
 }
 
-// endOfRecord returns the offset of the first newline outside quotes, or -1.
-func (c *CopyIn) endOfRecord(data []byte) int {
-	end := bytes.IndexByte(data, '\n')
-	if end >= 0 && bytes.IndexByte(data[:end], c.opt.Quote) < 0 {
-		return end
-	}
-	quoted := false
-	for i := 0; i < len(data); i++ {
-		switch b := data[i]; {
-		case quoted && b == c.opt.Escape && c.opt.Escape != c.opt.Quote:
-			i++
-		case b == c.opt.Quote:
-			quoted = !quoted
-		case b == '\n' && !quoted:
-			return i
-		}
-	}
-	return -1
-}
-
 func (c *CopyIn) takeLine(line []byte, csv bool) error {
 	if len(line) == 2 && string(line) == `\.` {
 		c.ended = true
@@ -102,14 +75,13 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 	if !c.valid && !utf8.Valid(line) {
 		return c.inputError("22021", "invalid byte sequence for encoding \"UTF8\"")
 	}
-	var err error
 	if csv {
-		err = c.splitCSV(line)
+		if _, status := c.csv.Split(line); status != csvtext.OK {
+			return c.inputError("22P04", "unterminated CSV quoted field")
+		}
+		c.parts = c.csv.Fields
 	} else {
 		c.splitText(line)
-	}
-	if err != nil {
-		return err
 	}
 	if !c.begun {
 		c.begun = true
@@ -128,16 +100,16 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 	}
 	for i := range c.fields {
 		f, p := &c.fields[i], &c.parts[i]
-		null := string(p.text) == c.opt.Null
+		null := string(p.Text) == c.opt.Null
 		if csv {
-			null = null && (!p.quoted || f.forceNull) && !f.forceNotNull
+			null = null && (!p.Quoted || f.forceNull) && !f.forceNotNull
 		} else {
-			null = p.quoted // splitText marks NULL this way
+			null = p.Quoted // splitText marks NULL this way
 		}
 		if null {
 			f.v.AppendNull()
-		} else if err := f.add(c.r.FnCtx, p.text); err != nil {
-			return c.at(err, c.line, f, p.text)
+		} else if err := f.add(c.r.FnCtx, p.Text); err != nil {
+			return c.at(err, c.line, f, p.Text)
 		}
 	}
 	return c.row()
@@ -151,7 +123,7 @@ func (c *CopyIn) checkHeader() error {
 		return c.inputError("22P04", "wrong number of fields in header line: got %d, expected %d", len(c.parts), len(c.fields))
 	}
 	for i := range c.fields {
-		if got, want := string(c.parts[i].text), c.fields[i].field.Name; got != want {
+		if got, want := string(c.parts[i].Text), c.fields[i].field.Name; got != want {
 			return c.inputError("22P04", "column name mismatch in header line field %d: got %q, expected %q", i+1, got, want)
 		}
 	}
@@ -164,47 +136,31 @@ func (c *CopyIn) splitText(line []byte) {
 		c.parts = c.parts[:0]
 		return
 	}
-	c.split(line)
-	if bytes.IndexByte(line, '\\') >= 0 {
+	c.parts = csvtext.AppendUnquoted(c.parts[:0], line, c.opt.Delimiter)
+	escaped := bytes.IndexByte(line, '\\') >= 0
+	if escaped {
 		c.joinEscaped()
 	}
 	for i := range c.parts {
 		p := &c.parts[i]
-		if p.quoted = string(p.text) == c.opt.Null; p.escaped && !p.quoted {
-			p.text = unescape(p.text)
+		if p.Quoted = string(p.Text) == c.opt.Null; escaped && !p.Quoted {
+			p.Text = unescape(p.Text)
 		}
 	}
 }
 
-// split cuts a line at its delimiters.
-func (c *CopyIn) split(line []byte) {
-	c.parts = c.parts[:0]
-	for {
-		end := bytes.IndexByte(line, c.opt.Delimiter)
-		if end < 0 {
-			c.parts = append(c.parts, rawField{text: line})
-			return
-		}
-		c.parts = append(c.parts, rawField{text: line[:end]})
-		line = line[end+1:]
-	}
-}
-
-// joinEscaped rejoins fields that were split at an escaped delimiter, and marks fields that contain
-// backslashes.
+// joinEscaped rejoins fields that were split at an escaped delimiter.
 func (c *CopyIn) joinEscaped() {
 	out := c.parts[:0]
 	open := false // the previous field continues
 	for _, p := range c.parts {
 		if open {
 			last := &out[len(out)-1]
-			last.text = last.text[:len(last.text)+1+len(p.text)] // both are slices of the same line
+			last.Text = last.Text[:len(last.Text)+1+len(p.Text)] // both are slices of the same line
 		} else {
 			out = append(out, p)
 		}
-		last := &out[len(out)-1]
-		last.escaped = bytes.IndexByte(last.text, '\\') >= 0
-		open = last.escaped && endsInEscape(last.text)
+		open = endsInEscape(out[len(out)-1].Text)
 	}
 	c.parts = out
 }
@@ -280,54 +236,4 @@ func boolByte(b bool) byte {
 		return 1
 	}
 	return 0
-}
-
-// splitCSV splits a CSV record into c.parts.
-func (c *CopyIn) splitCSV(line []byte) error {
-	if bytes.IndexByte(line, c.opt.Quote) < 0 {
-		c.split(line)
-		return nil
-	}
-	c.parts = c.parts[:0]
-	for start := 0; ; {
-		p, end, err := c.csvField(line, start)
-		if err != nil {
-			return err
-		}
-		c.parts = append(c.parts, p)
-		if end >= len(line) {
-			return nil
-		}
-		start = end + 1
-	}
-}
-
-// csvField reads the field that begins at start and returns where it ends.
-func (c *CopyIn) csvField(line []byte, start int) (p rawField, end int, err error) {
-	o := c.opt
-	end = start
-	for end < len(line) && line[end] != o.Delimiter && line[end] != o.Quote {
-		end++
-	}
-	if end == len(line) || line[end] == o.Delimiter {
-		return rawField{text: line[start:end]}, end, nil
-	}
-	text, quoted := slices.Clone(line[start:end]), false
-	for i := end; i < len(line); i++ {
-		switch b := line[i]; {
-		case quoted && b == o.Escape && i+1 < len(line) && (line[i+1] == o.Quote || line[i+1] == o.Escape):
-			i++
-			text = append(text, line[i])
-		case b == o.Quote:
-			quoted = !quoted
-		case b == o.Delimiter && !quoted:
-			return rawField{text: text, quoted: true}, i, nil
-		default:
-			text = append(text, b)
-		}
-	}
-	if quoted {
-		return p, 0, c.inputError("22P04", "unterminated CSV quoted field")
-	}
-	return rawField{text: text, quoted: true}, len(line), nil
 }

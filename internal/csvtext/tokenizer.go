@@ -1,0 +1,255 @@
+// Package csvtext splits CSV text into records and fields for file loads, stream decoders and COPY.
+// Headers, NULLs, character encodings and error messages are left to the callers.
+//
+// Unlike encoding/csv, it reports whether a field was quoted, which distinguishes NULL from an empty
+// string, supports other quote and escape characters, and does not allocate per record.
+package csvtext
+
+import "bytes"
+
+// Syntax selects how records end and where quotes may appear.
+type Syntax uint8
+
+const (
+	// File is RFC 4180 for input that is read in pieces. A record is incomplete until its
+	// Dialect.Terminator. A CR before the terminator is dropped.
+	File Syntax = iota
+	// Message is RFC 4180 for complete input. A record ends at a CR, an LF or the end of the input.
+	Message
+	// Postgres is the syntax of COPY. The input is exactly one record; see [Tokenizer.RecordEnd].
+	// Any part of a field may be quoted, so a"b,c"d is the single field ab,cd.
+	Postgres
+)
+
+// Dialect describes a variant of CSV.
+type Dialect struct {
+	Syntax           Syntax
+	Delimiter, Quote byte
+	// Escape precedes a literal Quote or Escape within quotes. File and Message always accept a
+	// doubled quote too, and take 0 to mean that there is no other escape.
+	Escape     byte
+	Terminator byte // File only: LF or CR
+	NoQuotes   bool // File only: Quote is an ordinary character
+	MaxFields  int  // File and Message: per call of Split; 0 means no limit
+}
+
+// Field is a field without its quotes and escapes.
+type Field struct {
+	Text   []byte
+	Quoted bool
+}
+
+// Status is the outcome of [Tokenizer.Split].
+type Status uint8
+
+// The outcomes of [Tokenizer.Split].
+const (
+	OK             Status = iota
+	Incomplete            // the input ends within quotes or, for File, before the terminator
+	TextAfterQuote        // unexpected text follows the closing quote of the last field in Fields
+	TooManyFields         // the record continues after Dialect.MaxFields fields
+)
+
+// Tokenizer splits records of one dialect. It is not safe for concurrent use.
+type Tokenizer struct {
+	// Dialect is fixed, except that Escape and NoQuotes may change between calls.
+	Dialect
+	// Fields is the result of Split. It may alias the input, and is valid until the next call.
+	Fields []Field
+	// BackslashQuote and BackslashPair are evidence for detecting the Escape of a File.
+	// BackslashQuote is true if the record's last closing quote followed a backslash. BackslashPair
+	// stays true once a quoted field, read without an Escape, has had two consecutive backslashes
+	// after its last doubled quote.
+	BackslashQuote, BackslashPair bool
+
+	scratch []byte    // fields that are not contiguous in the input
+	stops   [256]bool // bytes that end unquoted text
+}
+
+// NewTokenizer returns a tokenizer for d.
+func NewTokenizer(d Dialect) *Tokenizer {
+	t := &Tokenizer{Dialect: d}
+	t.stops[d.Delimiter] = true
+	switch d.Syntax {
+	case File:
+		t.stops[d.Terminator] = true
+	case Message:
+		t.stops['\n'], t.stops['\r'] = true, true
+	case Postgres:
+		t.stops[d.Quote] = true
+	}
+	return t
+}
+
+// Split reads the first record of b into t.Fields. For OK and TooManyFields, n is the number of
+// bytes consumed, including the terminator or delimiter. Otherwise n is 0, and t.Fields holds the
+// fields before the error.
+func (t *Tokenizer) Split(b []byte) (n int, status Status) {
+	t.Fields, t.scratch, t.BackslashQuote = t.Fields[:0], t.scratch[:0], false
+	if t.Syntax == Postgres {
+		return t.splitPostgres(b)
+	}
+	for i := 0; ; {
+		var f Field
+		if i < len(b) && b[i] == t.Quote && !t.NoQuotes {
+			if f.Text, i = t.quotedField(b, i+1); i < 0 {
+				return 0, Incomplete
+			}
+			f.Quoted = true
+		} else {
+			end := t.unquotedEnd(b, i)
+			f.Text, i = b[i:end], end
+		}
+		t.Fields = append(t.Fields, f)
+		if i == len(b) || b[i] != t.Delimiter || b[i] == t.Terminator && t.Syntax == File {
+			return t.endRecord(b, i)
+		}
+		if i++; len(t.Fields) == t.MaxFields {
+			return i, TooManyFields
+		}
+	}
+}
+
+// endRecord checks that the record ends at i, the position after its last field.
+func (t *Tokenizer) endRecord(b []byte, i int) (int, Status) {
+	switch {
+	case i == len(b) && t.Syntax == File:
+		t.Fields = t.Fields[:len(t.Fields)-1]
+		return 0, Incomplete
+	case i == len(b):
+		return i, OK
+	case !t.stops[b[i]]:
+		return 0, TextAfterQuote
+	}
+	if f := &t.Fields[len(t.Fields)-1]; !f.Quoted && len(f.Text) > 0 && f.Text[len(f.Text)-1] == '\r' {
+		f.Text = f.Text[:len(f.Text)-1]
+	}
+	return i + 1, OK
+}
+
+// unquotedEnd returns the end of the unquoted text that starts at i.
+func (t *Tokenizer) unquotedEnd(b []byte, i int) int {
+	for uint(i) < uint(len(b)) && !t.stops[b[i]] {
+		i++
+	}
+	return i
+}
+
+// quotedField reads a field from the position after its opening quote. next is the position at
+// which a delimiter or terminator must follow, or -1 if the field is incomplete.
+func (t *Tokenizer) quotedField(b []byte, start int) (text []byte, next int) {
+	from := len(t.scratch)
+	if text, next = t.unquote(b, start); next < 0 {
+		return nil, -1
+	}
+	if t.Syntax == File {
+		if next == len(b) { // The closing quote may turn out to be doubled.
+			return nil, -1
+		}
+		t.BackslashQuote = b[next-2] == '\\'
+		if !t.BackslashPair && t.Escape == 0 && bytes.IndexByte(text, '\\') >= 0 {
+			t.BackslashPair = bytes.Contains(text, []byte(`\\`))
+		}
+		if b[next] == '\r' && t.Terminator == '\n' && (next+1 == len(b) || b[next+1] == '\n') {
+			next++
+		}
+	}
+	return t.join(from, text), next
+}
+
+// unquote reads quoted text from the position after its opening quote. It appends the text before
+// the last escape to t.scratch and returns the rest, so that text without escapes is not copied.
+// next is the position after the closing quote, or -1 if there is none.
+func (t *Tokenizer) unquote(b []byte, start int) (tail []byte, next int) {
+	escape := t.Escape
+	if escape == 0 && t.Syntax != Postgres {
+		escape = t.Quote
+	}
+	for i, quote := start, -1; ; {
+		if quote < i { // Searching again after each escape would take quadratic time.
+			k := bytes.IndexByte(b[i:], t.Quote)
+			if k < 0 {
+				return nil, -1
+			}
+			quote = i + k
+		}
+		at := quote
+		if escape != t.Quote {
+			if k := bytes.IndexByte(b[i:quote], escape); k >= 0 {
+				at = i + k
+			}
+		}
+		i = at + 1
+		switch {
+		case i < len(b) && (b[i] == t.Quote || b[i] == b[at]) && (b[at] == escape || t.Syntax != Postgres):
+			t.scratch = append(t.scratch, b[start:at]...)
+			start, i = i, i+1
+		case at == quote:
+			return b[start:at], i
+		}
+	}
+}
+
+// join returns t.scratch[from:] followed by tail. Earlier fields stay valid if t.scratch is
+// reallocated.
+func (t *Tokenizer) join(from int, tail []byte) []byte {
+	if len(t.scratch) == from {
+		return tail
+	}
+	t.scratch = append(t.scratch, tail...)
+	return t.scratch[from:]
+}
+
+// splitPostgres reads fields that alternate between unquoted and quoted text.
+func (t *Tokenizer) splitPostgres(b []byte) (int, Status) {
+	if bytes.IndexByte(b, t.Quote) < 0 {
+		t.Fields = AppendUnquoted(t.Fields, b, t.Delimiter)
+		return len(b), OK
+	}
+	for i := 0; i <= len(b); i++ {
+		from, end := len(t.scratch), t.unquotedEnd(b, i)
+		text, quoted := b[i:end], false
+		for end < len(b) && b[end] == t.Quote {
+			t.scratch, quoted = append(t.scratch, text...), true
+			if text, i = t.unquote(b, end+1); i < 0 {
+				return 0, Incomplete
+			}
+			if end = t.unquotedEnd(b, i); end > i {
+				t.scratch, text = append(t.scratch, text...), b[i:end]
+			}
+		}
+		t.Fields, i = append(t.Fields, Field{t.join(from, text), quoted}), end
+	}
+	return len(b), OK
+}
+
+// RecordEnd returns the offset of the first LF outside quotes in Postgres syntax, or -1.
+func (t *Tokenizer) RecordEnd(b []byte) int {
+	end := bytes.IndexByte(b, '\n')
+	if end >= 0 && bytes.IndexByte(b[:end], t.Quote) < 0 {
+		return end
+	}
+	quote, escape, quoted := t.Quote, t.Escape, false
+	for i := 0; i < len(b); i++ {
+		switch c := b[i]; {
+		case c == quote:
+			quoted = !quoted
+		case c == escape && quoted:
+			i++
+		case c == '\n' && !quoted:
+			return i
+		}
+	}
+	return -1
+}
+
+// AppendUnquoted splits line at every delimiter and appends the fields, which alias line, to dst.
+func AppendUnquoted(dst []Field, line []byte, delimiter byte) []Field {
+	for {
+		end := bytes.IndexByte(line, delimiter)
+		if end < 0 {
+			return append(dst, Field{Text: line})
+		}
+		dst, line = append(dst, Field{Text: line[:end]}), line[end+1:]
+	}
+}

@@ -183,7 +183,13 @@ func TestPinotChunksAreCharged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.memory.peaks[inputMemory] = unleasedBytes // The sample is too small to need a lease otherwise.
+	// The sample is too small to need a lease otherwise.
+	if err := r.memory.reserve(inputMemory, unleasedBytes); err != nil {
+		t.Fatal(err)
+	}
+	if !poolIsFree(opt.pool) {
+		t.Fatal("the reader has a lease before it reads a chunk")
+	}
 	if _, err := r.Next(t.Context()); err != nil || poolIsFree(opt.pool) {
 		t.Errorf("the chunks are not charged to the pool; error: %v", err)
 	}

@@ -155,7 +155,7 @@ func (f *inferrer) sampleParquet(ctx context.Context, in Input) error {
 		return err
 	}
 	defer p.Close()
-	f.addParquetColumns(p.root)
+	f.addParquetColumns(p.file.root)
 	return nil
 }
 
@@ -176,7 +176,7 @@ func (f *inferrer) addParquetColumns(root *parquetNode) {
 		case seen[name]:
 			f.skipColumn(name, "an earlier column in the file has the same name")
 		default:
-			f.column(name, path...).guess.declare(n.fieldType())
+			f.column(name, path...).guess.declare(parquetFieldType(n))
 		}
 		seen[name] = true
 		return false

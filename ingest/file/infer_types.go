@@ -187,19 +187,19 @@ func (s shape) typ() schema.Type {
 	return schema.Text
 }
 
-// fieldType is the type of a field for a Parquet column that can be read.
-func (n *parquetNode) fieldType() schema.Type {
+// parquetFieldType is the type of a field for a Parquet column that can be read.
+func parquetFieldType(n *parquetNode) schema.Type {
 	switch l := n.columnLeaf(); {
 	case l == nil: // maps, and lists of lists or structs
 		return schema.JSON
 	case n.kind == listNode:
-		return l.scalarType().AsList()
+		return parquetScalarType(l).AsList()
 	default:
-		return l.scalarType()
+		return parquetScalarType(l)
 	}
 }
 
-func (l *leaf) scalarType() schema.Type {
+func parquetScalarType(l *leaf) schema.Type {
 	g := &l.logical
 	switch g.kind {
 	case logicalBool:

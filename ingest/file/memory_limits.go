@@ -49,7 +49,12 @@ type budget struct {
 
 // pageBudget returns a new budget for decoding the pages of a Parquet file.
 func (in Input) pageBudget(memory *reservation) *budget {
-	return &budget{limit: max(in.decodedLimit(), minPageBudget), memory: memory}
+	return memory.newBudget(max(in.decodedLimit(), minPageBudget))
+}
+
+// newBudget returns a budget of limit bytes that is charged to r.
+func (r *reservation) newBudget(limit int) *budget {
+	return &budget{limit: limit, memory: r}
 }
 
 // reserve charges n bytes before they are allocated.
@@ -59,6 +64,15 @@ func (b *budget) reserve(n int) error {
 	}
 	b.used += n
 	return b.memory.reserve(pageMemory, b.used)
+}
+
+// release returns n reserved bytes to the budget.
+func (b *budget) release(n int) { b.used -= n }
+
+// reserveChunk charges a stored column chunk of n bytes, which does not count against the limit.
+func (b *budget) reserveChunk(n int) error {
+	b.chunkBytes += n
+	return b.memory.reserve(inputMemory, b.chunkBytes)
 }
 
 // memoryUse is a purpose for which a reader holds memory.
@@ -84,8 +98,8 @@ type reservation struct {
 	peaks [memoryUses]int
 }
 
-func (o *Options) newReservation(ctx context.Context) *reservation {
-	pool := o.pool
+// newReservation returns an empty reservation. A nil pool means the process's decode pool.
+func newReservation(ctx context.Context, pool *resource.DecodePool) *reservation {
 	if pool == nil {
 		pool = resource.Decoding()
 	}

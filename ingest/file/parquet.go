@@ -17,20 +17,13 @@ var errTooMuchText = fmt.Errorf("%w: more than 4 GiB of text in one page", ErrUn
 // ParquetFile reads a Parquet file column by column: any column of any row
 // group, in the encoded form that the file has it in. It is safe for
 // concurrent use.
-//
-// Metadata and pages are decoded in this package, because the Arrow library neither verifies page
-// checksums nor bounds the sizes that a file declares, and rejects a whole file for one column type
-// that it does not know.
 type ParquetFile struct {
 	in     Input
 	blob   blob
-	root   *parquetNode
-	chunks [][]columnChunk // by row group and leaf
+	file   *File
 	schema *schema.Schema
 	cols   []parquetColumn // by field
-	groups []int64         // rows of each row group
-	rows   int64
-	states sync.Pool // *chunkReader
+	states sync.Pool       // *chunkReader
 	opt    Options
 }
 
@@ -60,34 +53,14 @@ func OpenParquet(ctx context.Context, in Input, s *schema.Schema, opt Options) (
 }
 
 func (p *ParquetFile) open(ctx context.Context) error {
-	if err := p.readMetadata(ctx); err != nil {
+	var err error
+	if p.file, err = openFile(ctx, p.blob, p.in.Bytes); err != nil {
 		return &Error{Path: p.in.Path, Err: err}
 	}
 	if p.schema == nil {
 		return nil
 	}
 	return p.resolve()
-}
-
-func (p *ParquetFile) readMetadata(ctx context.Context) error {
-	footer, err := readFooter(ctx, p.blob, p.in.Bytes)
-	if err != nil {
-		return err
-	}
-	var leaves int
-	if p.root, leaves, err = buildSchema(footer.elements); err != nil {
-		return err
-	}
-	for _, g := range footer.groups {
-		if len(g.chunks) != leaves {
-			return corruptf("row group has %d columns, but the file has %d", len(g.chunks), leaves)
-		}
-		if p.rows += g.rows; p.rows > maxGroupRows {
-			return corruptf("the file declares more than %d rows", int64(maxGroupRows))
-		}
-		p.groups, p.chunks = append(p.groups, g.rows), append(p.chunks, g.chunks)
-	}
-	return nil
 }
 
 // recoverCorrupt calls f and converts a panic to ErrCorrupt.
@@ -114,7 +87,7 @@ func corrupt(err error) error {
 func (p *ParquetFile) resolve() error {
 	if p.opt.Unused != nil {
 		f := newInferrer(InferOptions{})
-		f.addParquetColumns(p.root)
+		f.addParquetColumns(p.file.root)
 		p.opt.reportUnused(p.schema, f.cols)
 	}
 	columns, nodes := p.indexColumns(p.schema)
@@ -125,7 +98,7 @@ func (p *ParquetFile) resolve() error {
 		found = found || c.node != nil
 		var partition *column.Vector
 		var err error
-		if c.node == nil && p.rows > 0 {
+		if c.node == nil && p.file.rows > 0 {
 			if partition, err = p.in.partitionValue(f, p.opt.Decode); err != nil {
 				return err
 			}
@@ -138,7 +111,7 @@ func (p *ParquetFile) resolve() error {
 		case !partition.IsNull(0):
 			c.defaultValue = partition
 		}
-		if err == nil && c.node == nil && c.defaultValue == nil && p.rows > 0 && p.required(i) {
+		if err == nil && c.node == nil && c.defaultValue == nil && p.file.rows > 0 && p.required(i) {
 			err = fmt.Errorf("%w: required column is missing from the file", ErrMismatch)
 		}
 		if err != nil {
@@ -156,7 +129,7 @@ func (p *ParquetFile) resolve() error {
 func (p *ParquetFile) indexColumns(s *schema.Schema) (*columnIndex, []*parquetNode) {
 	var nodes []*parquetNode
 	var names []string
-	p.root.walk(nil, func(n *parquetNode, path []string) bool {
+	p.file.root.walk(nil, func(n *parquetNode, path []string) bool {
 		nodes, names = append(nodes, n), append(names, strings.Join(path, "."))
 		return true
 	})
@@ -224,10 +197,10 @@ func (c *parquetColumn) check(f *schema.Field) error {
 }
 
 // NumRows returns the number of rows.
-func (p *ParquetFile) NumRows() int64 { return p.rows }
+func (p *ParquetFile) NumRows() int64 { return p.file.rows }
 
 // Groups returns the number of rows of each row group. Read-only.
-func (p *ParquetFile) Groups() []int64 { return p.groups }
+func (p *ParquetFile) Groups() []int64 { return p.file.groups }
 
 // Close releases the file.
 func (p *ParquetFile) Close() error { return p.blob.Close() }
@@ -235,7 +208,7 @@ func (p *ParquetFile) Close() error { return p.blob.Close() }
 // ReadColumn calls f with consecutive runs of a field's values for rows [from, to) of a row group.
 // A run is valid until f returns, and its dictionary until ReadColumn returns.
 func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to int64, f func(*column.Encoded) error) error {
-	memory := p.opt.newReservation(ctx)
+	memory := newReservation(ctx, p.opt.pool)
 	defer memory.release()
 	return p.readColumn(ctx, memory, group, field, from, to, f, func(row int64, reason string) error { return p.mismatchError(group, field, row, reason) })
 }
@@ -276,7 +249,7 @@ func (p *ParquetFile) wrapError(field int, err error) error {
 
 // mismatchError returns an ErrMismatch for a zero-based row of a row group.
 func (p *ParquetFile) mismatchError(group, field int, row int64, reason string) *Error {
-	for _, n := range p.groups[:group] {
+	for _, n := range p.file.groups[:group] {
 		row += n
 	}
 	return &Error{Path: p.in.Path, Column: p.schema.Fields[field].Name, Row: row + 1, Err: fmt.Errorf("%w: %s", ErrMismatch, reason)}

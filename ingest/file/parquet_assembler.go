@@ -29,6 +29,9 @@ type assembler struct {
 	rejectReason string // why the current row is invalid
 }
 
+// cancelCheckRows is the number of rows between checks of the context.
+const cancelCheckRows = 8192
+
 // valueCursor is a node together with the cursors of the leaves below it.
 type valueCursor struct {
 	*parquetNode
@@ -43,12 +46,13 @@ type leafCursor struct {
 	entry, value int // the next entry of the current page, and the next of its values
 }
 
-// newAssembler opens the leaves of n, which must be a supported node.
-func (p *ParquetFile) newAssembler(ctx context.Context, group int, n *parquetNode, b *budget) (*assembler, error) {
-	a := &assembler{limit: p.in.recordLimit(), memory: b.memory}
+// newAssembler opens the leaves of n, which must be a supported node. limit bounds a record in
+// bytes.
+func (f *File) newAssembler(ctx context.Context, group int, n *parquetNode, b *budget, limit int) (*assembler, error) {
+	a := &assembler{limit: limit, memory: b.memory}
 	a.root = a.addCursors(n)
 	for _, c := range a.cursors {
-		if err := c.open(ctx, p, group, c.leaf, b); err != nil {
+		if err := c.open(ctx, f, group, c.leaf, b); err != nil {
 			return nil, err
 		}
 	}
@@ -69,6 +73,9 @@ func (a *assembler) addCursors(n *parquetNode) valueCursor {
 	return v
 }
 
+// jsonKey returns the node's name as a JSON key, with the colon. The result is read-only.
+func (a *assembler) jsonKey() []byte { return a.root.key }
+
 // release returns the memory of the assembler to its budget.
 func (a *assembler) release() {
 	for _, c := range a.cursors {
@@ -79,7 +86,7 @@ func (a *assembler) release() {
 // appendRow appends the value of the next row. A nonempty reason rejects only that row; after an
 // error the assembler is unusable.
 func (a *assembler) appendRow(ctx context.Context, dst []byte) (_ []byte, reason string, err error) {
-	if a.rows++; a.rows%batchRows == 0 && ctx.Err() != nil {
+	if a.rows++; a.rows%cancelCheckRows == 0 && ctx.Err() != nil {
 		return dst, "", ctx.Err()
 	}
 	a.rejectReason = ""

@@ -39,7 +39,7 @@ func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, 
 	defer func() {
 		r.emit, r.reject, r.pages.rest, r.pages.dict, r.dict, r.badDictValues = nil, nil, nil, nil, nil, nil
 	}()
-	if err := r.pages.open(ctx, r.p, group, r.col.leaf, r.p.in.pageBudget(memory)); err != nil {
+	if err := r.pages.open(ctx, r.p.file, group, r.col.leaf, r.p.in.pageBudget(memory)); err != nil {
 		return err
 	}
 	if r.col.node.kind == listNode {
@@ -51,7 +51,7 @@ func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, 
 			return err
 		}
 		if !ok {
-			return corruptf("column chunk ends after %d of %d rows", r.row, r.p.groups[group])
+			return corruptf("column chunk ends after %d of %d rows", r.row, r.p.file.groups[group])
 		}
 		if err := r.flat(); err != nil {
 			return err
@@ -81,8 +81,8 @@ func (r *chunkReader) values() (_ *column.Vector, _ []badValue, err error) {
 // flat emits the requested rows of a page of non-repeated values.
 func (r *chunkReader) flat() error {
 	d, n, first := &r.pages, r.pages.n, r.row
-	if int64(n) > r.p.groups[r.group]-first {
-		return corruptf("column chunk has more values than the %d rows of its row group", r.p.groups[r.group])
+	if int64(n) > r.p.file.groups[r.group]-first {
+		return corruptf("column chunk has more values than the %d rows of its row group", r.p.file.groups[r.group])
 	}
 	r.row += int64(n)
 	lo, hi := max(r.from-first, 0), min(r.to-first, int64(n))

@@ -20,6 +20,16 @@ import (
 
 // These tests build files byte by byte, because the Arrow library cannot write them.
 
+// Constants from the specifications of Thrift's compact protocol and of Parquet.
+const (
+	compactStop   = 0
+	compactI64    = 6
+	compactBinary = 8
+	compactList   = 9
+	compactStruct = 12
+	pageTypeData  = 0
+)
+
 type thriftValue []byte
 
 // encodeThrift encodes a struct from pairs of a field id and a value.
@@ -28,16 +38,16 @@ func encodeThrift(fields ...any) (b thriftValue) {
 		head := func(typ byte) []byte { return binary.AppendVarint(append(b, typ), int64(fields[i].(int))) }
 		switch v := fields[i+1].(type) {
 		case int:
-			b = binary.AppendVarint(head(thriftI64), int64(v))
+			b = binary.AppendVarint(head(compactI64), int64(v))
 		case string:
-			b = append(binary.AppendUvarint(head(thriftBinary), uint64(len(v))), v...)
+			b = append(binary.AppendUvarint(head(compactBinary), uint64(len(v))), v...)
 		case thriftValue:
-			b = append(head(thriftStruct), v...)
+			b = append(head(compactStruct), v...)
 		case []thriftValue:
-			b = append(binary.AppendUvarint(append(head(thriftList), 0xf0|thriftStruct), uint64(len(v))), slices.Concat(v...)...)
+			b = append(binary.AppendUvarint(append(head(compactList), 0xf0|compactStruct), uint64(len(v))), slices.Concat(v...)...)
 		}
 	}
-	return append(b, thriftNone)
+	return append(b, compactStop)
 }
 
 func groupElement(name string, children int, more ...any) thriftValue {
@@ -56,7 +66,7 @@ type testChunk struct {
 
 // plainPage is a version 1 page with a checksum. size is what its body decompresses to.
 func plainPage(values, size int, body []byte) []byte {
-	header := encodeThrift(1, dataPageV1, 2, size, 3, len(body), 4, int(int32(crc32.ChecksumIEEE(body))), 5, encodeThrift(1, values, 2, 0, 3, 3, 4, 3))
+	header := encodeThrift(1, pageTypeData, 2, size, 3, len(body), 4, int(int32(crc32.ChecksumIEEE(body))), 5, encodeThrift(1, values, 2, 0, 3, 3, 4, 3))
 	return append(header, body...)
 }
 
@@ -223,15 +233,15 @@ func TestReadRowsIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := p.groups[0]
-	if _, err := p.readRows(t.Context(), p.opt.newReservation(t.Context()), 0, 0, n, int(n)*(valueBytes+1)); !errors.Is(err, errBatchTooLarge) {
+	n := p.file.groups[0]
+	if _, err := p.readRows(t.Context(), newReservation(t.Context(), nil), 0, 0, n, int(n)*(valueBytes+1)); !errors.Is(err, errBatchTooLarge) {
 		t.Errorf("texts were not counted: %v", err)
 	}
 }
 
 func TestAvroBlockSizeIsBounded(t *testing.T) {
 	block := append(binary.AppendUvarint(nil, 900<<20), 0, 0, 0, 0)
-	if _, err := (&avroReader{stream: &stream{memory: new(Options).newReservation(t.Context())}, codec: "snappy"}).unpack(block); !errors.Is(err, errTooLarge) {
+	if _, err := (&avroReader{stream: &stream{memory: newReservation(t.Context(), nil)}, codec: "snappy"}).unpack(block); !errors.Is(err, errTooLarge) {
 		t.Error(err)
 	}
 }

@@ -51,7 +51,7 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 				if err := endRow(); err != nil {
 					return err
 				}
-				if row++; row == r.p.groups[r.group] {
+				if row++; row == r.p.file.groups[r.group] {
 					return corruptf("column chunk has more lists than the %d rows of its row group", row)
 				} else if row == r.to {
 					return nil
@@ -89,8 +89,8 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 			}
 		}
 	}
-	if row+1 < r.p.groups[r.group] {
-		return corruptf("column chunk ends after %d of %d lists", row+1, r.p.groups[r.group])
+	if row+1 < r.p.file.groups[r.group] {
+		return corruptf("column chunk ends after %d of %d lists", row+1, r.p.file.groups[r.group])
 	}
 	return endRow()
 }

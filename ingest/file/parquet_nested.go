@@ -27,7 +27,7 @@ func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group
 	if err != nil {
 		return err
 	}
-	a, err := p.newAssembler(ctx, group, c.node, p.in.pageBudget(memory))
+	a, err := p.file.newAssembler(ctx, group, c.node, p.in.pageBudget(memory), p.in.recordLimit())
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group
 			out = column.New(out.Type, 0)
 		}
 	}
-	if to == p.groups[group] {
+	if to == p.file.groups[group] {
 		return a.checkEnd()
 	}
 	return nil

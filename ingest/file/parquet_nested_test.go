@@ -148,7 +148,7 @@ func TestNestedParquetRowCount(t *testing.T) {
 		if err := read(); err != nil {
 			t.Fatal(err)
 		}
-		if p.groups[0] = 1 << 40; !errors.Is(read(), ErrCorrupt) {
+		if p.file.groups[0] = 1 << 40; !errors.Is(read(), ErrCorrupt) {
 			t.Fatal("rows that are not there were read")
 		}
 	}
@@ -181,6 +181,9 @@ func TestLZ4Parquet(t *testing.T) {
 	if err != nil || !strings.HasPrefix(got, "0|t0\n1|t1\n") || strings.Count(got, "\n") != 299 {
 		t.Fatalf("%.50q (%v)", got, err)
 	}
+}
+
+func TestLZ4Framings(t *testing.T) {
 	plain := bytes.Repeat([]byte("strata "), 100)
 	block := make([]byte, lz4.CompressBlockBound(len(plain)))
 	n, err := lz4.CompressBlock(plain, block, nil)

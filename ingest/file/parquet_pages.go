@@ -116,24 +116,23 @@ type pageDecoder struct {
 }
 
 // open reads a column chunk into memory. The decoder keeps its buffers.
-func (d *pageDecoder) open(ctx context.Context, p *ParquetFile, group int, l *leaf, b *budget) error {
-	c := &p.chunks[group][l.index]
+func (d *pageDecoder) open(ctx context.Context, f *File, group int, l *leaf, b *budget) error {
+	c := &f.chunks[group][l.index]
 	d.leaf, d.codec, d.left, d.budget = l, c.codec, c.values, b
 	d.dict, d.dictBytes, d.pageBytes, d.n = nil, 0, 0, 0
 	if c.unavailable {
 		return fmt.Errorf("%w: Parquet columns that are encrypted or stored in another file", ErrUnsupported)
 	}
-	if l.maxRep == 0 && c.values != p.groups[group] {
-		return corruptf("column chunk has %d values, but its row group has %d rows", c.values, p.groups[group])
+	if l.maxRep == 0 && c.values != f.groups[group] {
+		return corruptf("column chunk has %d values, but its row group has %d rows", c.values, f.groups[group])
 	}
-	b.chunkBytes += int(c.size)
-	if err := b.memory.reserve(inputMemory, b.chunkBytes); err != nil {
+	if err := b.reserveChunk(int(c.size)); err != nil {
 		return err
 	}
 	if d.rest = make([]byte, c.size); c.size == 0 {
 		return nil
 	}
-	return p.blob.ReadAt(ctx, d.rest, c.start)
+	return f.r.ReadAt(ctx, d.rest, c.start)
 }
 
 // next decodes the next data page and returns false after the last one. If the page has at most
@@ -150,7 +149,7 @@ func (d *pageDecoder) next(skip int64) (bool, error) {
 		if h.hasCRC && crc32.ChecksumIEEE(stored) != h.crc {
 			return false, corruptf("page checksum mismatch")
 		}
-		d.budget.used -= d.pageBytes
+		d.budget.release(d.pageBytes)
 		d.pageBytes = 0
 		switch h.typ {
 		case dictionaryPage:
@@ -178,7 +177,7 @@ func (d *pageDecoder) reserve(n int) error {
 
 // release returns the decoder's memory to the budget. The decoder must not be used afterwards.
 func (d *pageDecoder) release() {
-	d.budget.used -= d.dictBytes + d.pageBytes
+	d.budget.release(d.dictBytes + d.pageBytes)
 	*d = pageDecoder{budget: d.budget}
 }
 

@@ -28,13 +28,13 @@ func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Option
 	if err != nil {
 		return nil, err
 	}
-	return &parquetRows{p: p, memory: opt.newReservation(ctx)}, nil
+	return &parquetRows{p: p, memory: newReservation(ctx, opt.pool)}, nil
 }
 
 // Next implements Reader.
 func (r *parquetRows) Next(ctx context.Context) (*column.Batch, error) {
 	for r.at == r.n {
-		if r.group == len(r.p.groups) {
+		if r.group == len(r.p.file.groups) {
 			return nil, io.EOF
 		}
 		if err := r.load(ctx); err != nil {
@@ -55,14 +55,14 @@ func (r *parquetRows) load(ctx context.Context) error {
 	clear(r.batch.Cols)
 	r.cols = nil
 	r.memory.release()
-	r.memory = r.p.opt.newReservation(ctx)
-	b, end, err := r.p.readFittingRows(ctx, r.memory, r.group, r.next, r.p.groups[r.group])
+	r.memory = newReservation(ctx, r.p.opt.pool)
+	b, end, err := r.p.readFittingRows(ctx, r.memory, r.group, r.next, r.p.file.groups[r.group])
 	if err != nil {
 		return err
 	}
 	r.cols, r.at, r.n = b.Cols, 0, b.N
 	r.rows += end - r.next - int64(b.N)
-	if r.next = end; end == r.p.groups[r.group] {
+	if r.next = end; end == r.p.file.groups[r.group] {
 		r.group, r.next = r.group+1, 0
 	}
 	return nil
@@ -71,7 +71,7 @@ func (r *parquetRows) load(ctx context.Context) error {
 // ReadRows returns rows [from, end) of a row group. end is less than to if all requested rows would
 // take too much memory. Options.Rejected and Options.Decode govern inconvertible values.
 func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (b *column.Batch, end int64, err error) {
-	memory := p.opt.newReservation(ctx)
+	memory := newReservation(ctx, p.opt.pool)
 	defer memory.release()
 	return p.readFittingRows(ctx, memory, group, from, to)
 }
@@ -207,10 +207,10 @@ func bytesOf(v *column.Vector, from, to int) int {
 
 // BytesRead implements Reader.
 func (r *parquetRows) BytesRead() int64 {
-	if r.p.rows == 0 {
+	if r.p.file.rows == 0 {
 		return r.p.in.Bytes
 	}
-	return int64(float64(r.p.in.Bytes) * float64(r.rows) / float64(r.p.rows))
+	return int64(float64(r.p.in.Bytes) * float64(r.rows) / float64(r.p.file.rows))
 }
 
 // Close implements Reader.

@@ -153,7 +153,7 @@ func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (*p
 	if err != nil {
 		return nil, err
 	}
-	r := &pinotReader{rows: rows, memory: opt.newReservation(ctx)}
+	r := &pinotReader{rows: rows, memory: newReservation(ctx, opt.pool)}
 	if r.seg, err = OpenSegment(ctx, in, opt); err != nil {
 		return nil, err
 	}

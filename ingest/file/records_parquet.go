@@ -15,11 +15,11 @@ func parquetRecords(ctx context.Context, in Input, opt Options, each EachRecord)
 		return err
 	}
 	defer p.Close()
-	row := p.root.valueType()
+	row := p.file.root.valueType()
 	if row.Unreadable != nil {
 		return row.Unreadable
 	}
-	for group := range p.groups {
+	for group := range p.file.groups {
 		if err := p.groupRecords(ctx, group, &ingest.FileInfo{Row: row, Partitions: in.Partitions}, each); err != nil {
 			return err
 		}
@@ -31,9 +31,9 @@ func parquetRecords(ctx context.Context, in Input, opt Options, each EachRecord)
 // read. A column that turns out to be unsupported or too large is omitted from the rest of the row
 // group and marked as unreadable, which rejects the rows only in a table that uses the column.
 func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.FileInfo, each EachRecord) (err error) {
-	memory := p.opt.newReservation(ctx)
+	memory := newReservation(ctx, p.opt.pool)
 	defer memory.release()
-	columns, pages := make([]*assembler, len(p.root.children)), p.in.pageBudget(memory)
+	columns, pages := make([]*assembler, len(p.file.root.children)), p.in.pageBudget(memory)
 	readable := 0
 	omit := func(i int, cause error) error {
 		if columns[i], readable = nil, readable-1; readable == 0 || !errors.Is(cause, ErrUnsupported) {
@@ -44,31 +44,31 @@ func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.
 		info = &ingest.FileInfo{Row: &ingest.ValueType{Fields: fields}, Partitions: info.Partitions}
 		return nil
 	}
-	for _, n := range p.root.children {
+	for _, n := range p.file.root.children {
 		if n.unsupported == nil {
 			readable++
 		}
 	}
-	for i, n := range p.root.children {
+	for i, n := range p.file.root.children {
 		if n.unsupported != nil {
 			continue
 		}
 		var openErr error
-		if columns[i], openErr = p.newAssembler(ctx, group, n, pages); openErr != nil {
+		if columns[i], openErr = p.file.newAssembler(ctx, group, n, pages, p.in.recordLimit()); openErr != nil {
 			if err := omit(i, openErr); err != nil {
 				return err
 			}
 		}
 	}
 	var record []byte
-	for range p.groups[group] {
+	for range p.file.groups[group] {
 		record = append(record[:0], '{')
 		rowFault := ""
 		for i, a := range columns {
 			if a == nil {
 				continue
 			}
-			longer, fault, err := a.appendRow(ctx, append(comma(record, len(record) > 1), a.root.key...))
+			longer, fault, err := a.appendRow(ctx, append(comma(record, len(record) > 1), a.jsonKey()...))
 			if err == nil {
 				record, rowFault = longer, cmp.Or(rowFault, fault)
 				continue

@@ -65,7 +65,7 @@ func openBinary(ctx context.Context, in Input, opt Options) (*stream, error) {
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
 	}
-	s := &stream{in: in, blob: b, closer: func() {}, memory: opt.newReservation(ctx)}
+	s := &stream{in: in, blob: b, closer: func() {}, memory: newReservation(ctx, opt.pool)}
 	if s.src, err = b.Stream(ctx); err == nil {
 		s.raw.r = s.src
 		err = s.decompress()

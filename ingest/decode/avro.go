@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
 )
 
 // avroRows decodes the records of one Avro schema directly into a decoder's columns. Fields match
@@ -20,7 +21,7 @@ type avroRows struct {
 
 // avroStep is the decoding plan for one position in the schema.
 type avroStep struct {
-	typ  *AvroType
+	typ  *avroschema.Type
 	node *node // nil if the value is skipped
 	// children are the plans for record fields or union branches.
 	children []avroStep
@@ -31,11 +32,11 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 	for _, i := range w.Imports {
 		texts = append(texts, i.Text)
 	}
-	t, err := ParseAvro(append(texts, w.Text)...)
+	t, err := avroschema.Parse(append(texts, w.Text)...)
 	if err != nil {
 		return nil, err
 	}
-	if t.Kind != AvroRecord && t.Kind != AvroUnion && t.Kind != AvroMap && len(d.root.targets) == 0 {
+	if t.Kind != avroschema.Record && t.Kind != avroschema.Union && t.Kind != avroschema.Map && len(d.root.targets) == 0 {
 		return nil, errors.New("the top-level type is not a record")
 	}
 	r := &avroRows{d: d, root: avroStep{typ: t}}
@@ -49,7 +50,7 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 }
 
 // planAvro builds the plan for t. It terminates on recursive types because the node tree is finite.
-func (d *jsonDecoder) planAvro(t *AvroType, n *node) avroStep {
+func (d *jsonDecoder) planAvro(t *avroschema.Type, n *node) avroStep {
 	s := avroStep{typ: t, node: n}
 	if n == nil {
 		return s
@@ -99,13 +100,13 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 	switch {
 	case n == nil:
 		return "", r.in.Skip(t, depth)
-	case t.Kind == AvroUnion:
+	case t.Kind == avroschema.Union:
 		i, err := r.in.Branch(t)
 		if err != nil {
 			return "", err
 		}
 		return r.value(&s.children[i], depth+1)
-	case n.items != nil || t.Kind == AvroMap && len(n.children) > 0:
+	case n.items != nil || t.Kind == avroschema.Map && len(n.children) > 0:
 		return r.document(s, depth)
 	}
 	at := r.in.b
@@ -136,23 +137,23 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 }
 
 // atPlaceholder reports whether the next value is Debezium's placeholder for an unchanged value.
-func (r *avroRows) atPlaceholder(t *AvroType) bool {
+func (r *avroRows) atPlaceholder(t *avroschema.Type) bool {
 	var ahead AvroReader
 	ahead.Reset(r.in.b[:min(len(r.in.b), maxPlaceholderBytes)])
-	if t.Kind == AvroUnion {
+	if t.Kind == avroschema.Union {
 		i, err := ahead.Branch(t)
 		if err != nil {
 			return false
 		}
 		t = t.Options[i]
 	}
-	if t.Kind == AvroArray || t.Kind == AvroMap {
+	if t.Kind == avroschema.Array || t.Kind == avroschema.Map {
 		ahead.steps = maxPlaceholderBytes
 		text, err := ahead.AppendJSON(r.in.text[:0], t, 0)
 		r.in.text = text
 		return err == nil && isPlaceholder(text)
 	}
-	if t.Kind != AvroString && t.Kind != AvroBytes {
+	if t.Kind != avroschema.String && t.Kind != avroschema.Bytes {
 		return false
 	}
 	b, err := ahead.sized()
@@ -175,7 +176,7 @@ func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
 
 // avroEnvelope is the decoding plan for a Debezium change event.
 type avroEnvelope struct {
-	fields []AvroField
+	fields []avroschema.Field
 	// Indexes into fields; source is -1 if absent.
 	before, after, op, source int
 	// rows are the steps of before and after.
@@ -185,12 +186,12 @@ type avroEnvelope struct {
 }
 
 // planEnvelope returns nil for the schema of records that Debezium has flattened.
-func (d *jsonDecoder) planEnvelope(t *AvroType) *avroEnvelope {
+func (d *jsonDecoder) planEnvelope(t *avroschema.Type) *avroEnvelope {
 	at := func(name string) int {
-		return slices.IndexFunc(t.Fields, func(f AvroField) bool { return f.Name == name })
+		return slices.IndexFunc(t.Fields, func(f avroschema.Field) bool { return f.Name == name })
 	}
 	e := &avroEnvelope{fields: t.Fields, before: at("before"), after: at("after"), op: at("op"), source: at("source")}
-	if e.before < 0 || e.after < 0 || e.op < 0 || t.Fields[e.op].Type.Kind != AvroString {
+	if e.before < 0 || e.after < 0 || e.op < 0 || t.Fields[e.op].Type.Kind != avroschema.String {
 		return nil
 	}
 	e.rows = [2]avroStep{d.planAvro(t.Fields[e.before].Type, &d.root), d.planAvro(t.Fields[e.after].Type, &d.root)}
@@ -241,8 +242,8 @@ func (r *avroRows) commitTime() (millis int64, known bool) {
 	}
 	var in AvroReader
 	in.Reset(e.starts[e.source])
-	resolve := func(t *AvroType) *AvroType {
-		if t.Kind != AvroUnion {
+	resolve := func(t *avroschema.Type) *avroschema.Type {
+		if t.Kind != avroschema.Union {
 			return t
 		}
 		if i, err := in.Branch(t); err == nil {
@@ -252,7 +253,7 @@ func (r *avroRows) commitTime() (millis int64, known bool) {
 	}
 	for _, f := range resolve(e.fields[e.source].Type).Fields {
 		t := resolve(f.Type)
-		if f.Name == "ts_ms" && t.Kind == AvroLong {
+		if f.Name == "ts_ms" && t.Kind == avroschema.Long {
 			millis, err := in.long()
 			return millis, err == nil
 		}
@@ -264,13 +265,13 @@ func (r *avroRows) commitTime() (millis int64, known bool) {
 }
 
 // absent reports whether the next value is null.
-func (r *avroRows) absent(t *AvroType) bool {
-	if t.Kind != AvroUnion {
+func (r *avroRows) absent(t *avroschema.Type) bool {
+	if t.Kind != avroschema.Union {
 		return false
 	}
 	ahead := AvroReader{b: r.in.b}
 	i, err := ahead.Branch(t)
-	return err == nil && t.Options[i].Kind == AvroNull
+	return err == nil && t.Options[i].Kind == avroschema.Null
 }
 
 // targetsOf returns the columns that take the value of a key.

@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // AvroReader reads Avro's binary encoding.
@@ -49,7 +49,7 @@ func (a *AvroReader) step(depth int) error {
 	if a.steps--; a.steps < 0 {
 		return errors.New("the record declares more values than are allowed for a record of its size")
 	}
-	if depth > MaxAvroDepth {
+	if depth > avroschema.MaxDepth {
 		return errors.New("nested too deeply")
 	}
 	return nil
@@ -82,7 +82,7 @@ func (a *AvroReader) sized() ([]byte, error) {
 }
 
 // Branch reads the branch index of a union.
-func (a *AvroReader) Branch(t *AvroType) (int, error) {
+func (a *AvroReader) Branch(t *avroschema.Type) (int, error) {
 	i, err := a.long()
 	if err == nil && (i < 0 || i >= int64(len(t.Options))) {
 		err = fmt.Errorf("union branch index %d is out of range: the union has %d types", i, len(t.Options))
@@ -115,34 +115,34 @@ func (a *AvroReader) blocks(f func() error) error {
 }
 
 // Skip discards the next value.
-func (a *AvroReader) Skip(t *AvroType, depth int) (err error) {
+func (a *AvroReader) Skip(t *avroschema.Type, depth int) (err error) {
 	if err := a.step(depth); err != nil {
 		return err
 	}
 	switch t.Kind {
-	case AvroBool:
+	case avroschema.Bool:
 		_, err = a.take(1)
-	case AvroInt, AvroLong, AvroEnum:
+	case avroschema.Int, avroschema.Long, avroschema.Enum:
 		_, err = a.long()
-	case AvroFloat:
+	case avroschema.Float:
 		_, err = a.take(4)
-	case AvroDouble:
+	case avroschema.Double:
 		_, err = a.take(8)
-	case AvroBytes, AvroString, AvroFixed:
+	case avroschema.Bytes, avroschema.String, avroschema.Fixed:
 		_, err = a.binary(t)
-	case AvroUnion:
+	case avroschema.Union:
 		i, err := a.Branch(t)
 		if err != nil {
 			return err
 		}
 		return a.Skip(t.Options[i], depth+1)
-	case AvroRecord:
+	case avroschema.Record:
 		for i := 0; i < len(t.Fields) && err == nil; i++ {
 			err = a.Skip(t.Fields[i].Type, depth+1)
 		}
-	case AvroArray, AvroMap:
+	case avroschema.Array, avroschema.Map:
 		return a.blocks(func() error {
-			if t.Kind == AvroMap {
+			if t.Kind == avroschema.Map {
 				if _, err := a.sized(); err != nil {
 					return err
 				}
@@ -155,25 +155,25 @@ func (a *AvroReader) Skip(t *AvroType, depth int) (err error) {
 
 // Fill reads a value into f. A nonempty reason means that the value was consumed but could not be
 // converted. An error means that the input is malformed.
-func (a *AvroReader) Fill(t *AvroType, f *Filler, depth int) (reason string, err error) {
+func (a *AvroReader) Fill(t *avroschema.Type, f *Filler, depth int) (reason string, err error) {
 	if err := a.step(depth); err != nil {
 		return "", err
 	}
 	switch t.Kind {
-	case AvroUnion:
+	case avroschema.Union:
 		i, err := a.Branch(t)
 		if err != nil {
 			return "", err
 		}
 		return a.Fill(t.Options[i], f, depth+1)
-	case AvroNull:
+	case avroschema.Null:
 		return f.Null(), nil
-	case AvroArray:
+	case avroschema.Array:
 		if f.List() && !f.inList {
 			return a.list(t, f, depth)
 		}
-	case AvroRecord:
-		if t.connect == connectVariableDecimal && len(t.Fields) == 2 && t.Fields[0].Type.Kind == AvroInt && t.Fields[1].Type.Kind == AvroBytes {
+	case avroschema.Record:
+		if t.ConnectName == connectVariableDecimal && len(t.Fields) == 2 && t.Fields[0].Type.Kind == avroschema.Int && t.Fields[1].Type.Kind == avroschema.Bytes {
 			scale, err := a.long()
 			if err != nil {
 				return "", err
@@ -185,7 +185,7 @@ func (a *AvroReader) Fill(t *AvroType, f *Filler, depth int) (reason string, err
 			return fillConnectDecimal(f, unscaled, scale), nil
 		}
 	}
-	if t.Kind == AvroArray || t.Kind == AvroMap || t.Kind == AvroRecord {
+	if t.Kind == avroschema.Array || t.Kind == avroschema.Map || t.Kind == avroschema.Record {
 		if a.text, err = a.AppendJSON(a.text[:0], t, depth); err != nil {
 			return "", err
 		}
@@ -197,7 +197,7 @@ func (a *AvroReader) Fill(t *AvroType, f *Filler, depth int) (reason string, err
 	return a.scalar(t, f)
 }
 
-func (a *AvroReader) list(t *AvroType, f *Filler, depth int) (reason string, err error) {
+func (a *AvroReader) list(t *avroschema.Type, f *Filler, depth int) (reason string, err error) {
 	f.BeginList()
 	limit := f.Bytes() + maxTextBytes
 	err = a.blocks(func() error {
@@ -218,47 +218,47 @@ func (a *AvroReader) list(t *AvroType, f *Filler, depth int) (reason string, err
 	return "", nil
 }
 
-func (a *AvroReader) scalar(t *AvroType, f *Filler) (reason string, err error) {
+func (a *AvroReader) scalar(t *avroschema.Type, f *Filler) (reason string, err error) {
 	switch t.Kind {
-	case AvroBool:
+	case avroschema.Bool:
 		b, err := a.take(1)
 		if err != nil {
 			return "", err
 		}
 		return f.Bool(b[0] != 0), nil
-	case AvroInt, AvroLong:
+	case avroschema.Int, avroschema.Long:
 		v, err := a.long()
 		if err != nil {
 			return "", err
 		}
 		return fillAvroInt(t, f, v), nil
-	case AvroFloat:
+	case avroschema.Float:
 		b, err := a.take(4)
 		if err != nil {
 			return "", err
 		}
 		return f.Float(float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32), nil
-	case AvroDouble:
+	case avroschema.Double:
 		b, err := a.take(8)
 		if err != nil {
 			return "", err
 		}
 		return f.Float(math.Float64frombits(binary.LittleEndian.Uint64(b)), 64), nil
-	case AvroEnum:
+	case avroschema.Enum:
 		s, err := a.symbol(t)
 		if err != nil {
 			return "", err
 		}
 		return f.Text([]byte(s)), nil
-	case AvroString:
+	case avroschema.String:
 		b, err := a.sized()
 		switch {
 		case err != nil:
 			return "", err
 		case !utf8.Valid(b):
 			return "text is not valid UTF-8", nil
-		case t.connect != "":
-			return fillConnectString(f, t.connect, b), nil
+		case t.ConnectName != "":
+			return fillConnectString(f, t.ConnectName, b), nil
 		}
 		return f.Text(b), nil
 	}
@@ -269,27 +269,27 @@ func (a *AvroReader) scalar(t *AvroType, f *Filler) (reason string, err error) {
 	return fillAvroBytes(t, f, b), nil
 }
 
-func (a *AvroReader) symbol(t *AvroType) (string, error) {
+func (a *AvroReader) symbol(t *avroschema.Type) (string, error) {
 	i, err := a.long()
 	if err != nil {
 		return "", err
 	}
-	if i < 0 || i >= int64(len(t.symbols)) {
-		return "", fmt.Errorf("enum index %d is out of range: the enum has %d symbols", i, len(t.symbols))
+	if i < 0 || i >= int64(len(t.Symbols)) {
+		return "", fmt.Errorf("enum index %d is out of range: the enum has %d symbols", i, len(t.Symbols))
 	}
-	return t.symbols[i], nil
+	return t.Symbols[i], nil
 }
 
-func (a *AvroReader) binary(t *AvroType) ([]byte, error) {
-	if t.Kind == AvroFixed {
-		return a.take(int64(t.size))
+func (a *AvroReader) binary(t *avroschema.Type) ([]byte, error) {
+	if t.Kind == avroschema.Fixed {
+		return a.take(int64(t.Size))
 	}
 	return a.sized()
 }
 
-func fillAvroInt(t *AvroType, f *Filler, v int64) string {
-	if t.connect != "" {
-		if reason, ok := fillConnectInt(f, t.connect, v); ok {
+func fillAvroInt(t *avroschema.Type, f *Filler, v int64) string {
+	if t.ConnectName != "" {
+		if reason, ok := fillConnectInt(f, t.ConnectName, v); ok {
 			return reason
 		}
 	}
@@ -316,8 +316,8 @@ func fillAvroInt(t *AvroType, f *Filler, v int64) string {
 	return f.Int(v)
 }
 
-func fillAvroBytes(t *AvroType, f *Filler, b []byte) string {
-	if t.isDecimal() {
+func fillAvroBytes(t *avroschema.Type, f *Filler, b []byte) string {
+	if t.IsDecimal() {
 		d, err := BigEndianDecimal(b, uint8(t.Scale))
 		if err != nil {
 			return err.Error()
@@ -332,7 +332,7 @@ func fillAvroBytes(t *AvroType, f *Filler, b []byte) string {
 
 // AppendJSON reads a value and appends it as JSON, with bytes in hexadecimal. The caller must check
 // TakeInvalid afterwards.
-func (a *AvroReader) AppendJSON(dst []byte, t *AvroType, depth int) ([]byte, error) {
+func (a *AvroReader) AppendJSON(dst []byte, t *avroschema.Type, depth int) ([]byte, error) {
 	if err := a.step(depth); err != nil {
 		return dst, err
 	}
@@ -340,15 +340,15 @@ func (a *AvroReader) AppendJSON(dst []byte, t *AvroType, depth int) ([]byte, err
 		return dst, errLongText
 	}
 	switch t.Kind {
-	case AvroNull:
+	case avroschema.Null:
 		return append(dst, "null"...), nil
-	case AvroBool:
+	case avroschema.Bool:
 		b, err := a.take(1)
 		if err != nil {
 			return dst, err
 		}
 		return strconv.AppendBool(dst, b[0] != 0), nil
-	case AvroInt, AvroLong:
+	case avroschema.Int, avroschema.Long:
 		v, err := a.long()
 		if a.Textual && t.Logical != "" {
 			if text := avroTimeText(t, v); text != "" {
@@ -356,37 +356,37 @@ func (a *AvroReader) AppendJSON(dst []byte, t *AvroType, depth int) ([]byte, err
 			}
 		}
 		return appendAvroInt(dst, t, v), err
-	case AvroFloat:
+	case avroschema.Float:
 		b, err := a.take(4)
 		if err != nil {
 			return dst, err
 		}
 		return AppendFloat(dst, float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32), nil
-	case AvroDouble:
+	case avroschema.Double:
 		b, err := a.take(8)
 		if err != nil {
 			return dst, err
 		}
 		return AppendFloat(dst, math.Float64frombits(binary.LittleEndian.Uint64(b)), 64), nil
-	case AvroEnum:
+	case avroschema.Enum:
 		s, err := a.symbol(t)
 		return AppendQuoted(dst, []byte(s)), err
-	case AvroUnion:
+	case avroschema.Union:
 		i, err := a.Branch(t)
 		if err != nil {
 			return dst, err
 		}
 		return a.AppendJSON(dst, t.Options[i], depth+1)
-	case AvroRecord:
+	case avroschema.Record:
 		return a.appendRecord(dst, t, depth)
-	case AvroArray, AvroMap:
+	case avroschema.Array, avroschema.Map:
 		return a.appendItems(dst, t, depth)
 	}
 	b, err := a.binary(t)
 	switch {
-	case t.Kind == AvroString || err != nil:
+	case t.Kind == avroschema.String || err != nil:
 		return a.appendText(dst, b), err
-	case t.isDecimal():
+	case t.IsDecimal():
 		d, err := BigEndianDecimal(b, uint8(t.Scale))
 		if err != nil {
 			a.invalid = err.Error()
@@ -406,13 +406,9 @@ func (a *AvroReader) appendText(dst, text []byte) []byte {
 	return AppendQuoted(dst, text)
 }
 
-func (t *AvroType) isDecimal() bool {
-	return t.Logical == "decimal" && t.Scale >= 0 && t.Scale <= schema.MaxPrecision
-}
-
 // appendAvroInt appends an integer, converting dates and timestamps to the form that the JSON
 // decoder expects.
-func appendAvroInt(dst []byte, t *AvroType, v int64) []byte {
+func appendAvroInt(dst []byte, t *avroschema.Type, v int64) []byte {
 	switch t.Logical {
 	case "date":
 		return time.Unix(int64(int32(v))*86400, 0).UTC().AppendFormat(dst, `"2006-01-02"`)
@@ -440,7 +436,7 @@ func AppendFloat(dst []byte, f float64, bits int) []byte {
 	return strconv.AppendFloat(dst, f, 'g', -1, bits)
 }
 
-func (a *AvroReader) appendRecord(dst []byte, t *AvroType, depth int) ([]byte, error) {
+func (a *AvroReader) appendRecord(dst []byte, t *avroschema.Type, depth int) ([]byte, error) {
 	dst = append(dst, '{')
 	var err error
 	for i := range t.Fields {
@@ -455,9 +451,9 @@ func (a *AvroReader) appendRecord(dst []byte, t *AvroType, depth int) ([]byte, e
 	return append(dst, '}'), nil
 }
 
-func (a *AvroReader) appendItems(dst []byte, t *AvroType, depth int) ([]byte, error) {
+func (a *AvroReader) appendItems(dst []byte, t *avroschema.Type, depth int) ([]byte, error) {
 	opening, closing := byte('['), byte(']')
-	if t.Kind == AvroMap {
+	if t.Kind == avroschema.Map {
 		opening, closing = '{', '}'
 	}
 	dst = append(dst, opening)
@@ -467,7 +463,7 @@ func (a *AvroReader) appendItems(dst []byte, t *AvroType, depth int) ([]byte, er
 			dst = append(dst, ',')
 		}
 		first = false
-		if t.Kind == AvroMap {
+		if t.Kind == avroschema.Map {
 			key, err := a.sized()
 			if err != nil {
 				return err

@@ -3,10 +3,12 @@ package decode
 import (
 	"strings"
 	"time"
+
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
 )
 
 // avroTimeText formats v in ISO 8601 if t is a temporal logical type, and returns "" otherwise.
-func avroTimeText(t *AvroType, v int64) string {
+func avroTimeText(t *avroschema.Type, v int64) string {
 	kind, unit, _ := strings.Cut(strings.TrimPrefix(t.Logical, "local-"), "-")
 	var at time.Time
 	switch unit {

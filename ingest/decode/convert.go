@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
@@ -149,8 +150,8 @@ func (t *target) putInstant(micros int64, raw []byte) string {
 func (t *target) putJSONString(s, raw []byte) {
 	inner := bytes.TrimSpace(s)
 	if len(inner) > 0 && (inner[0] == '{' || inner[0] == '[') {
-		sub := scanner{maxDepth: t.maxDepth}
-		if end := sub.skip(inner, 0, 0); end == len(inner) {
+		sub := jsonscan.Scanner{MaxDepth: t.maxDepth}
+		if end := sub.Skip(inner, 0, 0); end == len(inner) {
 			t.fromJSON(inner)
 			return
 		}
@@ -169,7 +170,7 @@ func (t *target) fromJSON(raw []byte) string {
 	}
 	v := t.vec
 	start := len(v.Data)
-	v.Data = compact(v.Data, raw)
+	v.Data = jsonscan.Compact(v.Data, raw)
 	if t.op == opJSON {
 		v.AppendBytes(nil)
 		return ""
@@ -215,7 +216,7 @@ func parseUUID(dst, s []byte) bool {
 		if n == len(dst) || i+1 >= len(s) {
 			return false
 		}
-		hi, lo := hexValue(s[i]), hexValue(s[i+1])
+		hi, lo := jsonscan.HexValue(s[i]), jsonscan.HexValue(s[i+1])
 		if hi < 0 || lo < 0 {
 			return false
 		}
@@ -251,7 +252,7 @@ func (t *target) appendBinary(dst, s []byte) ([]byte, bool) {
 		return dst, false
 	}
 	for i := 0; i < len(s); i += 2 {
-		hi, lo := hexValue(s[i]), hexValue(s[i+1])
+		hi, lo := jsonscan.HexValue(s[i]), jsonscan.HexValue(s[i+1])
 		if hi < 0 || lo < 0 {
 			return dst, false
 		}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -187,7 +188,7 @@ func isPlaceholder(value []byte) bool {
 	}
 	if value[0] != '"' {
 		var buf [maxPlaceholderBytes]byte
-		value = compact(buf[:0], value)
+		value = jsonscan.Compact(buf[:0], value)
 	}
 	return placeholders[string(value)]
 }
@@ -200,9 +201,9 @@ type jsonEvent struct {
 }
 
 // parse splits an object. It returns false if b is anything but one well-formed object.
-func (e *jsonEvent) parse(s *scanner, b []byte) bool {
+func (e *jsonEvent) parse(s *jsonscan.Scanner, b []byte) bool {
 	*e = jsonEvent{}
-	end := s.members(b, skipSpace(b, 0), func(key, value []byte) bool {
+	end := s.Members(b, jsonscan.SkipSpace(b, 0), func(key, value []byte) bool {
 		switch string(key) {
 		case "schema":
 			e.schema = value
@@ -222,7 +223,7 @@ func (e *jsonEvent) parse(s *scanner, b []byte) bool {
 		e.unwrapped = true
 		return true
 	})
-	return end >= 0 && skipSpace(b, end) == len(b)
+	return end >= 0 && jsonscan.SkipSpace(b, end) == len(b)
 }
 
 // isEnvelope distinguishes a change event from a flattened row that has a column named op.
@@ -237,7 +238,7 @@ func (c *debezium) read(b []byte) (reason string) {
 	var e jsonEvent
 	var typ *connectType
 	size := len(b)
-	if !e.parse(&c.d.scanner, b) {
+	if !e.parse(&c.d.Scanner, b) {
 		if reason = c.d.read(b); reason == "" && (e.payload != nil || e.isEnvelope()) {
 			return "record contains more than one change event"
 		}
@@ -251,7 +252,7 @@ func (c *debezium) read(b []byte) (reason string) {
 			return reason
 		}
 		b = e.payload
-		e.parse(&c.d.scanner, b)
+		e.parse(&c.d.Scanner, b)
 	}
 	c.d.root.at.begin()
 	switch {
@@ -293,7 +294,7 @@ func (c *debezium) envelope(e *jsonEvent, typ *connectType) string {
 	}
 	millis, known := int64(0), false
 	if isObject(e.source) {
-		c.d.members(e.source, 0, func(key, value []byte) bool {
+		c.d.Members(e.source, 0, func(key, value []byte) bool {
 			if string(key) == "ts_ms" {
 				millis, known = parseInt(value)
 			}
@@ -332,15 +333,15 @@ func (c *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
 	case n != &d.root && (typ == nil || !typ.logical || b[0] == 'n'):
 		return c.plain(b, n)
 	case hasPaths && b[0] == '"' && typ.Name == connectJSON:
-		doc := bytes.TrimSpace(unescape(nil, b[1:len(b)-1]))
-		if d.skip(doc, 0, 0) != len(doc) {
+		doc := bytes.TrimSpace(jsonscan.Unescape(nil, b[1:len(b)-1]))
+		if d.Skip(doc, 0, 0) != len(doc) {
 			return n.key + ": the value is not valid JSON"
 		}
 		return c.plain(doc, n)
 	case b[0] == '{' && (len(n.children) > 0 || n == &d.root):
 		reason = c.fields(b, typ, n)
 	case b[0] == '[' && n.items != nil:
-		reason = d.eachElement(b, func(element []byte) string {
+		reason = d.EachElement(b, func(element []byte) string {
 			n.items.at.begin()
 			reason := c.value(element, typ.Items, n.items)
 			if n.items.at.filled = 0; reason == "" && !d.end(n.items.at) {
@@ -381,7 +382,7 @@ func (c *debezium) fields(b []byte, typ *connectType, n *node) (reason string) {
 	d := c.d
 	d.objects++
 	object := d.objects
-	d.members(b, 0, func(key, value []byte) bool {
+	d.Members(b, 0, func(key, value []byte) bool {
 		kid := d.lookup(n, key)
 		if kid != nil {
 			if kid.exactIn = object; kid.foreign {
@@ -409,7 +410,7 @@ func (c *debezium) fill(f *Filler, b []byte, typ *connectType) string {
 		return f.Document(b)
 	case b[0] == '[' && f.List() && !f.inList:
 		f.BeginList()
-		if reason := c.d.eachElement(b, func(element []byte) string { return c.fill(f, element, typ.Items) }); reason != "" {
+		if reason := c.d.EachElement(b, func(element []byte) string { return c.fill(f, element, typ.Items) }); reason != "" {
 			f.AbortList()
 			return reason
 		}
@@ -424,7 +425,7 @@ func (c *debezium) fill(f *Filler, b []byte, typ *connectType) string {
 // fillArrayAsJSON stores an array of a logical type in a column that is not an array.
 func (c *debezium) fillArrayAsJSON(f *Filler, b []byte, items *connectType) string {
 	doc := []byte{'['}
-	reason := c.d.eachElement(b, func(element []byte) string {
+	reason := c.d.EachElement(b, func(element []byte) string {
 		if len(doc) > 1 {
 			doc = append(doc, ',')
 		}

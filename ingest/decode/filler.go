@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -83,12 +84,12 @@ func (f *Filler) DelimitedList(b []byte, delimiter byte) string {
 
 // Document appends a JSON value as the JSON decoder would. Invalid JSON is treated as a string.
 func (f *Filler) Document(b []byte) string {
-	d := jsonDecoder{scanner: scanner{maxDepth: f.e.maxDepth}}
-	i := skipSpace(b, 0)
+	d := jsonDecoder{Scanner: jsonscan.Scanner{MaxDepth: f.e.maxDepth}}
+	i := jsonscan.SkipSpace(b, 0)
 	if i == len(b) {
 		return f.Text(b)
 	}
-	if end := d.skip(b, i, 0); end < 0 || skipSpace(b, end) < len(b) {
+	if end := d.Skip(b, i, 0); end < 0 || jsonscan.SkipSpace(b, end) < len(b) {
 		return f.Text(b)
 	}
 	if !f.List() || f.inList {
@@ -96,7 +97,7 @@ func (f *Filler) Document(b []byte) string {
 	} else if d.list(b, i, f.t, 0) < 0 {
 		f.Truncate(f.Len())
 	}
-	return d.msg
+	return d.ErrMsg
 }
 
 // Reset begins a new column, keeping the memory.
@@ -191,9 +192,9 @@ func (f *Filler) Untyped(s []byte) string {
 	if f.e.op != opJSON {
 		return f.Text(s)
 	}
-	sub := scanner{maxDepth: f.e.maxDepth}
-	if i := skipSpace(s, 0); i < len(s) {
-		if end := sub.skip(s, i, 0); end >= 0 && skipSpace(s, end) == len(s) {
+	sub := jsonscan.Scanner{MaxDepth: f.e.maxDepth}
+	if i := jsonscan.SkipSpace(s, 0); i < len(s) {
+		if end := sub.Skip(s, i, 0); end >= 0 && jsonscan.SkipSpace(s, end) == len(s) {
 			return f.done(f.e.fromJSON(s))
 		}
 	}
@@ -340,4 +341,11 @@ func (f *Filler) TimeOfDay(micros int64) string {
 	}
 	f.buf = time.UnixMicro(micros).UTC().AppendFormat(f.buf[:0], "15:04:05.999999")
 	return f.Text(append([]byte(nil), f.buf...))
+}
+
+func AppendComma(dst []byte, needed bool) []byte {
+	if needed {
+		return append(dst, ',')
+	}
+	return dst
 }

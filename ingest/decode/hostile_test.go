@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 )
@@ -87,7 +88,7 @@ func TestOnlyAvroRecordsAreRecursive(t *testing.T) {
 		`{"type":"array","name":"a","items":"int"}`:                                   true,
 		`{"type":"record","name":"a","fields":[{"name":"next","type":["null","a"]}]}`: true,
 	} {
-		if _, err := ParseAvro(text); (err == nil) != valid {
+		if _, err := avroschema.Parse(text); (err == nil) != valid {
 			t.Errorf("%s: error %v, want valid = %t", text, err, valid)
 		}
 	}

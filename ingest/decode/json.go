@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -22,7 +23,7 @@ import (
 // INVARIANT: while an element is being read, each column of its level has level.row values, or one
 // more if its value has been seen. The end method pads the shorter columns.
 type jsonDecoder struct {
-	scanner
+	jsonscan.Scanner
 	root     node
 	targets  []*target
 	cols     []*column.Vector
@@ -71,9 +72,9 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
 	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, levels: []*level{{}}}
 	d.root.at = d.levels[0]
-	d.maxDepth = opt.MaxDepth
-	if d.maxDepth <= 0 {
-		d.maxDepth = DefaultMaxDepth
+	d.MaxDepth = opt.MaxDepth
+	if d.MaxDepth <= 0 {
+		d.MaxDepth = DefaultMaxDepth
 	}
 	if opt.TimeColumn != "" && s.Index(opt.TimeColumn) < 0 {
 		return nil, fmt.Errorf("time column %q is not in the schema", opt.TimeColumn)
@@ -243,7 +244,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 
 // read implements valueReader, for JSON.
 func (d *jsonDecoder) read(b []byte) string {
-	i := skipSpace(b, 0)
+	i := jsonscan.SkipSpace(b, 0)
 	if i == len(b) {
 		return "record is empty"
 	}
@@ -259,7 +260,7 @@ func (d *jsonDecoder) read(b []byte) string {
 			}
 			return d.reason()
 		}
-		i = skipSpace(b, i)
+		i = jsonscan.SkipSpace(b, i)
 	}
 	return d.checkExpansion(len(b))
 }
@@ -267,20 +268,20 @@ func (d *jsonDecoder) read(b []byte) string {
 // reason formats the error that made a method return -1.
 func (d *jsonDecoder) reason() string {
 	if d.failed != nil {
-		return d.failed.name + ": " + d.msg
+		return d.failed.name + ": " + d.ErrMsg
 	}
-	return fmt.Sprintf("malformed JSON at byte %d: %s", d.at, d.msg)
+	return fmt.Sprintf("malformed JSON at byte %d: %s", d.ErrPos, d.ErrMsg)
 }
 
 // reject records a conversion error for t and returns -1.
 func (d *jsonDecoder) reject(t *target, msg string) int {
-	d.failed, d.msg = t, msg
+	d.failed, d.ErrMsg = t, msg
 	return -1
 }
 
 // rowArray reads a top-level array whose elements are rows.
 func (d *jsonDecoder) rowArray(b []byte, i int) int {
-	if i = skipSpace(b, i); i < len(b) && b[i] == ']' {
+	if i = jsonscan.SkipSpace(b, i); i < len(b) && b[i] == ']' {
 		return i + 1
 	}
 	for {
@@ -288,7 +289,7 @@ func (d *jsonDecoder) rowArray(b []byte, i int) int {
 			return -1
 		}
 		var last bool
-		if i, last = d.comma(b, i, ']'); i < 0 || last {
+		if i, last = d.Comma(b, i, ']'); i < 0 || last {
 			return i
 		}
 	}
@@ -298,7 +299,7 @@ func (d *jsonDecoder) rowArray(b []byte, i int) int {
 // the whole record (path "$").
 func (d *jsonDecoder) oneRow(b []byte, i, depth int) int {
 	if (i >= len(b) || b[i] != '{') && len(d.root.targets) == 0 {
-		return d.unexpected(b, i, "an object")
+		return d.Unexpected(b, i, "an object")
 	}
 	d.root.at.begin()
 	if len(d.root.targets) == 0 {
@@ -337,18 +338,18 @@ func (d *jsonDecoder) fillMissing(l *level) bool {
 
 // object reads the members of an object after its opening brace.
 func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
-	if depth > d.maxDepth {
-		return d.tooDeep(i)
+	if depth > d.MaxDepth {
+		return d.TooDeep(i)
 	}
 	start := i - 1
-	if i = skipSpace(b, i); i < len(b) && b[i] == '}' {
+	if i = jsonscan.SkipSpace(b, i); i < len(b) && b[i] == '}' {
 		return i + 1
 	}
 	d.objects++
 	guess, object := &n.first, d.objects
 	for {
 		if i >= len(b) || b[i] != '"' {
-			return d.unexpected(b, i, "a key")
+			return d.Unexpected(b, i, "a key")
 		}
 		i++
 		kid := *guess
@@ -357,7 +358,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		} else if kid, i = d.key(b, i, n); i < 0 {
 			return -1
 		}
-		if i = d.colon(b, i); i < 0 {
+		if i = d.Colon(b, i); i < 0 {
 			return -1
 		}
 		if kid != nil {
@@ -368,7 +369,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 			}
 		}
 		if kid == nil {
-			i = d.skip(b, i, depth)
+			i = d.Skip(b, i, depth)
 		} else {
 			i = d.member(b, i, kid, depth)
 		}
@@ -377,11 +378,11 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		}
 		// Fast path: handle the common separator without a call.
 		if i < len(b) && b[i] == ',' {
-			i = skipSpace(b, i+1)
+			i = jsonscan.SkipSpace(b, i+1)
 			continue
 		}
 		var last bool
-		if i, last = d.comma(b, i, '}'); i < 0 || last {
+		if i, last = d.Comma(b, i, '}'); i < 0 || last {
 			return i
 		}
 	}
@@ -397,13 +398,13 @@ func quotedKey(n *node) string {
 // key reads a key that was not the expected one, without its opening quote. It
 // returns its node, as lookup does, and the position after it.
 func (d *jsonDecoder) key(b []byte, i int, n *node) (*node, int) {
-	end, escaped := d.text(b, i)
+	end, escaped := d.Text(b, i)
 	if end < 0 {
 		return nil, -1
 	}
 	key := b[i:end]
 	if escaped {
-		d.value = unescape(d.value[:0], key)
+		d.value = jsonscan.Unescape(d.value[:0], key)
 		key = d.value
 	}
 	return d.lookup(n, key), end + 1
@@ -412,7 +413,7 @@ func (d *jsonDecoder) key(b []byte, i int, n *node) (*node, int) {
 // member reads the value at a node.
 func (d *jsonDecoder) member(b []byte, i int, n *node, depth int) int {
 	if i >= len(b) {
-		return d.unexpected(b, i, "a value")
+		return d.Unexpected(b, i, "a value")
 	}
 	if len(n.targets) == 1 && len(n.children) == 0 && n.items == nil {
 		return d.field(b, i, n.targets[0], depth)
@@ -434,7 +435,7 @@ func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
 	case n.items != nil:
 		end = d.unnest(b, i, n.items, depth)
 	default:
-		end = d.skip(b, i, depth)
+		end = d.Skip(b, i, depth)
 	}
 	for _, t := range n.targets {
 		if end < 0 {
@@ -473,7 +474,7 @@ func (d *jsonDecoder) field(b []byte, i int, t *target, depth int) int {
 	}
 	if end < 0 && d.failed != nil && t.tolerate() {
 		d.failed = nil
-		return d.skip(b, i, depth)
+		return d.Skip(b, i, depth)
 	}
 	return end
 }
@@ -497,28 +498,28 @@ func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 }
 
 func (d *jsonDecoder) elements(b []byte, i int, elem *target, depth int) int {
-	if depth > d.maxDepth {
-		return d.tooDeep(i)
+	if depth > d.MaxDepth {
+		return d.TooDeep(i)
 	}
-	if i = skipSpace(b, i); i < len(b) && b[i] == ']' {
+	if i = jsonscan.SkipSpace(b, i); i < len(b) && b[i] == ']' {
 		return i + 1
 	}
 	for {
 		if i >= len(b) {
-			return d.unexpected(b, i, "a value")
+			return d.Unexpected(b, i, "a value")
 		}
 		if i = d.scalar(b, i, elem, depth); i < 0 {
 			return -1
 		}
 		var last bool
-		if i, last = d.comma(b, i, ']'); i < 0 || last {
+		if i, last = d.Comma(b, i, ']'); i < 0 || last {
 			return i
 		}
 	}
 }
 
 func (d *jsonDecoder) null(b []byte, i int, t *target) int {
-	if i = d.literal(b, i, "null"); i < 0 {
+	if i = d.Literal(b, i, "null"); i < 0 {
 		return -1
 	}
 	if t.required != "" {
@@ -540,21 +541,21 @@ func (d *jsonDecoder) scalar(b []byte, i int, t *target, depth int) int {
 	case 't', 'f':
 		return d.boolean(b, i, t)
 	default:
-		if c != '-' && !isDigit(c) {
-			return d.unexpected(b, i, "a value")
+		if c != '-' && !jsonscan.IsDigit(c) {
+			return d.Unexpected(b, i, "a value")
 		}
 		return d.numberValue(b, i, t)
 	}
 }
 
 func (d *jsonDecoder) stringValue(b []byte, i int, t *target) int {
-	end, escaped := d.text(b, i+1)
+	end, escaped := d.Text(b, i+1)
 	if end < 0 {
 		return -1
 	}
 	s := b[i+1 : end]
 	if escaped {
-		d.value = unescape(d.value[:0], s)
+		d.value = jsonscan.Unescape(d.value[:0], s)
 		s = d.value
 	}
 	var msg string
@@ -575,7 +576,7 @@ func (d *jsonDecoder) numberValue(b []byte, i int, t *target) int {
 			return end
 		}
 	}
-	end := d.number(b, i)
+	end := d.Number(b, i)
 	if end < 0 {
 		return -1
 	}
@@ -596,7 +597,7 @@ func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
 	if b[i] == 't' {
 		word = "true"
 	}
-	end := d.literal(b, i, word)
+	end := d.Literal(b, i, word)
 	if end < 0 {
 		return -1
 	}
@@ -609,7 +610,7 @@ func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
 // composite reads an object or array into a text or JSON field, which keeps it
 // as JSON text without white space.
 func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
-	end := d.skip(b, i, depth)
+	end := d.Skip(b, i, depth)
 	if end < 0 {
 		return -1
 	}

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -171,7 +172,7 @@ func FuzzJSONScalars(f *testing.F) {
 		// Only a JSON number: json.Number takes quoted ones and null too.
 		var n json.Number
 		trimmed := bytes.TrimSpace(value)
-		if json.Unmarshal(value, &n) != nil || trimmed[0] != '-' && !isDigit(trimmed[0]) {
+		if json.Unmarshal(value, &n) != nil || trimmed[0] != '-' && !jsonscan.IsDigit(trimmed[0]) {
 			return
 		}
 		for _, d := range numbers {

@@ -9,6 +9,7 @@ import (
 	"math/big"
 	"strconv"
 
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
@@ -125,7 +126,7 @@ func (t *connectType) fillScalar(f *Filler, b []byte) string {
 func (t *connectType) fillString(f *Filler, raw []byte) string {
 	s := raw[1 : len(raw)-1]
 	if bytes.IndexByte(s, '\\') >= 0 {
-		s = unescape(nil, s)
+		s = jsonscan.Unescape(nil, s)
 	}
 	if t.Name != connectDecimal && (t.Type != "bytes" || !f.AcceptsBinary()) {
 		return fillConnectString(f, t.Name, s)

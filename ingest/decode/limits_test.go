@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -45,7 +46,7 @@ func TestEmptyObjectsAreBounded(t *testing.T) {
 
 func TestAvroSchemasWithRepetitions(t *testing.T) {
 	for _, fields := range []string{`{"name":"a","type":["R","R"]}`, `{"name":"a","type":"R"},{"name":"a","type":"R"}`} {
-		if _, err := ParseAvro(`{"type":"record","name":"R","fields":[` + fields + `]}`); err == nil {
+		if _, err := avroschema.Parse(`{"type":"record","name":"R","fields":[` + fields + `]}`); err == nil {
 			t.Errorf("%s was accepted", fields)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 )
 
 // Name matching. SQL folds an unquoted name to lower case, so a column whose name has no upper-case
@@ -100,8 +102,8 @@ func (d *jsonDecoder) hasKey(b []byte, start int, object uint64, n *node) bool {
 	if n.absentIn == object {
 		return false
 	}
-	found, s := false, scanner{maxDepth: d.maxDepth}
-	s.members(b, start, func(key, _ []byte) bool {
+	found, s := false, jsonscan.Scanner{MaxDepth: d.MaxDepth}
+	s.Members(b, start, func(key, _ []byte) bool {
 		found = string(key) == n.key
 		return !found
 	})

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"strconv"
 
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -37,7 +38,7 @@ func parseNumber(b []byte) (d decimal, fits, ok bool) {
 			point = i
 			continue
 		}
-		if !isDigit(c) {
+		if !jsonscan.IsDigit(c) {
 			break
 		}
 		count++
@@ -74,7 +75,7 @@ func parseExponent(b []byte) (e int, ok bool) {
 		return 0, false
 	}
 	for _, c := range b {
-		if !isDigit(c) {
+		if !jsonscan.IsDigit(c) {
 			return 0, false
 		}
 		e = min(e*10+int(c-'0'), maxExponent)
@@ -164,7 +165,7 @@ func integerFast(b []byte, i int) (v int64, end int, ok bool) {
 		i++
 	}
 	start := i
-	for i < len(b) && isDigit(b[i]) {
+	for i < len(b) && jsonscan.IsDigit(b[i]) {
 		v = v*10 + int64(b[i]-'0')
 		i++
 	}

@@ -361,7 +361,7 @@ func (v *protoValue) consume(b []byte) (n int) {
 
 // split pushes a message's fields onto r.values and returns them sorted by field number.
 func (r *protobufRows) split(b []byte, depth int) ([]protoValue, error) {
-	if depth > r.d.maxDepth {
+	if depth > r.d.MaxDepth {
 		return nil, errors.New("nested too deeply")
 	}
 	if len(r.text) > maxTextBytes {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -81,13 +82,13 @@ func (l *level) drop() {
 func (d *jsonDecoder) unnest(b []byte, i int, items *node, depth int) int {
 	switch {
 	case b[i] == 'n':
-		return d.literal(b, i, "null")
+		return d.Literal(b, i, "null")
 	case b[i] != '[':
 		return d.element(b, i, items, depth)
-	case depth+1 > d.maxDepth:
-		return d.tooDeep(i)
+	case depth+1 > d.MaxDepth:
+		return d.TooDeep(i)
 	}
-	if i = skipSpace(b, i+1); i < len(b) && b[i] == ']' {
+	if i = jsonscan.SkipSpace(b, i+1); i < len(b) && b[i] == ']' {
 		return i + 1
 	}
 	for {
@@ -95,7 +96,7 @@ func (d *jsonDecoder) unnest(b []byte, i int, items *node, depth int) int {
 			return -1
 		}
 		var last bool
-		if i, last = d.comma(b, i, ']'); i < 0 || last {
+		if i, last = d.Comma(b, i, ']'); i < 0 || last {
 			return i
 		}
 	}

@@ -15,7 +15,10 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -26,7 +29,7 @@ type avroReader struct {
 	*stream
 	rows  *rowFiller
 	opt   Options
-	root  *decode.AvroType
+	root  *avroschema.Type
 	plan  avroNode
 	codec string
 	sync  [16]byte
@@ -73,14 +76,14 @@ func (r *avroReader) wrapError(err error) error {
 // take returns the next n bytes of the file.
 func (r *avroReader) take(n int) ([]byte, error) {
 	if n < 0 || n > r.in.recordLimit() {
-		return nil, corruptf("invalid block size of %d bytes", n)
+		return nil, fileerr.Corruptf("invalid block size of %d bytes", n)
 	}
 	for len(r.buf)-r.at < n {
 		if !r.fill() {
 			if r.err != nil {
 				return nil, r.err
 			}
-			return nil, corruptf("unexpected end of file")
+			return nil, fileerr.Corruptf("unexpected end of file")
 		}
 	}
 	b := r.buf[r.at : r.at+n]
@@ -105,7 +108,7 @@ func (r *avroReader) long() (int64, error) {
 			return v, nil
 		}
 	}
-	return 0, corruptf("invalid number")
+	return 0, fileerr.Corruptf("invalid number")
 }
 
 func (r *avroReader) header() error {
@@ -114,7 +117,7 @@ func (r *avroReader) header() error {
 		return err
 	}
 	if string(magic) != "Obj\x01" {
-		return corruptf("not an Avro object container file")
+		return fileerr.Corruptf("not an Avro object container file")
 	}
 	meta, err := r.metadata()
 	if err != nil {
@@ -129,10 +132,10 @@ func (r *avroReader) header() error {
 	switch r.codec {
 	case "", "null", "deflate", "snappy", "zstandard":
 	default:
-		return fmt.Errorf("%w: codec %q", ErrUnsupported, r.codec)
+		return fmt.Errorf("%w: codec %q", fileerr.ErrUnsupported, r.codec)
 	}
-	if r.root, err = decode.ParseAvro(string(meta["avro.schema"])); err != nil {
-		return corrupt(err)
+	if r.root, err = avroschema.Parse(string(meta["avro.schema"])); err != nil {
+		return fileerr.Corrupt(err)
 	}
 	return nil
 }
@@ -158,7 +161,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 					return nil, err
 				}
 				if size < 0 || size > maxRecordBytes {
-					return nil, corruptf("invalid metadata size of %d bytes", size)
+					return nil, fileerr.Corruptf("invalid metadata size of %d bytes", size)
 				}
 				b, err := r.take(int(size))
 				if err != nil {
@@ -175,8 +178,8 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 
 // makePlan maps the file's fields to the table's fields.
 func (r *avroReader) makePlan() error {
-	if r.root.Kind != decode.AvroRecord {
-		return fmt.Errorf("%w: the file's top-level type is not a record", ErrMismatch)
+	if r.root.Kind != avroschema.Record {
+		return fmt.Errorf("%w: the file's top-level type is not a record", fileerr.ErrMismatch)
 	}
 	names := make([]string, len(r.root.Fields))
 	for i, f := range r.root.Fields {
@@ -213,7 +216,7 @@ type avroPlanner struct {
 	nodes    []*avroNode
 }
 
-func (p *avroPlanner) addRecord(n *avroNode, t *decode.AvroType, prefix string) error {
+func (p *avroPlanner) addRecord(n *avroNode, t *avroschema.Type, prefix string) error {
 	n.children = map[string]*avroNode{}
 	for _, f := range t.Fields {
 		kid, name := &avroNode{}, prefix+f.Name
@@ -221,7 +224,7 @@ func (p *avroPlanner) addRecord(n *avroNode, t *decode.AvroType, prefix string) 
 		if !p.prefixes[strings.ToLower(name)] {
 			continue
 		}
-		isMap := func(t *decode.AvroType) bool { return t.Kind == decode.AvroMap }
+		isMap := func(t *avroschema.Type) bool { return t.Kind == avroschema.Map }
 		if isMap(f.Type) || slices.ContainsFunc(f.Type.Options, isMap) {
 			return errPathIntoMap
 		}
@@ -237,15 +240,15 @@ func (p *avroPlanner) addRecord(n *avroNode, t *decode.AvroType, prefix string) 
 
 // recordOf returns t if it is a record, the first record branch if it is a union, and otherwise
 // nil.
-func recordOf(t *decode.AvroType) *decode.AvroType {
-	if t.Kind == decode.AvroUnion {
+func recordOf(t *avroschema.Type) *avroschema.Type {
+	if t.Kind == avroschema.Union {
 		for _, o := range t.Options {
-			if o.Kind == decode.AvroRecord {
+			if o.Kind == avroschema.Record {
 				return o
 			}
 		}
 	}
-	if t.Kind == decode.AvroRecord {
+	if t.Kind == avroschema.Record {
 		return t
 	}
 	return nil
@@ -282,7 +285,7 @@ func (r *avroReader) next() (*column.Batch, error) {
 		}
 		r.rows.endRow()
 		if r.left--; r.left == 0 && r.block.Remaining() > 0 {
-			return nil, corruptf("%d unexpected bytes at the end of a block", r.block.Remaining())
+			return nil, fileerr.Corruptf("%d unexpected bytes at the end of a block", r.block.Remaining())
 		}
 	}
 	return r.rows.finish()
@@ -320,14 +323,14 @@ func (r *avroReader) nextBlock() error {
 		return err
 	}
 	if count < 0 || size < 0 || size > maxRecordBytes || size == 0 && count > 1<<20 {
-		return corruptf("invalid block of %d objects in %d bytes", count, size)
+		return fileerr.Corruptf("invalid block of %d objects in %d bytes", count, size)
 	}
 	data, err := r.take(int(size) + len(r.sync))
 	if err != nil {
 		return err
 	}
 	if !bytes.Equal(data[size:], r.sync[:]) {
-		return corruptf("a block is not followed by the sync marker")
+		return fileerr.Corruptf("a block is not followed by the sync marker")
 	}
 	data, err = r.unpack(data[:size])
 	r.block.Reset(data)
@@ -340,10 +343,10 @@ func (r *avroReader) nextBlock() error {
 func (r *avroReader) unpack(b []byte) ([]byte, error) {
 	for r.blockBytes = max(r.blockBytes, windowBytes, len(b)); ; r.blockBytes *= 4 {
 		limit := min(r.blockBytes, r.in.recordLimit())
-		if err := r.memory.reserve(pageMemory, limit); err != nil {
+		if err := r.memory.Reserve(filemem.Page, limit); err != nil {
 			return nil, err
 		}
-		if out, err := r.unpackWithin(b, limit); !errors.Is(err, errTooLarge) || limit == r.in.recordLimit() {
+		if out, err := r.unpackWithin(b, limit); !errors.Is(err, fileerr.ErrTooLarge) || limit == r.in.recordLimit() {
 			return out, err
 		}
 	}
@@ -354,10 +357,10 @@ func (r *avroReader) unpackWithin(b []byte, limit int) ([]byte, error) {
 	case "deflate":
 		out, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), int64(limit)+1))
 		if err != nil {
-			return nil, corrupt(err)
+			return nil, fileerr.Corrupt(err)
 		}
 		if len(out) > limit {
-			return nil, tooLarge("a block", limit)
+			return nil, fileerr.TooLarge("a block", limit)
 		}
 		return out, nil
 	case "zstandard":
@@ -368,9 +371,9 @@ func (r *avroReader) unpackWithin(b []byte, limit int) ([]byte, error) {
 		defer z.Close()
 		out, err := z.DecodeAll(b, nil)
 		if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
-			return nil, tooLarge("a block", limit)
+			return nil, fileerr.TooLarge("a block", limit)
 		} else if err != nil {
-			return nil, corrupt(err)
+			return nil, fileerr.Corrupt(err)
 		}
 		return out, nil
 	case "snappy":
@@ -382,26 +385,26 @@ func (r *avroReader) unpackWithin(b []byte, limit int) ([]byte, error) {
 // unpackSnappy reads a block that ends in a checksum of its content.
 func unpackSnappy(b []byte, limit int) ([]byte, error) {
 	if len(b) < 4 {
-		return nil, corruptf("invalid snappy block size of %d bytes", len(b))
+		return nil, fileerr.Corruptf("invalid snappy block size of %d bytes", len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if n, err := snappy.DecodedLen(body); err != nil {
-		return nil, corruptf("invalid snappy block")
+		return nil, fileerr.Corruptf("invalid snappy block")
 	} else if n > limit {
-		return nil, tooLarge("a block", limit)
+		return nil, fileerr.TooLarge("a block", limit)
 	}
 	out, err := snappy.Decode(nil, body)
 	if err != nil {
-		return nil, corrupt(err)
+		return nil, fileerr.Corrupt(err)
 	}
 	if crc32.ChecksumIEEE(out) != sum {
-		return nil, corruptf("snappy block checksum mismatch")
+		return nil, fileerr.Corruptf("snappy block checksum mismatch")
 	}
 	return out, nil
 }
 
 // record reads the fields of a record into the fields of the schema.
-func (r *avroReader) record(t *decode.AvroType, n *avroNode, depth int) error {
+func (r *avroReader) record(t *avroschema.Type, n *avroNode, depth int) error {
 	for i := range t.Fields {
 		kid := n.children[t.Fields[i].Name]
 		if kid == nil { // a field of another union branch
@@ -414,24 +417,24 @@ func (r *avroReader) record(t *decode.AvroType, n *avroNode, depth int) error {
 	return nil
 }
 
-func (r *avroReader) value(t *decode.AvroType, n *avroNode, depth int) error {
-	if depth > decode.MaxAvroDepth {
-		return corruptf("nested too deeply")
+func (r *avroReader) value(t *avroschema.Type, n *avroNode, depth int) error {
+	if depth > avroschema.MaxDepth {
+		return fileerr.Corruptf("nested too deeply")
 	}
-	if t.Kind == decode.AvroUnion {
+	if t.Kind == avroschema.Union {
 		i, err := r.block.Branch(t)
 		if err != nil {
-			return corrupt(err)
+			return fileerr.Corrupt(err)
 		}
 		return r.value(t.Options[i], n, depth+1)
 	}
-	inside := t.Kind == decode.AvroRecord && n.children != nil
+	inside := t.Kind == avroschema.Record && n.children != nil
 	for i, field := range n.fields {
 		before, f := r.block, r.rows.fillers[field]
 		reason, err := r.block.Fill(t, f, depth)
 		switch {
 		case err != nil:
-			return corrupt(err)
+			return fileerr.Corrupt(err)
 		case f.Tolerate(reason) != "":
 			return r.rows.reject(field, reason)
 		case !inside && i == len(n.fields)-1:
@@ -443,7 +446,7 @@ func (r *avroReader) value(t *decode.AvroType, n *avroNode, depth int) error {
 		return r.record(t, n, depth)
 	}
 	if err := r.block.Skip(t, depth); err != nil {
-		return corrupt(err)
+		return fileerr.Corrupt(err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -61,7 +62,7 @@ type fetchedBlob struct {
 	fetch func(context.Context, Input) (io.ReadCloser, error)
 }
 
-func (fetchedBlob) ReadAt(context.Context, []byte, int64) error { return ErrUnsupported }
+func (fetchedBlob) ReadAt(context.Context, []byte, int64) error { return fileerr.ErrUnsupported }
 
 func (f fetchedBlob) Stream(ctx context.Context) (io.ReadCloser, error) { return f.fetch(ctx, f.in) }
 

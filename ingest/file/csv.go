@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -195,7 +196,7 @@ func (r *csvReader) record() (bool, error) {
 			r.NoQuotes = true // No earlier row would have been read differently.
 			continue
 		case status == csvtext.TooManyFields:
-			return false, &Error{Path: r.in.Path, Row: r.rows.row, Err: fmt.Errorf("%w: more than %d fields in a row", ErrUnsupported, maxCells)}
+			return false, &Error{Path: r.in.Path, Row: r.rows.row, Err: fmt.Errorf("%w: more than %d fields in a row", fileerr.ErrUnsupported, maxCells)}
 		case status == csvtext.TextAfterQuote && r.BackslashQuote:
 			return false, r.rows.corrupt(`text after the closing quote of a field; if backslashes escape quotes, use --csv-escape '\'`)
 		case status == csvtext.TextAfterQuote:

@@ -9,10 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/compress"
 
-	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -31,29 +30,29 @@ func TestErrorLocations(t *testing.T) {
 			t.Fatalf("%s %q: %v", name, data, err)
 		}
 	}
-	f("a.csv", "id,name\n1,a\nx,b\n", ErrMismatch, `row 2, column "id": file does not match the schema: cannot convert string x to INT`)
-	f("a.csv", "id,name\n1,a\n,b\n", ErrMismatch, `row 2, column "id"`)
-	f("a.csv", "id,name\n1,a\n5000000000,b\n", ErrMismatch, `row 2, column "id"`)
-	f("a.csv", "id,name\n1,a,3\n", ErrCorrupt, "row 1: corrupt file: found 3 fields, but the header has 2")
-	f("a.csv", "id,name\n1,\"a\n", ErrCorrupt, "within a quoted field")
-	f("a.csv", "id,name\n1,\"a\"b\n", ErrCorrupt, "after the closing quote")
-	f("a.csv", "id,name\n1,\xff\n", ErrMismatch, "UTF-8")
-	f("a.csv", "no,columns\n1,a\n", ErrMismatch, "no column in the file matches a table column")
-	f("a.csv", "name\na\n", ErrMismatch, `column "id"`)
-	f("a.csv.gz", "no gzip \x00\x01", ErrCorrupt, "neither compressed nor text")
-	f("a.csv.zst", "\xff no zstd", ErrCorrupt, "neither compressed nor text")
-	f("a.csv", "PK\x03\x04 and more", ErrUnsupported, "ZIP")
-	f("a.csv.gz", string(gzipBytes([]byte("id,name\n1,a\n"))[:25]), ErrCorrupt, "")
-	f("a.json", `{"id":1}`+"\n"+`{"id":"x"}`, ErrMismatch, `row 2: file does not match the schema: id: cannot convert string "x" to INT`)
-	f("a.json", `{"id":1}`+"\n"+`{"id":1`, ErrCorrupt, "row 2: corrupt file: the file ends within an object")
-	f("a.json", `{"id":1}`+"\n"+`{"id":,}`, ErrCorrupt, "row 2")
-	f("a.json", `[{"id":1} {"id":2}]`, ErrCorrupt, "expected ',' or ']'")
-	f("a.json", `[{"id":1},`, ErrCorrupt, "within the array")
-	f("a.json", `[{"id":1}] x`, ErrCorrupt, "expected the end of the file")
-	f("a.json", `17`, ErrCorrupt, "expected an object")
-	f("a.avro", "Obj\x02", ErrCorrupt, "Avro")
-	f("a.parquet", "PAR1", ErrCorrupt, "")
-	f("a.parquet", string(writeParquet(testRows(10), true, compress.Codecs.Snappy, false)), ErrMismatch, `column "id"`)
+	f("a.csv", "id,name\n1,a\nx,b\n", fileerr.ErrMismatch, `row 2, column "id": file does not match the schema: cannot convert string x to INT`)
+	f("a.csv", "id,name\n1,a\n,b\n", fileerr.ErrMismatch, `row 2, column "id"`)
+	f("a.csv", "id,name\n1,a\n5000000000,b\n", fileerr.ErrMismatch, `row 2, column "id"`)
+	f("a.csv", "id,name\n1,a,3\n", fileerr.ErrCorrupt, "row 1: corrupt file: found 3 fields, but the header has 2")
+	f("a.csv", "id,name\n1,\"a\n", fileerr.ErrCorrupt, "within a quoted field")
+	f("a.csv", "id,name\n1,\"a\"b\n", fileerr.ErrCorrupt, "after the closing quote")
+	f("a.csv", "id,name\n1,\xff\n", fileerr.ErrMismatch, "UTF-8")
+	f("a.csv", "no,columns\n1,a\n", fileerr.ErrMismatch, "no column in the file matches a table column")
+	f("a.csv", "name\na\n", fileerr.ErrMismatch, `column "id"`)
+	f("a.csv.gz", "no gzip \x00\x01", fileerr.ErrCorrupt, "neither compressed nor text")
+	f("a.csv.zst", "\xff no zstd", fileerr.ErrCorrupt, "neither compressed nor text")
+	f("a.csv", "PK\x03\x04 and more", fileerr.ErrUnsupported, "ZIP")
+	f("a.csv.gz", string(gzipBytes([]byte("id,name\n1,a\n"))[:25]), fileerr.ErrCorrupt, "")
+	f("a.json", `{"id":1}`+"\n"+`{"id":"x"}`, fileerr.ErrMismatch, `row 2: file does not match the schema: id: cannot convert string "x" to INT`)
+	f("a.json", `{"id":1}`+"\n"+`{"id":1`, fileerr.ErrCorrupt, "row 2: corrupt file: the file ends within an object")
+	f("a.json", `{"id":1}`+"\n"+`{"id":,}`, fileerr.ErrCorrupt, "row 2")
+	f("a.json", `[{"id":1} {"id":2}]`, fileerr.ErrCorrupt, "expected ',' or ']'")
+	f("a.json", `[{"id":1},`, fileerr.ErrCorrupt, "within the array")
+	f("a.json", `[{"id":1}] x`, fileerr.ErrCorrupt, "expected the end of the file")
+	f("a.json", `17`, fileerr.ErrCorrupt, "expected an object")
+	f("a.avro", "Obj\x02", fileerr.ErrCorrupt, "Avro")
+	f("a.parquet", "PAR1", fileerr.ErrCorrupt, "")
+	f("a.parquet", string(writeParquet(testRows(10), true, compress.Codecs.Snappy, false)), fileerr.ErrMismatch, `column "id"`)
 }
 
 // An inconvertible dictionary value is reported at the first row that uses it.
@@ -62,11 +61,11 @@ func TestParquetMismatch(t *testing.T) {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "name", Type: schema.Type{ID: schema.TypeVarchar, Length: 50}}}}
 	_, err := readAll(path, s, Options{})
 	var e *Error
-	if !errors.As(err, &e) || e.Row != 8 || e.Column != "name" || e.Path != path || !errors.Is(err, ErrMismatch) {
+	if !errors.As(err, &e) || e.Row != 8 || e.Column != "name" || e.Path != path || !errors.Is(err, fileerr.ErrMismatch) {
 		t.Fatalf("%v", err)
 	}
 	s.Fields[0] = schema.Field{Name: "tags", Type: schema.Int64}
-	if _, err = readAll(path, s, Options{}); !errors.Is(err, ErrMismatch) {
+	if _, err = readAll(path, s, Options{}); !errors.Is(err, fileerr.ErrMismatch) {
 		t.Fatalf("%v", err)
 	}
 	// Types that differ are converted as JSON's are.
@@ -182,28 +181,5 @@ func TestFlippedBytes(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// TestEncodings decodes handwritten examples of Parquet encodings that other writers use.
-func TestEncodings(t *testing.T) {
-	ints := column.New(schema.Int32, 0)
-	// 128-value blocks of 4 mini-blocks; first value 7, then deltas of 1.
-	b := []byte{0x80, 0x01, 4, 5, 14, 2, 0, 0, 0, 0}
-	if err := appendDeltaInts(ints, b, 5); err != nil || ints.Int32s[4] != 11 {
-		t.Fatal(err, ints.Int32s)
-	}
-	text := column.New(schema.Bytea, 0)
-	// Lengths 2, 2 (delta 0), then the bytes.
-	if err := appendDeltaLengths(text, []byte{0x80, 0x01, 4, 2, 4, 0, 0, 0, 0, 0, 'a', 'b', 'c', 'd'}, 2); err != nil || string(text.Bytes(1)) != "cd" {
-		t.Fatal(err)
-	}
-	split := column.New(schema.Float32, 0)
-	if err := appendSplit(split, []byte{0, 0, 0, 0, 0x80, 0, 0x3f, 0x40}, 2, parquet.Types.Float, 0); err != nil || split.Float32s[0] != 1 || split.Float32s[1] != 2 {
-		t.Fatal(err, split.Float32s)
-	}
-	ids, top, err := appendHybrid(nil, []byte{6, 5, 3, 0b10_001_000, 0b1_100_011_0, 0b111_110_10}, 3, 11)
-	if err != nil || top != 7 || len(ids) != 11 || ids[2] != 5 || ids[3] != 0 || ids[4] != 1 || ids[10] != 7 {
-		t.Fatal(err, ids)
 	}
 }

@@ -10,7 +10,6 @@ package file
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -23,18 +22,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
-)
-
-// Errors, checked with errors.Is.
-var (
-	// ErrCorrupt marks a malformed or truncated file.
-	ErrCorrupt = errors.New("corrupt file")
-	// ErrMismatch marks a file whose columns or values do not fit the schema.
-	ErrMismatch = errors.New("file does not match the schema")
-	// ErrUnsupported marks valid input that the reader does not support.
-	ErrUnsupported = errors.New("not supported")
-	// ErrNoFiles is returned by Find when a path leads to no file.
-	ErrNoFiles = errors.New("no files found")
 )
 
 // Error is an error with its location in a file.

@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -184,7 +185,7 @@ func TestPinotChunksAreCharged(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The sample is too small to need a lease otherwise.
-	if err := r.memory.reserve(inputMemory, unleasedBytes); err != nil {
+	if err := r.memory.Reserve(filemem.Input, filemem.UnleasedBytes); err != nil {
 		t.Fatal(err)
 	}
 	if !poolIsFree(opt.pool) {

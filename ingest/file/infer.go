@@ -10,7 +10,9 @@ import (
 	"math"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -78,7 +80,7 @@ func newInferrer(opt InferOptions) *inferrer {
 
 func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, error) {
 	if len(inputs) == 0 {
-		return nil, ErrNoFiles
+		return nil, fileerr.ErrNoFiles
 	}
 	if opt.SampleRows <= 0 {
 		opt.SampleRows = defaultSampleRows
@@ -98,12 +100,12 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 		sampled = append(sampled, f.keys)
 	}
 	if len(f.cols) == 0 {
-		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: the file has no columns to create a table from", ErrMismatch)}
+		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: the file has no columns to create a table from", fileerr.ErrMismatch)}
 	}
 	f.samplePartitions(inputs, sampled)
 	for _, c := range f.cols {
 		if strings.ContainsRune(c.name, 0) {
-			return nil, &Error{Path: inputs[0].Path, Column: c.name, Err: fmt.Errorf("%w: a column name contains a NUL character", ErrMismatch)}
+			return nil, &Error{Path: inputs[0].Path, Column: c.name, Err: fmt.Errorf("%w: a column name contains a NUL character", fileerr.ErrMismatch)}
 		}
 	}
 	s := f.schema()
@@ -132,7 +134,7 @@ func (f *inferrer) sample(ctx context.Context, in Input, rows int) error {
 	case JSON:
 		return f.sampleJSON(ctx, in, rows)
 	}
-	return &Error{Path: in.Path, Err: ErrUnsupported}
+	return &Error{Path: in.Path, Err: fileerr.ErrUnsupported}
 }
 
 // column returns the named column, creating it if necessary.
@@ -155,23 +157,23 @@ func (f *inferrer) sampleParquet(ctx context.Context, in Input) error {
 		return err
 	}
 	defer p.Close()
-	f.addParquetColumns(p.file.root)
+	f.addParquetColumns(p.file.Root)
 	return nil
 }
 
 // addParquetColumns collects the columns of a Parquet file. Each field of a struct is a column.
-func (f *inferrer) addParquetColumns(root *parquetNode) {
+func (f *inferrer) addParquetColumns(root *parquetfmt.Node) {
 	seen := map[string]bool{}
 	f.keys.records++
-	root.walk(nil, func(n *parquetNode, path []string) bool {
+	root.Walk(nil, func(n *parquetfmt.Node, path []string) bool {
 		if len(path) == 1 {
 			f.keys.add(path[0])
 		}
 		name := strings.Join(path, ".")
 		switch {
-		case n.unsupported != nil:
-			f.skipColumn(name, n.unsupported.Error())
-		case n.kind == structNode:
+		case n.Unsupported != nil:
+			f.skipColumn(name, n.Unsupported.Error())
+		case n.Kind == parquetfmt.StructNode:
 			return true
 		case seen[name]:
 			f.skipColumn(name, "an earlier column in the file has the same name")
@@ -194,8 +196,8 @@ func (f *inferrer) sampleAvro(ctx context.Context, in Input) error {
 	if err := r.header(); err != nil {
 		return r.wrapError(err)
 	}
-	if r.root.Kind != decode.AvroRecord {
-		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the file's top-level type is not a record", ErrMismatch)}
+	if r.root.Kind != avroschema.Record {
+		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the file's top-level type is not a record", fileerr.ErrMismatch)}
 	}
 	f.keys.records++
 	for _, field := range r.root.Fields {
@@ -260,7 +262,7 @@ func (f *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
 		r.rows++
 		f.rows++
 		if err := f.members(b); err != nil {
-			return &Error{Path: in.Path, Row: r.rows, Err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
+			return &Error{Path: in.Path, Row: r.rows, Err: fmt.Errorf("%w: %w", fileerr.ErrCorrupt, err)}
 		}
 	}
 	return nil

@@ -8,7 +8,8 @@ import (
 
 	"github.com/apache/arrow/go/v17/parquet"
 
-	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
@@ -188,70 +189,70 @@ func (s shape) typ() schema.Type {
 }
 
 // parquetFieldType is the type of a field for a Parquet column that can be read.
-func parquetFieldType(n *parquetNode) schema.Type {
-	switch l := n.columnLeaf(); {
+func parquetFieldType(n *parquetfmt.Node) schema.Type {
+	switch l := n.ColumnLeaf(); {
 	case l == nil: // maps, and lists of lists or structs
 		return schema.JSON
-	case n.kind == listNode:
+	case n.Kind == parquetfmt.ListNode:
 		return parquetScalarType(l).AsList()
 	default:
 		return parquetScalarType(l)
 	}
 }
 
-func parquetScalarType(l *leaf) schema.Type {
-	g := &l.logical
-	switch g.kind {
-	case logicalBool:
+func parquetScalarType(l *parquetfmt.Leaf) schema.Type {
+	g := &l.Logical
+	switch g.Kind {
+	case parquetfmt.LogicalBool:
 		return schema.Bool
-	case logicalInt:
-		if l.physical == parquet.Types.Int32 {
+	case parquetfmt.LogicalInt:
+		if l.Physical == parquet.Types.Int32 {
 			return schema.Int32
 		}
 		return schema.Int64
-	case logicalUnsigned:
+	case parquetfmt.LogicalUnsigned:
 		switch {
-		case g.bits < 32:
+		case g.Bits < 32:
 			return schema.Int32
-		case g.bits == 32:
+		case g.Bits == 32:
 			return schema.Int64
 		}
 		return schema.Numeric
-	case logicalFloat:
-		if l.physical == parquet.Types.Float {
+	case parquetfmt.LogicalFloat:
+		if l.Physical == parquet.Types.Float {
 			return schema.Float32
 		}
 		return schema.Float64
-	case logicalDecimal:
-		return schema.Type{ID: schema.TypeNumeric, Precision: g.precision, Scale: g.scale}
-	case logicalDate:
+	case parquetfmt.LogicalDecimal:
+		return schema.Type{ID: schema.TypeNumeric, Precision: g.Precision, Scale: g.Scale}
+	case parquetfmt.LogicalDate:
 		return schema.Date
-	case logicalTime:
+	case parquetfmt.LogicalTime:
 		return schema.Time
-	case logicalTimestamp:
-		if g.utc {
+	case parquetfmt.LogicalTimestamp:
+		if g.UTC {
 			return schema.TimestampTZ
 		}
 		return schema.Timestamp
-	case logicalText:
+	case parquetfmt.LogicalText:
 		return schema.Text
-	case logicalJSON:
+	case parquetfmt.LogicalJSON:
 		return schema.JSON
-	case logicalUUID:
+	case parquetfmt.LogicalUUID:
 		return schema.UUID
-	case logicalBinary:
+	case parquetfmt.LogicalBinary:
 		return schema.Bytea
 	}
 	return schema.Type{}
 }
 
 // avroFieldType is the type of a field for values of an Avro type.
-func avroFieldType(t *decode.AvroType) schema.Type {
+func avroFieldType(t *avroschema.Type) schema.Type {
 	switch t.Kind {
-	case decode.AvroUnion:
-		var only *decode.AvroType
+	case avroschema.Union:
+		var only *avroschema.Type
 		for _, o := range t.Options {
-			if o.Kind == decode.AvroNull {
+			if o.Kind == avroschema.Null {
 				continue
 			}
 			if only != nil && avroFieldType(only) != avroFieldType(o) {
@@ -263,19 +264,19 @@ func avroFieldType(t *decode.AvroType) schema.Type {
 			return schema.Text
 		}
 		return avroFieldType(only)
-	case decode.AvroArray:
+	case avroschema.Array:
 		e := avroFieldType(t.Items)
 		if e.List || e.ID == schema.TypeJSON {
 			return schema.JSON
 		}
 		return e.AsList()
-	case decode.AvroRecord, decode.AvroMap:
+	case avroschema.Record, avroschema.Map:
 		return schema.JSON
 	}
 	return avroScalarType(t)
 }
 
-func avroScalarType(t *decode.AvroType) schema.Type {
+func avroScalarType(t *avroschema.Type) schema.Type {
 	switch t.Logical {
 	case "date":
 		return schema.Date
@@ -294,17 +295,17 @@ func avroScalarType(t *decode.AvroType) schema.Type {
 		return schema.Type{ID: schema.TypeNumeric, Precision: uint8(t.Precision), Scale: uint8(t.Scale)}
 	}
 	switch t.Kind {
-	case decode.AvroBool:
+	case avroschema.Bool:
 		return schema.Bool
-	case decode.AvroInt:
+	case avroschema.Int:
 		return schema.Int32
-	case decode.AvroLong:
+	case avroschema.Long:
 		return schema.Int64
-	case decode.AvroFloat:
+	case avroschema.Float:
 		return schema.Float32
-	case decode.AvroDouble:
+	case avroschema.Double:
 		return schema.Float64
-	case decode.AvroBytes, decode.AvroFixed:
+	case avroschema.Bytes, avroschema.Fixed:
 		return schema.Bytea
 	}
 	return schema.Text

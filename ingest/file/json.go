@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -101,7 +102,7 @@ func (r *jsonReader) next(ctx context.Context) (*column.Batch, error) {
 	r.todo, r.fitted = r.todo[n:], max(r.fitted, n)
 	for _, x := range r.out.Rejected {
 		e := r.errorOf(x)
-		if r.rejected == nil || !errors.Is(e, ErrMismatch) {
+		if r.rejected == nil || !errors.Is(e, fileerr.ErrMismatch) {
 			return nil, e
 		}
 		r.rejected(e)
@@ -138,9 +139,9 @@ func (r *jsonReader) errorOf(x ingest.Rejected) *Error {
 		e.Err = x.Unreadable
 		return e
 	}
-	kind := ErrMismatch
+	kind := fileerr.ErrMismatch
 	if strings.HasPrefix(x.Reason, "malformed JSON") && !badText.MatchString(x.Reason) {
-		kind = ErrCorrupt
+		kind = fileerr.ErrCorrupt
 	}
 	e.Err = fmt.Errorf("%w: %s", kind, x.Reason)
 	return e
@@ -198,7 +199,7 @@ func (r *jsonReader) atEnd() error {
 }
 
 func (r *jsonReader) bad(format string, args ...any) error {
-	return &Error{Path: r.in.Path, Row: r.rows + int64(len(r.records)) + 1, Err: corruptf(format, args...)}
+	return &Error{Path: r.in.Path, Row: r.rows + int64(len(r.records)) + 1, Err: fileerr.Corruptf(format, args...)}
 }
 
 func (r *jsonReader) takesObject() bool {

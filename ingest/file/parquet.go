@@ -8,11 +8,12 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
-
-var errTooMuchText = fmt.Errorf("%w: more than 4 GiB of text in one page", ErrUnsupported)
 
 // ParquetFile reads a Parquet file column by column: any column of any row
 // group, in the encoded form that the file has it in. It is safe for
@@ -20,7 +21,7 @@ var errTooMuchText = fmt.Errorf("%w: more than 4 GiB of text in one page", ErrUn
 type ParquetFile struct {
 	in     Input
 	blob   blob
-	file   *File
+	file   *parquetfmt.File
 	schema *schema.Schema
 	cols   []parquetColumn // by field
 	states sync.Pool       // *chunkReader
@@ -29,11 +30,11 @@ type ParquetFile struct {
 
 // parquetColumn locates a field's values in the file.
 type parquetColumn struct {
-	defaultValue *column.Vector // one row that replaces NULLs, or nil
-	node         *parquetNode   // nil if the field is not read from the file
+	defaultValue *column.Vector   // one row that replaces NULLs, or nil
+	node         *parquetfmt.Node // nil if the field is not read from the file
 	// leaf is set if the field is decoded straight from one column chunk. Otherwise node is
 	// assembled, and mapKeys is the rest of the field's path within it.
-	leaf    *leaf
+	leaf    *parquetfmt.Leaf
 	mapKeys []string
 }
 
@@ -54,7 +55,7 @@ func OpenParquet(ctx context.Context, in Input, s *schema.Schema, opt Options) (
 
 func (p *ParquetFile) open(ctx context.Context) error {
 	var err error
-	if p.file, err = openFile(ctx, p.blob, p.in.Bytes); err != nil {
+	if p.file, err = parquetfmt.Open(ctx, p.blob, p.in.Bytes); err != nil {
 		return &Error{Path: p.in.Path, Err: err}
 	}
 	if p.schema == nil {
@@ -63,31 +64,11 @@ func (p *ParquetFile) open(ctx context.Context) error {
 	return p.resolve()
 }
 
-// recoverCorrupt calls f and converts a panic to ErrCorrupt.
-func recoverCorrupt(f func() error) (err error) {
-	defer func() {
-		if recover() != nil {
-			err = corruptf("malformed data")
-		}
-	}()
-	return f()
-}
-
-// corrupt wraps err in ErrCorrupt unless it is a context error or is already classified.
-func corrupt(err error) error {
-	for _, other := range []error{context.Canceled, context.DeadlineExceeded, ErrUnsupported, ErrCorrupt} {
-		if errors.Is(err, other) {
-			return err
-		}
-	}
-	return fmt.Errorf("%w: %w", ErrCorrupt, err)
-}
-
 // resolve finds the column of each field.
 func (p *ParquetFile) resolve() error {
 	if p.opt.Unused != nil {
 		f := newInferrer(InferOptions{})
-		f.addParquetColumns(p.file.root)
+		f.addParquetColumns(p.file.Root)
 		p.opt.reportUnused(p.schema, f.cols)
 	}
 	columns, nodes := p.indexColumns(p.schema)
@@ -98,7 +79,7 @@ func (p *ParquetFile) resolve() error {
 		found = found || c.node != nil
 		var partition *column.Vector
 		var err error
-		if c.node == nil && p.file.rows > 0 {
+		if c.node == nil && p.file.Rows > 0 {
 			if partition, err = p.in.partitionValue(f, p.opt.Decode); err != nil {
 				return err
 			}
@@ -111,8 +92,8 @@ func (p *ParquetFile) resolve() error {
 		case !partition.IsNull(0):
 			c.defaultValue = partition
 		}
-		if err == nil && c.node == nil && c.defaultValue == nil && p.file.rows > 0 && p.required(i) {
-			err = fmt.Errorf("%w: required column is missing from the file", ErrMismatch)
+		if err == nil && c.node == nil && c.defaultValue == nil && p.file.Rows > 0 && p.required(i) {
+			err = fmt.Errorf("%w: required column is missing from the file", fileerr.ErrMismatch)
 		}
 		if err != nil {
 			return &Error{Path: p.in.Path, Column: f.Name, Err: err}
@@ -120,16 +101,16 @@ func (p *ParquetFile) resolve() error {
 		p.cols = append(p.cols, c)
 	}
 	if !found {
-		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
+		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", fileerr.ErrMismatch)}
 	}
 	return nil
 }
 
 // indexColumns returns the nodes of the file and an index of their dotted names.
-func (p *ParquetFile) indexColumns(s *schema.Schema) (*columnIndex, []*parquetNode) {
-	var nodes []*parquetNode
+func (p *ParquetFile) indexColumns(s *schema.Schema) (*columnIndex, []*parquetfmt.Node) {
+	var nodes []*parquetfmt.Node
 	var names []string
-	p.file.root.walk(nil, func(n *parquetNode, path []string) bool {
+	p.file.Root.Walk(nil, func(n *parquetfmt.Node, path []string) bool {
 		nodes, names = append(nodes, n), append(names, strings.Join(path, "."))
 		return true
 	})
@@ -154,17 +135,17 @@ func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
 }
 
 // locate finds the node that a field's path leads to, or the map that it leads into.
-func locate(f *schema.Field, columns *columnIndex, nodes []*parquetNode) parquetColumn {
+func locate(f *schema.Field, columns *columnIndex, nodes []*parquetfmt.Node) parquetColumn {
 	if i := columns.find(fieldPath(f)); i >= 0 {
 		c := parquetColumn{node: nodes[i]}
-		if (c.node.kind == listNode) == f.Type.List {
-			c.leaf = c.node.columnLeaf()
+		if (c.node.Kind == parquetfmt.ListNode) == f.Type.List {
+			c.leaf = c.node.ColumnLeaf()
 		}
 		return c
 	}
 	keys, _ := decode.PathKeys(f) // An invalid path matches no column.
 	for n := len(keys) - 1; n > 0; n-- {
-		if i := columns.find(strings.Join(keys[:n], ".")); i >= 0 && (nodes[i].kind == mapNode || nodes[i].unsupported != nil) {
+		if i := columns.find(strings.Join(keys[:n], ".")); i >= 0 && (nodes[i].Kind == parquetfmt.MapNode || nodes[i].Unsupported != nil) {
 			return parquetColumn{node: nodes[i], mapKeys: keys[n:]}
 		}
 	}
@@ -182,14 +163,14 @@ func (c *parquetColumn) check(f *schema.Field) error {
 	if c.node == nil {
 		return nil
 	}
-	if err := c.node.firstUnsupported(); err != nil {
+	if err := c.node.FirstUnsupported(); err != nil {
 		return err
 	}
-	if c.node.kind != scalarNode && c.leaf == nil && c.mapKeys == nil {
+	if c.node.Kind != parquetfmt.ScalarNode && c.leaf == nil && c.mapKeys == nil {
 		switch f.Type.Elem().ID {
 		case schema.TypeJSON, schema.TypeJSONB, schema.TypeText, schema.TypeSymbol, schema.TypeVarchar:
 		default:
-			return fmt.Errorf("%w: the file has lists or nested values, but the table column has type %v; use a JSON or text column", ErrMismatch, f.Type)
+			return fmt.Errorf("%w: the file has lists or nested values, but the table column has type %v; use a JSON or text column", fileerr.ErrMismatch, f.Type)
 		}
 	}
 	_, err := decode.NewFiller(f, decode.Options{})
@@ -197,10 +178,10 @@ func (c *parquetColumn) check(f *schema.Field) error {
 }
 
 // NumRows returns the number of rows.
-func (p *ParquetFile) NumRows() int64 { return p.file.rows }
+func (p *ParquetFile) NumRows() int64 { return p.file.Rows }
 
 // Groups returns the number of rows of each row group. Read-only.
-func (p *ParquetFile) Groups() []int64 { return p.file.groups }
+func (p *ParquetFile) Groups() []int64 { return p.file.Groups }
 
 // Close releases the file.
 func (p *ParquetFile) Close() error { return p.blob.Close() }
@@ -208,8 +189,8 @@ func (p *ParquetFile) Close() error { return p.blob.Close() }
 // ReadColumn calls f with consecutive runs of a field's values for rows [from, to) of a row group.
 // A run is valid until f returns, and its dictionary until ReadColumn returns.
 func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to int64, f func(*column.Encoded) error) error {
-	memory := newReservation(ctx, p.opt.pool)
-	defer memory.release()
+	memory := filemem.NewReservation(ctx, p.opt.pool)
+	defer memory.Release()
 	return p.readColumn(ctx, memory, group, field, from, to, f, func(row int64, reason string) error { return p.mismatchError(group, field, row, reason) })
 }
 
@@ -217,7 +198,7 @@ func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to
 // returns nil, the read continues and the row's value is unspecified.
 type rejectFunc func(row int64, reason string) error
 
-func (p *ParquetFile) readColumn(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
+func (p *ParquetFile) readColumn(ctx context.Context, memory *filemem.Reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
 	if v := p.cols[field].defaultValue; v != nil {
 		f = fillNulls(v, f)
 	}
@@ -249,10 +230,10 @@ func (p *ParquetFile) wrapError(field int, err error) error {
 
 // mismatchError returns an ErrMismatch for a zero-based row of a row group.
 func (p *ParquetFile) mismatchError(group, field int, row int64, reason string) *Error {
-	for _, n := range p.file.groups[:group] {
+	for _, n := range p.file.Groups[:group] {
 		row += n
 	}
-	return &Error{Path: p.in.Path, Column: p.schema.Fields[field].Name, Row: row + 1, Err: fmt.Errorf("%w: %s", ErrMismatch, reason)}
+	return &Error{Path: p.in.Path, Column: p.schema.Fields[field].Name, Row: row + 1, Err: fmt.Errorf("%w: %s", fileerr.ErrMismatch, reason)}
 }
 
 func allNull(t schema.Type, n int) *column.Encoded {

@@ -3,6 +3,9 @@ package file
 import (
 	"context"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -13,7 +16,7 @@ type chunkReader struct {
 	field int
 	col   *parquetColumn
 	conv  converter
-	pages pageDecoder
+	pages parquetfmt.PageDecoder
 
 	group    int
 	row      int64 // the row group's row that the next page begins with
@@ -34,15 +37,15 @@ func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
 	return r, r.conv.init(r.col.leaf, &p.schema.Fields[field], p.opt)
 }
 
-func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, from, to int64, f func(*column.Encoded) error) error {
+func (r *chunkReader) read(ctx context.Context, memory *filemem.Reservation, group int, from, to int64, f func(*column.Encoded) error) error {
 	r.group, r.row, r.from, r.to, r.emit = group, 0, from, to, f
 	defer func() {
-		r.emit, r.reject, r.pages.rest, r.pages.dict, r.dict, r.badDictValues = nil, nil, nil, nil, nil, nil
+		r.emit, r.reject, r.pages.Rest, r.pages.Dict, r.dict, r.badDictValues = nil, nil, nil, nil, nil, nil
 	}()
-	if err := r.pages.open(ctx, r.p.file, group, r.col.leaf, r.p.in.pageBudget(memory)); err != nil {
+	if err := r.pages.Open(ctx, r.p.file, group, r.col.leaf, r.p.in.pageBudget(memory)); err != nil {
 		return err
 	}
-	if r.col.node.kind == listNode {
+	if r.col.node.Kind == parquetfmt.ListNode {
 		return r.readLists(ctx)
 	}
 	for r.row < to {
@@ -51,7 +54,7 @@ func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, 
 			return err
 		}
 		if !ok {
-			return corruptf("column chunk ends after %d of %d rows", r.row, r.p.file.groups[group])
+			return fileerr.Corruptf("column chunk ends after %d of %d rows", r.row, r.p.file.Groups[group])
 		}
 		if err := r.flat(); err != nil {
 			return err
@@ -64,25 +67,25 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
-	return r.pages.next(skip)
+	return r.pages.Next(skip)
 }
 
 // values returns the converted values of the current page, or the dictionary if the page has ids.
 func (r *chunkReader) values() (_ *column.Vector, _ []badValue, err error) {
-	if !r.pages.byID {
-		return r.conv.convert(&r.pages.native)
+	if !r.pages.ByID {
+		return r.conv.convert(&r.pages.Native)
 	}
 	if r.dict == nil {
-		r.dict, r.badDictValues, err = r.conv.convert(r.pages.dict)
+		r.dict, r.badDictValues, err = r.conv.convert(r.pages.Dict)
 	}
 	return r.dict, r.badDictValues, err
 }
 
 // flat emits the requested rows of a page of non-repeated values.
 func (r *chunkReader) flat() error {
-	d, n, first := &r.pages, r.pages.n, r.row
-	if int64(n) > r.p.file.groups[r.group]-first {
-		return corruptf("column chunk has more values than the %d rows of its row group", r.p.file.groups[r.group])
+	d, n, first := &r.pages, r.pages.N, r.row
+	if int64(n) > r.p.file.Groups[r.group]-first {
+		return fileerr.Corruptf("column chunk has more values than the %d rows of its row group", r.p.file.Groups[r.group])
 	}
 	r.row += int64(n)
 	lo, hi := max(r.from-first, 0), min(r.to-first, int64(n))
@@ -95,11 +98,11 @@ func (r *chunkReader) flat() error {
 	}
 	e := column.Encoded{N: n, Values: values}
 	switch {
-	case d.present < n:
-		e.Nulls = d.spread()
-		e.IDs = d.ids
-	case d.byID:
-		e.IDs = d.ids
+	case d.Present < n:
+		e.Nulls = d.Spread()
+		e.IDs = d.IDs
+	case d.ByID:
+		e.IDs = d.IDs
 	}
 	if err := r.checkNulls(e.Nulls, int(lo), int(hi), first); err != nil {
 		return err
@@ -108,31 +111,6 @@ func (r *chunkReader) flat() error {
 		return err
 	}
 	return r.emit(sliceRun(&e, int(lo), int(hi)))
-}
-
-// spread expands d.ids to one ID per row (0 for NULL) and returns the null bitmap. Values without a
-// dictionary get sequential IDs.
-func (d *pageDecoder) spread() column.Bitmap {
-	n, top := d.n, uint32(d.leaf.maxDef)
-	nulls := column.NewBitmap(n)
-	if !d.byID {
-		d.ids = d.ids[:0]
-		for i := range d.present {
-			d.ids = append(d.ids, uint32(i))
-		}
-	}
-	from := len(d.ids)
-	d.ids = extend(d.ids, n-from)
-	for i := n - 1; i >= 0; i-- {
-		if d.defs[i] == top {
-			from--
-			d.ids[i] = d.ids[from]
-		} else {
-			d.ids[i] = 0
-			nulls.Set(i)
-		}
-	}
-	return nulls
 }
 
 // checkNulls rejects NULLs of a required field in rows [lo, hi) of a run that starts at row first.

@@ -10,57 +10,11 @@ import (
 	"github.com/apache/arrow/go/v17/parquet"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
-
-// logicalKind identifies a Parquet logical type.
-type logicalKind uint8
-
-const (
-	logicalUnknown logicalKind = iota
-	logicalBool
-	logicalInt
-	logicalUnsigned
-	logicalFloat
-	logicalDecimal
-	logicalDate
-	logicalTime
-	logicalTimestamp
-	logicalText
-	logicalJSON
-	logicalBinary
-	logicalUUID
-)
-
-// logical is a logical type. nanos is the length of a tick of times and
-// timestamps, scale that of decimals.
-type logical struct {
-	kind      logicalKind
-	nanos     int64
-	utc       bool
-	scale     uint8
-	precision uint8
-	julian    bool // INT96: a day and a time of day
-	bits      int  // of integers
-}
-
-// physicalLogical returns the default logical type of a physical type.
-func physicalLogical(t parquet.Type) logical {
-	switch t {
-	case parquet.Types.Boolean:
-		return logical{kind: logicalBool}
-	case parquet.Types.Int32:
-		return logical{kind: logicalInt, bits: 32}
-	case parquet.Types.Int64:
-		return logical{kind: logicalInt, bits: 64}
-	case parquet.Types.Int96:
-		return logical{kind: logicalTimestamp, julian: true}
-	case parquet.Types.Float, parquet.Types.Double:
-		return logical{kind: logicalFloat}
-	}
-	return logical{kind: logicalBinary}
-}
 
 // badValue is a value that could not be converted.
 type badValue struct {
@@ -71,7 +25,7 @@ type badValue struct {
 // converter converts physical Parquet values to a field's type. A dictionary is converted once
 // instead of once per row.
 type converter struct {
-	leaf     *leaf
+	leaf     *parquetfmt.Leaf
 	field    *schema.Field
 	elem     schema.Type
 	opt      decode.Options
@@ -82,7 +36,7 @@ type converter struct {
 
 const missingValue = "missing value (the field is NOT NULL)"
 
-func (c *converter) init(l *leaf, f *schema.Field, opt Options) error {
+func (c *converter) init(l *parquetfmt.Leaf, f *schema.Field, opt Options) error {
 	c.leaf, c.field, c.elem, c.required = l, f, f.Type.Elem(), ""
 	c.opt = opt.Decode
 	c.opt.TimeColumn = ""
@@ -114,7 +68,7 @@ func (c *converter) convert(v *column.Vector) (*column.Vector, []badValue, error
 			faults = append(faults, badValue{i, reason})
 			c.filler.Truncate(i)
 			if len(faults) > 1 && len(faults) > v.N/2 && v.N > 1<<16 { // mostly inconvertible: fail early
-				return nil, nil, fmt.Errorf("%w: %s", ErrMismatch, reason)
+				return nil, nil, fmt.Errorf("%w: %s", fileerr.ErrMismatch, reason)
 			}
 			appendZero(c.filler)
 		}
@@ -145,34 +99,34 @@ func (c *converter) resetFiller() error {
 // fastPath returns a vectorized conversion, or nil if values must be converted individually.
 func (c *converter) fastPath() func(*column.Vector) (*column.Vector, bool) {
 	l, t := c.leaf, c.elem
-	switch l.logical.kind {
-	case logicalBool:
+	switch l.Logical.Kind {
+	case parquetfmt.LogicalBool:
 		if t.ID == schema.TypeBool {
 			return c.relabel
 		}
-	case logicalInt:
+	case parquetfmt.LogicalInt:
 		return c.fastInts()
-	case logicalFloat:
-		if l.physical == parquet.Types.Double && t.ID == schema.TypeFloat64 || l.physical == parquet.Types.Float && t.ID == schema.TypeFloat32 {
+	case parquetfmt.LogicalFloat:
+		if l.Physical == parquet.Types.Double && t.ID == schema.TypeFloat64 || l.Physical == parquet.Types.Float && t.ID == schema.TypeFloat32 {
 			return c.relabel
 		}
-	case logicalDate:
-		if t.ID == schema.TypeDate && l.physical == parquet.Types.Int32 {
+	case parquetfmt.LogicalDate:
+		if t.ID == schema.TypeDate && l.Physical == parquet.Types.Int32 {
 			return c.relabel
 		}
-	case logicalTimestamp:
-		if (t.ID == schema.TypeTimestamp || t.ID == schema.TypeTimestampTZ) && l.physical == parquet.Types.Int64 {
+	case parquetfmt.LogicalTimestamp:
+		if (t.ID == schema.TypeTimestamp || t.ID == schema.TypeTimestampTZ) && l.Physical == parquet.Types.Int64 {
 			return c.instants
 		}
-	case logicalText, logicalBinary:
+	case parquetfmt.LogicalText, parquetfmt.LogicalBinary:
 		if (t.ID == schema.TypeText || t.ID == schema.TypeSymbol) && c.field.MaxLength == 0 {
 			return c.text
 		}
 		if t.ID == schema.TypeBytea {
 			return c.relabel
 		}
-	case logicalDecimal:
-		if t.Kind() == schema.KindInt64 && t.ID == schema.TypeNumeric && t.Scale == l.logical.scale && t.Precision >= l.logical.precision {
+	case parquetfmt.LogicalDecimal:
+		if t.Kind() == schema.KindInt64 && t.ID == schema.TypeNumeric && t.Scale == l.Logical.Scale && t.Precision >= l.Logical.Precision {
 			return c.scaled
 		}
 	}
@@ -180,7 +134,7 @@ func (c *converter) fastPath() func(*column.Vector) (*column.Vector, bool) {
 }
 
 func (c *converter) fastInts() func(*column.Vector) (*column.Vector, bool) {
-	is32 := c.leaf.physical == parquet.Types.Int32
+	is32 := c.leaf.Physical == parquet.Types.Int32
 	switch {
 	case c.elem.ID == schema.TypeInt32 && is32, c.elem.ID == schema.TypeInt64 && !is32:
 		return c.relabel
@@ -221,7 +175,7 @@ func (c *converter) scaled(v *column.Vector) (*column.Vector, bool) {
 // instants scales timestamps to microseconds in place. It returns false on overflow.
 func (c *converter) instants(v *column.Vector) (*column.Vector, bool) {
 	in := v.Int64s[:v.N]
-	switch c.leaf.logical.nanos {
+	switch c.leaf.Logical.Nanos {
 	case 1_000_000:
 		for _, x := range in {
 			if x > math.MaxInt64/1000 || x < math.MinInt64/1000 {
@@ -288,81 +242,53 @@ func (c *converter) fill(v *column.Vector, i int) string {
 }
 
 func (c *converter) fillInt(x int64, unsigned uint64) string {
-	f, l := c.filler, &c.leaf.logical
-	switch l.kind {
-	case logicalUnsigned:
+	f, l := c.filler, &c.leaf.Logical
+	switch l.Kind {
+	case parquetfmt.LogicalUnsigned:
 		if unsigned > math.MaxInt64 {
 			return f.Number(fmt.Appendf(nil, "%d", unsigned))
 		}
 		return f.Int(int64(unsigned))
-	case logicalDate:
+	case parquetfmt.LogicalDate:
 		if int64(int32(x)) != x {
 			return "the date is out of range"
 		}
 		return f.Date(int32(x))
-	case logicalTime:
-		return f.TimeOfDay(ticksToMicros(x, l.nanos))
-	case logicalTimestamp:
-		if l.nanos == 1_000_000 && (x > math.MaxInt64/1000 || x < math.MinInt64/1000) {
+	case parquetfmt.LogicalTime:
+		return f.TimeOfDay(parquetfmt.TicksToMicros(x, l.Nanos))
+	case parquetfmt.LogicalTimestamp:
+		if l.Nanos == 1_000_000 && (x > math.MaxInt64/1000 || x < math.MinInt64/1000) {
 			return "the timestamp is out of range"
 		}
-		return f.Instant(ticksToMicros(x, l.nanos))
-	case logicalDecimal:
-		return f.Decimal(column.DecimalFromInt64(x, l.scale))
+		return f.Instant(parquetfmt.TicksToMicros(x, l.Nanos))
+	case parquetfmt.LogicalDecimal:
+		return f.Decimal(column.DecimalFromInt64(x, l.Scale))
 	}
 	return f.Int(x)
 }
 
-func ticksToMicros(x, nanos int64) int64 {
-	switch nanos {
-	case 1_000_000:
-		return x * 1000
-	case 1:
-		return decode.NanosToMicros(x)
-	}
-	return x
-}
-
 func (c *converter) fillBytes(b []byte) string {
-	f, l := c.filler, &c.leaf.logical
+	f, l := c.filler, &c.leaf.Logical
 	switch {
-	case l.julian:
-		return f.Instant(julianMicros(b))
-	case l.kind == logicalDecimal:
-		d, err := decode.BigEndianDecimal(b, l.scale)
+	case l.Julian:
+		return f.Instant(parquetfmt.JulianMicros(b))
+	case l.Kind == parquetfmt.LogicalDecimal:
+		d, err := decode.BigEndianDecimal(b, l.Scale)
 		if err != nil {
 			return err.Error()
 		}
 		return f.Decimal(d)
-	case l.kind == logicalUUID:
+	case l.Kind == parquetfmt.LogicalUUID:
 		if c.elem.ID == schema.TypeUUID || c.elem.ID == schema.TypeBytea {
 			return f.Binary(b)
 		}
-		return f.Text(formatUUID(b))
-	case l.kind == logicalBinary && (c.elem.ID == schema.TypeBytea || c.elem.ID == schema.TypeUUID):
+		return f.Text(parquetfmt.FormatUUID(b))
+	case l.Kind == parquetfmt.LogicalBinary && (c.elem.ID == schema.TypeBytea || c.elem.ID == schema.TypeUUID):
 		return f.Binary(b)
 	case !utf8.Valid(b):
 		return "text is not valid UTF-8"
-	case l.kind == logicalJSON:
+	case l.Kind == parquetfmt.LogicalJSON:
 		return f.Untyped(b)
 	}
 	return f.Text(b)
-}
-
-func formatUUID(b []byte) []byte {
-	if len(b) != 16 {
-		return b
-	}
-	return fmt.Appendf(nil, "%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
-
-// julianMicros reads INT96: ns of the day, then the Julian day.
-func julianMicros(b []byte) int64 {
-	const epoch = 2_440_588 // 1970-01-01
-	if len(b) != 12 {
-		return 0 // INT96 always has 12 bytes
-	}
-	nanos := int64(binary.LittleEndian.Uint64(b))
-	days := int64(binary.LittleEndian.Uint32(b[8:])) - epoch
-	return days*86_400_000_000 + decode.NanosToMicros(nanos)
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/apache/arrow/go/v17/parquet/compress"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -22,12 +25,13 @@ import (
 
 // Constants from the specifications of Thrift's compact protocol and of Parquet.
 const (
-	compactStop   = 0
-	compactI64    = 6
-	compactBinary = 8
-	compactList   = 9
-	compactStruct = 12
-	pageTypeData  = 0
+	compactStop    = 0
+	compactI64     = 6
+	compactBinary  = 8
+	compactList    = 9
+	compactStruct  = 12
+	pageTypeData   = 0
+	pageTypeDataV2 = 3
 )
 
 type thriftValue []byte
@@ -114,7 +118,7 @@ func TestParquetPageChecksums(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := readEveryWay(t, "a.parquet", bytes.Replace(data, []byte("AAAA"), []byte("AABA"), 1), field)
-		if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "checksum") {
+		if !errors.Is(err, fileerr.ErrCorrupt) || !strings.Contains(err.Error(), "checksum") {
 			t.Errorf("a damaged page: %v", err)
 		}
 	}
@@ -133,7 +137,7 @@ func TestUnsupportedParquetColumns(t *testing.T) {
 	}
 	for path, name := range map[string]string{"v": "VARIANT", "v.a": "VARIANT", "v[*].a": "VARIANT", "place": "GEOMETRY", "place.area": "GEOMETRY"} {
 		_, err := readEveryWay(t, "a.parquet", data, idField, schema.Field{Name: "x", Path: path, Type: schema.JSON})
-		if !errors.Is(err, ErrUnsupported) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), name) {
+		if !errors.Is(err, fileerr.ErrUnsupported) || errors.Is(err, fileerr.ErrCorrupt) || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
@@ -152,16 +156,16 @@ func TestUnusualParquetLayouts(t *testing.T) {
 		groupElement("root", 1), groupElement("a", 1, 6, list), groupElement("array", 1, 3, repeated, 6, list), int32Element("array", 3, repeated),
 	}, int32Chunk("0212", "2222", 1, 2, 3, 4)), "[[1,2],[3,4]]")
 	// A compressed version 2 page of one NULL, which has no compressed bytes at all.
-	page := append(encodeThrift(1, dataPageV2, 2, 2, 3, 2, 8, encodeThrift(1, 1, 5, 2)), 2, 0)
+	page := append(encodeThrift(1, pageTypeDataV2, 2, 2, 3, 2, 8, encodeThrift(1, 1, 5, 2)), 2, 0)
 	f(buildParquet(1, []thriftValue{groupElement("root", 1), int32Element("a", 3, optional)}, testChunk{1, compress.Codecs.Snappy, page}), "NULL")
 }
 
 // No size that a file declares is allocated.
 func TestDeclaredSizesAreBounded(t *testing.T) {
 	const huge = 2_000_000_000
-	deep := append(slices.Repeat([]thriftValue{groupElement("g", 1)}, 10*maxSchemaDepth), int32Element("id"))
+	deep := append(slices.Repeat([]thriftValue{groupElement("g", 1)}, 10*parquetfmt.MaxSchemaDepth), int32Element("id"))
 	nested := encodeThrift()
-	for range 2 * maxThriftDepth {
+	for range 2 * parquetfmt.MaxThriftDepth {
 		nested = encodeThrift(1, nested)
 	}
 	compressed := func(codec compress.Compression, size int, body []byte) []byte {
@@ -172,14 +176,14 @@ func TestDeclaredSizesAreBounded(t *testing.T) {
 		data []byte
 		want error
 	}{
-		"children":      {buildParquet(0, []thriftValue{groupElement("root", huge), int32Element("id")}), ErrCorrupt},
-		"schema depth":  {buildParquet(1, deep, int32Chunk("", "", 1)), ErrUnsupported},
-		"Thrift depth":  {buildParquet(0, []thriftValue{groupElement("root", 0, 99, nested)}), ErrCorrupt},
-		"page size":     {compressed(compress.Codecs.Snappy, huge, []byte{0}), errTooLarge},
-		"snappy length": {compressed(compress.Codecs.Snappy, 4, binary.AppendUvarint(nil, huge)), ErrCorrupt},
-		"zstd length":   {compressed(compress.Codecs.Zstd, 4, []byte("\x28\xb5\x2f\xfd\x80\x00\x00\x00\x00\x70\x01\x00\x00")), ErrCorrupt},
+		"children":      {buildParquet(0, []thriftValue{groupElement("root", huge), int32Element("id")}), fileerr.ErrCorrupt},
+		"schema depth":  {buildParquet(1, deep, int32Chunk("", "", 1)), fileerr.ErrUnsupported},
+		"Thrift depth":  {buildParquet(0, []thriftValue{groupElement("root", 0, 99, nested)}), fileerr.ErrCorrupt},
+		"page size":     {compressed(compress.Codecs.Snappy, huge, []byte{0}), fileerr.ErrTooLarge},
+		"snappy length": {compressed(compress.Codecs.Snappy, 4, binary.AppendUvarint(nil, huge)), fileerr.ErrCorrupt},
+		"zstd length":   {compressed(compress.Codecs.Zstd, 4, []byte("\x28\xb5\x2f\xfd\x80\x00\x00\x00\x00\x70\x01\x00\x00")), fileerr.ErrCorrupt},
 		"levels": {buildParquet(huge, []thriftValue{groupElement("root", 1), int32Element("id", 3, 1)},
-			testChunk{values: huge, pages: plainPage(huge, 10, append(nulls, 0))}), errTooLarge},
+			testChunk{values: huge, pages: plainPage(huge, 10, append(nulls, 0))}), fileerr.ErrTooLarge},
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -198,7 +202,7 @@ func TestOversizedParquetColumn(t *testing.T) {
 	if got, err := readEveryWay(t, "a.parquet", data, idField); got != "7" || err != nil {
 		t.Errorf("without the column: %q, %v", got, err)
 	}
-	if _, err := readEveryWay(t, "a.parquet", data, idField, schema.Field{Name: "blob", Type: schema.Text}); !errors.Is(err, errTooLarge) {
+	if _, err := readEveryWay(t, "a.parquet", data, idField, schema.Field{Name: "blob", Type: schema.Text}); !errors.Is(err, fileerr.ErrTooLarge) {
 		t.Errorf("with the column: %v", err)
 	}
 }
@@ -233,15 +237,15 @@ func TestReadRowsIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := p.file.groups[0]
-	if _, err := p.readRows(t.Context(), newReservation(t.Context(), nil), 0, 0, n, int(n)*(valueBytes+1)); !errors.Is(err, errBatchTooLarge) {
+	n := p.file.Groups[0]
+	if _, err := p.readRows(t.Context(), filemem.NewReservation(t.Context(), nil), 0, 0, n, int(n)*(valueBytes+1)); !errors.Is(err, errBatchTooLarge) {
 		t.Errorf("texts were not counted: %v", err)
 	}
 }
 
 func TestAvroBlockSizeIsBounded(t *testing.T) {
 	block := append(binary.AppendUvarint(nil, 900<<20), 0, 0, 0, 0)
-	if _, err := (&avroReader{stream: &stream{memory: newReservation(t.Context(), nil)}, codec: "snappy"}).unpack(block); !errors.Is(err, errTooLarge) {
+	if _, err := (&avroReader{stream: &stream{memory: filemem.NewReservation(t.Context(), nil)}, codec: "snappy"}).unpack(block); !errors.Is(err, fileerr.ErrTooLarge) {
 		t.Error(err)
 	}
 }

@@ -3,6 +3,8 @@ package file
 import (
 	"context"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -45,52 +47,52 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 		}
 		reasons := reasonsOf(faults)
 		present := 0
-		for i, rep := range d.reps {
-			def := int(d.defs[i])
+		for i, rep := range d.Reps {
+			def := int(d.Defs[i])
 			if rep == 0 {
 				if err := endRow(); err != nil {
 					return err
 				}
-				if row++; row == r.p.file.groups[r.group] {
-					return corruptf("column chunk has more lists than the %d rows of its row group", row)
+				if row++; row == r.p.file.Groups[r.group] {
+					return fileerr.Corruptf("column chunk has more lists than the %d rows of its row group", row)
 				} else if row == r.to {
 					return nil
 				}
-				null = def < list.def
+				null = def < list.Def
 			} else if row < 0 {
-				return corruptf("list element appears before the first list")
+				return fileerr.Corruptf("list element appears before the first list")
 			}
 			at := uint32(present)
-			if def == d.leaf.maxDef {
-				if present++; d.byID {
-					at = d.ids[at]
+			if def == d.Leaf.MaxDef {
+				if present++; d.ByID {
+					at = d.IDs[at]
 				}
 			}
 			switch {
 			case row < r.from:
-			case def == d.leaf.maxDef:
+			case def == d.Leaf.MaxDef:
 				if reason, bad := reasons[at]; bad {
 					if err := r.reject(row, reason); err != nil {
 						return err
 					}
 				}
 				out.Elems.AppendFrom(values, int(at))
-			case def > list.def:
+			case def > list.Def:
 				out.Elems.AppendNull()
 			}
 			if held := heldBytes(out.Elems); held > reserved {
 				if held > limit {
-					return tooLarge("a list", r.p.in.recordLimit())
+					return fileerr.TooLarge("a list", r.p.in.recordLimit())
 				}
 				reserved = min(2*held, limit)
-				if err := d.budget.memory.reserve(rowMemory, reserved); err != nil {
+				if err := d.Budget.Memory.Reserve(filemem.Row, reserved); err != nil {
 					return err
 				}
 			}
 		}
 	}
-	if row+1 < r.p.file.groups[r.group] {
-		return corruptf("column chunk ends after %d of %d lists", row+1, r.p.file.groups[r.group])
+	if row+1 < r.p.file.Groups[r.group] {
+		return fileerr.Corruptf("column chunk ends after %d of %d lists", row+1, r.p.file.Groups[r.group])
 	}
 	return endRow()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -15,7 +16,7 @@ const nestedKey = "v"
 
 // readNested calls f with rows [from, to) of a field whose values do not map to a single column
 // chunk. Each value is assembled as JSON and decoded as a record, as in an S3 source.
-func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
+func (p *ParquetFile) readNested(ctx context.Context, memory *filemem.Reservation, group, field int, from, to int64, f func(*column.Encoded) error, reject rejectFunc) error {
 	c := &p.cols[field]
 	// The caller handles defaults and rejected values, so here the field accepts NULL.
 	optional := p.schema.Fields[field]
@@ -27,16 +28,16 @@ func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group
 	if err != nil {
 		return err
 	}
-	a, err := p.file.newAssembler(ctx, group, c.node, p.in.pageBudget(memory), p.in.recordLimit())
+	a, err := p.file.NewAssembler(ctx, group, c.node, p.in.pageBudget(memory), p.in.recordLimit())
 	if err != nil {
 		return err
 	}
-	info := &ingest.FileInfo{Row: &ingest.ValueType{Fields: []ingest.FieldType{{Name: nestedKey, Type: c.node.valueType()}}}}
+	info := &ingest.FileInfo{Row: &ingest.ValueType{Fields: []ingest.FieldType{{Name: nestedKey, Type: c.node.ValueType()}}}}
 	records, out := []ingest.Record{{File: info}}, column.New(optional.Type, 0)
 	var decoded ingest.Decoded
 	for row := range to {
 		r := &records[0]
-		if r.Value, r.RejectReason, err = a.appendRow(ctx, append(r.Value[:0], `{"`+nestedKey+`":`...)); err != nil {
+		if r.Value, r.RejectReason, err = a.AppendRow(ctx, append(r.Value[:0], `{"`+nestedKey+`":`...)); err != nil {
 			return err
 		}
 		if row < from {
@@ -62,8 +63,8 @@ func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group
 			out = column.New(out.Type, 0)
 		}
 	}
-	if to == p.file.groups[group] {
-		return a.checkEnd()
+	if to == p.file.Groups[group] {
+		return a.CheckEnd()
 	}
 	return nil
 }

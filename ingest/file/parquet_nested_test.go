@@ -2,7 +2,6 @@ package file
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"strings"
 	"testing"
@@ -12,8 +11,8 @@ import (
 	"github.com/apache/arrow/go/v17/arrow/memory"
 	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/pqarrow"
-	"github.com/pierrec/lz4/v4"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -148,7 +147,7 @@ func TestNestedParquetRowCount(t *testing.T) {
 		if err := read(); err != nil {
 			t.Fatal(err)
 		}
-		if p.file.groups[0] = 1 << 40; !errors.Is(read(), ErrCorrupt) {
+		if p.file.Groups[0] = 1 << 40; !errors.Is(read(), fileerr.ErrCorrupt) {
 			t.Fatal("rows that are not there were read")
 		}
 	}
@@ -180,34 +179,5 @@ func TestLZ4Parquet(t *testing.T) {
 	got, err := texts("testdata/lz4raw.parquet", Options{})
 	if err != nil || !strings.HasPrefix(got, "0|t0\n1|t1\n") || strings.Count(got, "\n") != 299 {
 		t.Fatalf("%.50q (%v)", got, err)
-	}
-}
-
-func TestLZ4Framings(t *testing.T) {
-	plain := bytes.Repeat([]byte("strata "), 100)
-	block := make([]byte, lz4.CompressBlockBound(len(plain)))
-	n, err := lz4.CompressBlock(plain, block, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	block = block[:n]
-	var frame bytes.Buffer
-	w := lz4.NewWriter(&frame)
-	w.Write(plain) // in-memory writes cannot fail
-	w.Close()
-	hadoop := binary.BigEndian.AppendUint32(nil, uint32(len(plain)))
-	hadoop = append(binary.BigEndian.AppendUint32(hadoop, uint32(len(block))), block...)
-	for name, packed := range map[string][]byte{"block": block, "frame": frame.Bytes(), "Hadoop": append(hadoop, hadoop...)} {
-		want := plain
-		if name == "Hadoop" {
-			want = append(append([]byte{}, plain...), plain...)
-		}
-		out := make([]byte, len(want))
-		if err := lz4Any(out, packed); err != nil || !bytes.Equal(out, want) {
-			t.Fatalf("%s: %v", name, err)
-		}
-		if err := lz4Any(out, packed[:len(packed)/2]); err == nil {
-			t.Fatalf("%s: cut bytes are accepted", name)
-		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -20,7 +22,7 @@ type parquetRows struct {
 	at, n  int // rows of cols already returned, and their total
 	rows   int64
 	batch  column.Batch
-	memory *reservation // of cols
+	memory *filemem.Reservation // of cols
 }
 
 func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Options) (*parquetRows, error) {
@@ -28,13 +30,13 @@ func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Option
 	if err != nil {
 		return nil, err
 	}
-	return &parquetRows{p: p, memory: newReservation(ctx, opt.pool)}, nil
+	return &parquetRows{p: p, memory: filemem.NewReservation(ctx, opt.pool)}, nil
 }
 
 // Next implements Reader.
 func (r *parquetRows) Next(ctx context.Context) (*column.Batch, error) {
 	for r.at == r.n {
-		if r.group == len(r.p.file.groups) {
+		if r.group == len(r.p.file.Groups) {
 			return nil, io.EOF
 		}
 		if err := r.load(ctx); err != nil {
@@ -54,15 +56,15 @@ func (r *parquetRows) Next(ctx context.Context) (*column.Batch, error) {
 func (r *parquetRows) load(ctx context.Context) error {
 	clear(r.batch.Cols)
 	r.cols = nil
-	r.memory.release()
-	r.memory = newReservation(ctx, r.p.opt.pool)
-	b, end, err := r.p.readFittingRows(ctx, r.memory, r.group, r.next, r.p.file.groups[r.group])
+	r.memory.Release()
+	r.memory = filemem.NewReservation(ctx, r.p.opt.pool)
+	b, end, err := r.p.readFittingRows(ctx, r.memory, r.group, r.next, r.p.file.Groups[r.group])
 	if err != nil {
 		return err
 	}
 	r.cols, r.at, r.n = b.Cols, 0, b.N
 	r.rows += end - r.next - int64(b.N)
-	if r.next = end; end == r.p.file.groups[r.group] {
+	if r.next = end; end == r.p.file.Groups[r.group] {
 		r.group, r.next = r.group+1, 0
 	}
 	return nil
@@ -71,12 +73,12 @@ func (r *parquetRows) load(ctx context.Context) error {
 // ReadRows returns rows [from, end) of a row group. end is less than to if all requested rows would
 // take too much memory. Options.Rejected and Options.Decode govern inconvertible values.
 func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (b *column.Batch, end int64, err error) {
-	memory := newReservation(ctx, p.opt.pool)
-	defer memory.release()
+	memory := filemem.NewReservation(ctx, p.opt.pool)
+	defer memory.Release()
 	return p.readFittingRows(ctx, memory, group, from, to)
 }
 
-func (p *ParquetFile) readFittingRows(ctx context.Context, memory *reservation, group int, from, to int64) (b *column.Batch, end int64, err error) {
+func (p *ParquetFile) readFittingRows(ctx context.Context, memory *filemem.Reservation, group int, from, to int64) (b *column.Batch, end int64, err error) {
 	limit := p.in.decodedLimit()
 	// Fixed-width values alone may fill half of the limit.
 	for n := min(to-from, max(int64(limit/(2*valueBytes*len(p.cols))), 1)); ; n = max(n/4, 1) {
@@ -84,7 +86,7 @@ func (p *ParquetFile) readFittingRows(ctx context.Context, memory *reservation, 
 			return b, from + n, err
 		}
 		if n == 1 {
-			return nil, from, &Error{Path: p.in.Path, Err: tooLarge("a row", limit)}
+			return nil, from, &Error{Path: p.in.Path, Err: fileerr.TooLarge("a row", limit)}
 		}
 	}
 }
@@ -108,7 +110,7 @@ func expandedBytes(e *column.Encoded) int {
 }
 
 // readRows returns rows [from, to), or errBatchTooLarge if they take more than limit bytes.
-func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group int, from, to int64, limit int) (*column.Batch, error) {
+func (p *ParquetFile) readRows(ctx context.Context, memory *filemem.Reservation, group int, from, to int64, limit int) (*column.Batch, error) {
 	b, leftOut := &column.Batch{N: int(to - from)}, map[int64]*Error{}
 	used := 0
 	for i := range p.schema.Fields {
@@ -117,7 +119,7 @@ func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group i
 			if used += expandedBytes(e); used > limit {
 				return errBatchTooLarge
 			}
-			if err := memory.reserve(batchMemory, used); err != nil {
+			if err := memory.Reserve(filemem.Batch, used); err != nil {
 				return err
 			}
 			e.AppendTo(v)
@@ -207,14 +209,14 @@ func bytesOf(v *column.Vector, from, to int) int {
 
 // BytesRead implements Reader.
 func (r *parquetRows) BytesRead() int64 {
-	if r.p.file.rows == 0 {
+	if r.p.file.Rows == 0 {
 		return r.p.in.Bytes
 	}
-	return int64(float64(r.p.in.Bytes) * float64(r.rows) / float64(r.p.file.rows))
+	return int64(float64(r.p.in.Bytes) * float64(r.rows) / float64(r.p.file.Rows))
 }
 
 // Close implements Reader.
 func (r *parquetRows) Close() error {
-	r.memory.release()
+	r.memory.Release()
 	return r.p.Close()
 }

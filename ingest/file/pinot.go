@@ -15,6 +15,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/ingest/pinotseg"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -79,7 +81,7 @@ type pinotError struct{ error }
 func (c pinotError) Unwrap() error { return c.error }
 
 func (c pinotError) Is(target error) bool {
-	return target == ErrCorrupt && errors.Is(c.error, pinotseg.ErrCorrupt) || target == ErrUnsupported && errors.Is(c.error, pinotseg.ErrUnsupported)
+	return target == fileerr.ErrCorrupt && errors.Is(c.error, pinotseg.ErrCorrupt) || target == fileerr.ErrUnsupported && errors.Is(c.error, pinotseg.ErrUnsupported)
 }
 
 // segmentError adds a location to err. It returns nil if err is nil.
@@ -138,7 +140,7 @@ type pinotReader struct {
 	rows    *rowFiller
 	columns []pinotColumn
 	text    []byte
-	memory  *reservation
+	memory  *filemem.Reservation
 }
 
 // pinotColumn is a column that a field takes.
@@ -153,7 +155,7 @@ func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (*p
 	if err != nil {
 		return nil, err
 	}
-	r := &pinotReader{rows: rows, memory: newReservation(ctx, opt.pool)}
+	r := &pinotReader{rows: rows, memory: filemem.NewReservation(ctx, opt.pool)}
 	if r.seg, err = OpenSegment(ctx, in, opt); err != nil {
 		return nil, err
 	}
@@ -182,7 +184,7 @@ func (r *pinotReader) charge(total int) error {
 	if int64(total) > maxHeldBytes {
 		return errHeld
 	}
-	return r.memory.reserve(pageMemory, total)
+	return r.memory.Reserve(filemem.Page, total)
 }
 
 // resolve maps fields to columns. A field's name takes precedence over its path, because a segment
@@ -204,7 +206,7 @@ func (r *pinotReader) resolve(opt *Options) error {
 		}
 		c := r.seg.Columns[at]
 		if c.List && !fields[i].Type.List {
-			return &Error{Path: r.rows.in.Path, Column: c.Name, Err: fmt.Errorf("%w: the file has lists, but the table column has non-array type %v", ErrMismatch, fields[i].Type)}
+			return &Error{Path: r.rows.in.Path, Column: c.Name, Err: fmt.Errorf("%w: the file has lists, but the table column has non-array type %v", fileerr.ErrMismatch, fields[i].Type)}
 		}
 		cursor, err := r.seg.Cursor(c)
 		if err != nil {
@@ -337,7 +339,7 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 func (r *pinotReader) writeMap(v []byte) bool {
 	r.text = append(r.text[:0], '{')
 	ok := pinotseg.Members(v, func(key, value []byte) {
-		r.text = append(append(decode.AppendQuoted(comma(r.text, len(r.text) > 1), key), ':'), value...)
+		r.text = append(append(decode.AppendQuoted(decode.AppendComma(r.text, len(r.text) > 1), key), ':'), value...)
 	})
 	r.text = append(r.text, '}')
 	return ok
@@ -350,6 +352,6 @@ func (r *pinotReader) BytesRead() int64 {
 
 // Close implements Reader.
 func (r *pinotReader) Close() error {
-	r.memory.release()
+	r.memory.Release()
 	return r.seg.Close()
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 )
 
 // Content supplies the bytes of a file to Records.
@@ -37,7 +38,7 @@ func Records(ctx context.Context, in Input, content Content, opt Options, each E
 	opt.content = contentBlob{content}
 	format, ok := formatOf(in.Path, opt)
 	if !ok {
-		return fmt.Errorf("%w: cannot infer the format from the file name", ErrUnsupported)
+		return fmt.Errorf("%w: cannot infer the format from the file name", fileerr.ErrUnsupported)
 	}
 	in.Format = format
 	return readRecords(ctx, in, opt, each)
@@ -54,7 +55,7 @@ func readRecords(ctx context.Context, in Input, opt Options, each EachRecord) er
 	case Parquet:
 		return parquetRecords(ctx, in, opt, each)
 	}
-	return fmt.Errorf("%w: Pinot segments as stream input", ErrUnsupported)
+	return fmt.Errorf("%w: Pinot segments as stream input", fileerr.ErrUnsupported)
 }
 
 func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
@@ -132,7 +133,7 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 	info, cell := &ingest.FileInfo{Row: &ingest.ValueType{}, Partitions: in.Partitions}, &ingest.ValueType{Kind: ingest.CellValue}
 	for i, name := range names {
 		info.Row.Fields = append(info.Row.Fields, ingest.FieldType{Name: name, Type: cell})
-		keys[i] = append(decode.AppendQuoted(comma(nil, i > 0), []byte(name)), ':')
+		keys[i] = append(decode.AppendQuoted(decode.AppendComma(nil, i > 0), []byte(name)), ':')
 	}
 	var record []byte
 	for {
@@ -193,7 +194,7 @@ func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) (e
 		}
 		for ; r.left > 0; r.left-- {
 			if record, err = r.block.AppendJSON(record[:0], r.root, 0); err != nil {
-				return corrupt(err)
+				return fileerr.Corrupt(err)
 			}
 			if err := each(ingest.Record{Value: record, RejectReason: r.block.TakeInvalid(), File: info}); err != nil {
 				return err

@@ -7,6 +7,10 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 )
 
 func parquetRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
@@ -15,11 +19,11 @@ func parquetRecords(ctx context.Context, in Input, opt Options, each EachRecord)
 		return err
 	}
 	defer p.Close()
-	row := p.file.root.valueType()
+	row := p.file.Root.ValueType()
 	if row.Unreadable != nil {
 		return row.Unreadable
 	}
-	for group := range p.file.groups {
+	for group := range p.file.Groups {
 		if err := p.groupRecords(ctx, group, &ingest.FileInfo{Row: row, Partitions: in.Partitions}, each); err != nil {
 			return err
 		}
@@ -31,12 +35,12 @@ func parquetRecords(ctx context.Context, in Input, opt Options, each EachRecord)
 // read. A column that turns out to be unsupported or too large is omitted from the rest of the row
 // group and marked as unreadable, which rejects the rows only in a table that uses the column.
 func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.FileInfo, each EachRecord) (err error) {
-	memory := newReservation(ctx, p.opt.pool)
-	defer memory.release()
-	columns, pages := make([]*assembler, len(p.file.root.children)), p.in.pageBudget(memory)
+	memory := filemem.NewReservation(ctx, p.opt.pool)
+	defer memory.Release()
+	columns, pages := make([]*parquetfmt.Assembler, len(p.file.Root.Children)), p.in.pageBudget(memory)
 	readable := 0
 	omit := func(i int, cause error) error {
-		if columns[i], readable = nil, readable-1; readable == 0 || !errors.Is(cause, ErrUnsupported) {
+		if columns[i], readable = nil, readable-1; readable == 0 || !errors.Is(cause, fileerr.ErrUnsupported) {
 			return cause
 		}
 		fields := slices.Clone(info.Row.Fields) // Earlier records still refer to info.
@@ -44,36 +48,36 @@ func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.
 		info = &ingest.FileInfo{Row: &ingest.ValueType{Fields: fields}, Partitions: info.Partitions}
 		return nil
 	}
-	for _, n := range p.file.root.children {
-		if n.unsupported == nil {
+	for _, n := range p.file.Root.Children {
+		if n.Unsupported == nil {
 			readable++
 		}
 	}
-	for i, n := range p.file.root.children {
-		if n.unsupported != nil {
+	for i, n := range p.file.Root.Children {
+		if n.Unsupported != nil {
 			continue
 		}
 		var openErr error
-		if columns[i], openErr = p.file.newAssembler(ctx, group, n, pages, p.in.recordLimit()); openErr != nil {
+		if columns[i], openErr = p.file.NewAssembler(ctx, group, n, pages, p.in.recordLimit()); openErr != nil {
 			if err := omit(i, openErr); err != nil {
 				return err
 			}
 		}
 	}
 	var record []byte
-	for range p.file.groups[group] {
+	for range p.file.Groups[group] {
 		record = append(record[:0], '{')
 		rowFault := ""
 		for i, a := range columns {
 			if a == nil {
 				continue
 			}
-			longer, fault, err := a.appendRow(ctx, append(comma(record, len(record) > 1), a.jsonKey()...))
+			longer, fault, err := a.AppendRow(ctx, append(decode.AppendComma(record, len(record) > 1), a.JSONKey()...))
 			if err == nil {
 				record, rowFault = longer, cmp.Or(rowFault, fault)
 				continue
 			}
-			a.release()
+			a.Release()
 			if err := omit(i, err); err != nil {
 				return err
 			}
@@ -85,7 +89,7 @@ func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.
 	}
 	for _, a := range columns {
 		if a != nil {
-			err = cmp.Or(err, a.checkEnd())
+			err = cmp.Or(err, a.CheckEnd())
 		}
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -101,12 +102,12 @@ func (r *rowFiller) endRow() {
 }
 
 func (r *rowFiller) mismatchError(field int, reason string) *Error {
-	return &Error{Path: r.in.Path, Column: r.schema.Fields[field].Name, Row: r.row, Err: fmt.Errorf("%w: %s", ErrMismatch, reason)}
+	return &Error{Path: r.in.Path, Column: r.schema.Fields[field].Name, Row: r.row, Err: fmt.Errorf("%w: %s", fileerr.ErrMismatch, reason)}
 }
 
 // corrupt returns an ErrCorrupt for the current row.
 func (r *rowFiller) corrupt(format string, args ...any) error {
-	return &Error{Path: r.in.Path, Row: r.row, Err: corruptf(format, args...)}
+	return &Error{Path: r.in.Path, Row: r.row, Err: fileerr.Corruptf(format, args...)}
 }
 
 // bind returns the fields that read each column of the file, and marks these fields as found.
@@ -136,5 +137,5 @@ func (r *rowFiller) anyFound() error {
 			return nil
 		}
 	}
-	return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
+	return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", fileerr.ErrMismatch)}
 }

@@ -9,6 +9,9 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 )
 
 // stream reads and decompresses a file sequentially, through a buffer that grows to fit the longest
@@ -21,7 +24,7 @@ type stream struct {
 	closer     func()
 	raw        counter
 	compressed bool
-	memory     *reservation
+	memory     *filemem.Reservation
 
 	buf []byte
 	at  int   // read position in buf
@@ -65,7 +68,7 @@ func openBinary(ctx context.Context, in Input, opt Options) (*stream, error) {
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
 	}
-	s := &stream{in: in, blob: b, closer: func() {}, memory: newReservation(ctx, opt.pool)}
+	s := &stream{in: in, blob: b, closer: func() {}, memory: filemem.NewReservation(ctx, opt.pool)}
 	if s.src, err = b.Stream(ctx); err == nil {
 		s.raw.r = s.src
 		err = s.decompress()
@@ -83,11 +86,11 @@ func (s *stream) readError(err error) error {
 	for _, bad := range []error{io.EOF, io.ErrUnexpectedEOF, gzip.ErrHeader, gzip.ErrChecksum, zstd.ErrMagicMismatch,
 		zstd.ErrCRCMismatch, zstd.ErrReservedBlockType, zstd.ErrWindowSizeExceeded, zstd.ErrDecoderSizeExceeded} {
 		if errors.Is(err, bad) {
-			return &Error{Path: s.in.Path, Err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
+			return &Error{Path: s.in.Path, Err: fmt.Errorf("%w: %w", fileerr.ErrCorrupt, err)}
 		}
 	}
 	if s.compressed && !errors.Is(err, context.Canceled) {
-		err = corrupt(err)
+		err = fileerr.Corrupt(err)
 	}
 	return &Error{Path: s.in.Path, Err: err}
 }
@@ -100,7 +103,7 @@ func (s *stream) fill() bool {
 	rest := copy(s.buf, s.buf[s.at:])
 	s.buf, s.at = s.buf[:rest], 0
 	if limit := s.in.recordLimit(); rest >= limit {
-		s.err = &Error{Path: s.in.Path, Err: tooLarge("a record", limit)}
+		s.err = &Error{Path: s.in.Path, Err: fileerr.TooLarge("a record", limit)}
 		return false
 	}
 	window := windowBytes
@@ -109,7 +112,7 @@ func (s *stream) fill() bool {
 	}
 	want := min(max(window, rest), s.in.recordLimit()-rest) // double, because a long record is rescanned
 	if cap(s.buf)-rest < want {
-		if err := s.memory.reserve(rowMemory, 2*(rest+want)); err != nil {
+		if err := s.memory.Reserve(filemem.Row, 2*(rest+want)); err != nil {
 			s.err = &Error{Path: s.in.Path, Err: err}
 			return false
 		}
@@ -136,7 +139,7 @@ func (s *stream) ended() bool {
 
 func (s *stream) close() {
 	s.closer()
-	s.memory.release()
+	s.memory.Release()
 	if s.src != nil {
 		_ = s.src.Close() // opened for reading
 	}

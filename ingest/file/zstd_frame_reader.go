@@ -7,6 +7,8 @@ import (
 	"math"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 )
 
 // Sizes and values from RFC 8878, section 3.1.1.
@@ -22,7 +24,7 @@ const (
 // reader follows the block headers to find the next frame.
 type zstdFrameReader struct {
 	r         *bufio.Reader
-	memory    *reservation
+	memory    *filemem.Reservation
 	maxWindow int // the decoder rejects larger windows
 
 	frame   zstd.Header
@@ -58,7 +60,7 @@ func (z *zstdFrameReader) peekHeader() error {
 			window = z.frame.FrameContentSize
 		}
 		z.left, z.inFrame = int64(z.frame.HeaderSize), true
-		return z.memory.reserve(inputMemory, int(min(window, uint64(z.maxWindow))))
+		return z.memory.Reserve(filemem.Input, int(min(window, uint64(z.maxWindow))))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -113,7 +114,7 @@ func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []loads
 	opt.Stores = file.NewStores(opt.S3)
 	defer opt.Stores.Close()
 	inputs, err := file.Find(ctx, []string{place}, opt)
-	if err != nil && !errors.Is(err, file.ErrNoFiles) {
+	if err != nil && !errors.Is(err, fileerr.ErrNoFiles) {
 		return nil, err
 	}
 	for _, in := range inputs {

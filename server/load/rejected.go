@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/transform"
@@ -73,7 +74,7 @@ func (t *rowLoader) options(in file.Input) file.Options {
 	}
 	opt.Rejected = func(e *file.Error) {
 		if t.rejected++; len(t.errors) < mutable.MaxErrors {
-			reason := strings.TrimPrefix(e.Err.Error(), file.ErrMismatch.Error()+": ")
+			reason := strings.TrimPrefix(e.Err.Error(), fileerr.ErrMismatch.Error()+": ")
 			if e.Column != "" {
 				reason = e.Column + ": " + reason
 			}

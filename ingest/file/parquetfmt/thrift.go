@@ -1,6 +1,10 @@
-package file
+package parquetfmt
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+)
 
 // Types of Thrift's compact protocol.
 const (
@@ -19,8 +23,8 @@ const (
 	thriftStruct
 )
 
-// maxThriftDepth is far above the nesting of any Parquet structure.
-const maxThriftDepth = 32
+// MaxThriftDepth is far above the nesting of any Parquet structure.
+const MaxThriftDepth = 32
 
 // thriftReader reads Thrift's compact protocol, in which Parquet encodes its footer and page
 // headers. Unlike generated Thrift code, it never allocates memory for a size that the input
@@ -36,7 +40,7 @@ func newThriftReader(b []byte) *thriftReader { return &thriftReader{b: b, typ: t
 
 func (r *thriftReader) fail(format string, args ...any) {
 	if r.err == nil {
-		r.err = corruptf(format, args...)
+		r.err = fileerr.Corruptf(format, args...)
 	}
 	r.b, r.typ = nil, thriftNone
 }
@@ -159,7 +163,7 @@ func elementType(typ byte) byte {
 
 // nested reads one value inside a struct or container.
 func (r *thriftReader) nested(typ byte, read func()) {
-	if r.depth == maxThriftDepth {
+	if r.depth == MaxThriftDepth {
 		r.fail("metadata is nested too deeply")
 	} else if typ == thriftNone {
 		r.fail("unexpected Thrift type %d in metadata", typ)

@@ -1,33 +1,29 @@
-package file
+package parquetfmt
 
 import (
 	"encoding/binary"
-	"fmt"
-)
 
-// corruptf formats an error that wraps ErrCorrupt.
-func corruptf(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...))
-}
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+)
 
 // appendHybrid decodes n values of Parquet's RLE/bit-packing hybrid encoding, and also returns
 // their maximum.
 func appendHybrid(dst []uint32, b []byte, width, n int) ([]uint32, uint32, error) {
 	if width > 32 {
-		return dst, 0, corruptf("invalid bit width %d", width)
+		return dst, 0, fileerr.Corruptf("invalid bit width %d", width)
 	}
 	var top uint32
 	for n > 0 {
 		head, size := binary.Uvarint(b)
 		if size <= 0 {
-			return dst, 0, corruptf("run-length data is missing %d values", n)
+			return dst, 0, fileerr.Corruptf("run-length data is missing %d values", n)
 		}
 		b = b[size:]
 		if head&1 == 0 {
 			run := min(uint64(n), head>>1)
 			bytes := (width + 7) / 8
 			if run == 0 || len(b) < bytes {
-				return dst, 0, corruptf("invalid run in run-length data")
+				return dst, 0, fileerr.Corruptf("invalid run in run-length data")
 			}
 			v := littleEndian(b[:bytes])
 			b = b[bytes:]
@@ -38,7 +34,7 @@ func appendHybrid(dst []uint32, b []byte, width, n int) ([]uint32, uint32, error
 		}
 		groups := head >> 1
 		if groups == 0 || width > 0 && groups > uint64(len(b)/width) {
-			return dst, 0, corruptf("bit-packed values are truncated")
+			return dst, 0, fileerr.Corruptf("bit-packed values are truncated")
 		}
 		count := int(min(uint64(n), groups*8))
 		var m uint32

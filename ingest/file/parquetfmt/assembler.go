@@ -1,4 +1,4 @@
-package file
+package parquetfmt
 
 import (
 	"context"
@@ -12,19 +12,21 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// assembler rebuilds one value of each row from the definition and repetition levels of its leaves
+// Assembler rebuilds one value of each row from the definition and repetition levels of its leaves
 // (Melnik et al., "Dremel", 2010), and writes it as JSON the way PostgreSQL's to_json does: times in
 // ISO 8601, bytes in hexadecimal, and NaN and infinities as strings. Maps become objects. Fields of
 // a struct that are unsupported are omitted. The assembler holds one page of each leaf at a time.
-type assembler struct {
+type Assembler struct {
 	root         valueCursor
 	cursors      []*leafCursor
 	limit        int // of the length of a record
-	memory       *reservation
+	memory       *filemem.Reservation
 	rows         int
 	rejectReason string // why the current row is invalid
 }
@@ -34,7 +36,7 @@ const cancelCheckRows = 8192
 
 // valueCursor is a node together with the cursors of the leaves below it.
 type valueCursor struct {
-	*parquetNode
+	*Node
 	key     []byte // the name as a JSON key, with the colon
 	members []valueCursor
 	leaves  []*leafCursor
@@ -42,30 +44,30 @@ type valueCursor struct {
 
 // leafCursor is a position in a column chunk.
 type leafCursor struct {
-	pageDecoder
+	PageDecoder
 	entry, value int // the next entry of the current page, and the next of its values
 }
 
-// newAssembler opens the leaves of n, which must be a supported node. limit bounds a record in
+// NewAssembler opens the leaves of n, which must be a supported node. limit bounds a record in
 // bytes.
-func (f *File) newAssembler(ctx context.Context, group int, n *parquetNode, b *budget, limit int) (*assembler, error) {
-	a := &assembler{limit: limit, memory: b.memory}
+func (f *File) NewAssembler(ctx context.Context, group int, n *Node, b *filemem.Budget, limit int) (*Assembler, error) {
+	a := &Assembler{limit: limit, memory: b.Memory}
 	a.root = a.addCursors(n)
 	for _, c := range a.cursors {
-		if err := c.open(ctx, f, group, c.leaf, b); err != nil {
+		if err := c.Open(ctx, f, group, c.Leaf, b); err != nil {
 			return nil, err
 		}
 	}
 	return a, nil
 }
 
-func (a *assembler) addCursors(n *parquetNode) valueCursor {
-	v, first := valueCursor{parquetNode: n, key: append(decode.AppendQuoted(nil, []byte(n.name)), ':')}, len(a.cursors)
-	if n.kind == scalarNode {
-		a.cursors = append(a.cursors, &leafCursor{pageDecoder: pageDecoder{leaf: n.leaf}})
+func (a *Assembler) addCursors(n *Node) valueCursor {
+	v, first := valueCursor{Node: n, key: append(decode.AppendQuoted(nil, []byte(n.name)), ':')}, len(a.cursors)
+	if n.Kind == ScalarNode {
+		a.cursors = append(a.cursors, &leafCursor{PageDecoder: PageDecoder{Leaf: n.leaf}})
 	}
-	for _, child := range n.children {
-		if child.unsupported == nil {
+	for _, child := range n.Children {
+		if child.Unsupported == nil {
 			v.members = append(v.members, a.addCursors(child))
 		}
 	}
@@ -73,19 +75,19 @@ func (a *assembler) addCursors(n *parquetNode) valueCursor {
 	return v
 }
 
-// jsonKey returns the node's name as a JSON key, with the colon. The result is read-only.
-func (a *assembler) jsonKey() []byte { return a.root.key }
+// JSONKey returns the node's name as a JSON key, with the colon. The result is read-only.
+func (a *Assembler) JSONKey() []byte { return a.root.key }
 
-// release returns the memory of the assembler to its budget.
-func (a *assembler) release() {
+// Release returns the memory of the assembler to its budget.
+func (a *Assembler) Release() {
 	for _, c := range a.cursors {
 		c.release()
 	}
 }
 
-// appendRow appends the value of the next row. A nonempty reason rejects only that row; after an
+// AppendRow appends the value of the next row. A nonempty reason rejects only that row; after an
 // error the assembler is unusable.
-func (a *assembler) appendRow(ctx context.Context, dst []byte) (_ []byte, reason string, err error) {
+func (a *Assembler) AppendRow(ctx context.Context, dst []byte) (_ []byte, reason string, err error) {
 	if a.rows++; a.rows%cancelCheckRows == 0 && ctx.Err() != nil {
 		return dst, "", ctx.Err()
 	}
@@ -94,13 +96,13 @@ func (a *assembler) appendRow(ctx context.Context, dst []byte) (_ []byte, reason
 	return dst, a.rejectReason, err
 }
 
-// checkEnd verifies that no leaf has entries beyond the last row.
-func (a *assembler) checkEnd() error {
+// CheckEnd verifies that no leaf has entries beyond the last row.
+func (a *Assembler) CheckEnd() error {
 	for _, c := range a.cursors {
 		if more, err := c.more(); err != nil {
 			return err
 		} else if more {
-			return corruptf("a column has more values than the row count of its row group")
+			return fileerr.Corruptf("a column has more values than the row count of its row group")
 		}
 	}
 	return nil
@@ -108,8 +110,8 @@ func (a *assembler) checkEnd() error {
 
 // more reports whether there is another entry, and decodes its page if necessary.
 func (c *leafCursor) more() (bool, error) {
-	for c.entry == c.n {
-		if ok, err := c.next(0); err != nil || !ok {
+	for c.entry == c.N {
+		if ok, err := c.Next(0); err != nil || !ok {
 			return false, err
 		}
 		c.entry, c.value = 0, 0
@@ -131,33 +133,33 @@ func (c *leafCursor) peek(rep int) (def int, err error) {
 	case err != nil:
 		return 0, err
 	case !more:
-		return 0, corruptf("a column has fewer values than the row count of its row group")
-	case levelAt(c.reps, c.entry) != rep:
-		return 0, corruptf("the repetition levels of a nested value are inconsistent")
+		return 0, fileerr.Corruptf("a column has fewer values than the row count of its row group")
+	case levelAt(c.Reps, c.entry) != rep:
+		return 0, fileerr.Corruptf("the repetition levels of a nested value are inconsistent")
 	}
-	return levelAt(c.defs, c.entry), nil
+	return levelAt(c.Defs, c.entry), nil
 }
 
 // appendValue appends the next value of v, which begins at repetition level rep.
-func (a *assembler) appendValue(dst []byte, v *valueCursor, rep int) ([]byte, error) {
+func (a *Assembler) appendValue(dst []byte, v *valueCursor, rep int) ([]byte, error) {
 	def, err := v.leaves[0].peek(rep)
 	switch {
 	case err != nil:
-	case def < v.def:
+	case def < v.Def:
 		dst, err = append(dst, "null"...), v.skipEntry(rep)
-	case v.kind == scalarNode:
+	case v.Kind == ScalarNode:
 		dst, err = a.appendNext(dst, v.leaves[0])
-	case v.kind == structNode:
+	case v.Kind == StructNode:
 		dst = append(dst, '{')
 		for i := 0; i < len(v.members) && err == nil; i++ {
-			dst, err = a.appendValue(append(comma(dst, i > 0), v.members[i].key...), &v.members[i], rep)
+			dst, err = a.appendValue(append(decode.AppendComma(dst, i > 0), v.members[i].key...), &v.members[i], rep)
 		}
 		dst = append(dst, '}')
-	case def == v.def && v.kind == listNode:
+	case def == v.Def && v.Kind == ListNode:
 		dst, err = append(dst, "[]"...), v.skipEntry(rep)
-	case def == v.def:
+	case def == v.Def:
 		dst, err = append(dst, "{}"...), v.skipEntry(rep)
-	case v.kind == listNode:
+	case v.Kind == ListNode:
 		dst, err = a.appendEntries(append(dst, '['), v, rep)
 		dst = append(dst, ']')
 	default:
@@ -165,10 +167,10 @@ func (a *assembler) appendValue(dst []byte, v *valueCursor, rep int) ([]byte, er
 		dst = append(dst, '}')
 	}
 	if err == nil && len(dst) > a.limit {
-		err = tooLarge("a row", a.limit)
+		err = fileerr.TooLarge("a row", a.limit)
 	}
 	if err == nil {
-		err = a.memory.reserve(rowMemory, 2*cap(dst))
+		err = a.memory.Reserve(filemem.Row, 2*cap(dst))
 	}
 	return dst, err
 }
@@ -178,8 +180,8 @@ func (v *valueCursor) skipEntry(rep int) error {
 	for _, c := range v.leaves {
 		if def, err := c.peek(rep); err != nil {
 			return err
-		} else if def == c.leaf.maxDef {
-			return corruptf("the definition levels of a nested value are inconsistent")
+		} else if def == c.Leaf.MaxDef {
+			return fileerr.Corruptf("the definition levels of a nested value are inconsistent")
 		}
 		c.entry++
 	}
@@ -187,13 +189,13 @@ func (v *valueCursor) skipEntry(rep int) error {
 }
 
 // appendEntries appends the elements of a list, or the members of a map, that is not empty.
-func (a *assembler) appendEntries(dst []byte, v *valueCursor, rep int) (_ []byte, err error) {
+func (a *Assembler) appendEntries(dst []byte, v *valueCursor, rep int) (_ []byte, err error) {
 	for first := v.leaves[0]; ; rep = v.rep {
 		start := len(dst)
 		if dst, err = a.appendValue(dst, &v.members[0], rep); err != nil {
 			return dst, err
 		}
-		if v.kind == mapNode {
+		if v.Kind == MapNode {
 			if dst[start] != '"' { // The key of an object must be a string.
 				dst = decode.AppendQuoted(dst[:start], append([]byte(nil), dst[start:]...))
 			}
@@ -201,29 +203,22 @@ func (a *assembler) appendEntries(dst []byte, v *valueCursor, rep int) (_ []byte
 				return dst, err
 			}
 		}
-		if more, err := first.more(); err != nil || !more || levelAt(first.reps, first.entry) != v.rep {
+		if more, err := first.more(); err != nil || !more || levelAt(first.Reps, first.entry) != v.rep {
 			return dst, err
 		}
 		dst = append(dst, ',')
 	}
 }
 
-func comma(dst []byte, needed bool) []byte {
-	if needed {
-		return append(dst, ',')
-	}
-	return dst
-}
-
 // appendNext consumes an entry that has a value.
-func (a *assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
-	v, i := &c.native, c.value
-	if c.byID {
-		v, i = c.dict, int(c.ids[i])
+func (a *Assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
+	v, i := &c.Native, c.value
+	if c.ByID {
+		v, i = c.Dict, int(c.IDs[i])
 	}
 	c.entry++
 	c.value++
-	l := &c.leaf.logical
+	l := &c.Leaf.Logical
 	switch v.Kind() {
 	case schema.KindBool:
 		return strconv.AppendBool(dst, v.Bools[i]), nil
@@ -239,18 +234,18 @@ func (a *assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
 	b := v.Bytes(i)
 	switch {
 	case len(b) > a.limit-len(dst):
-		return dst, tooLarge("a row", a.limit)
-	case l.julian:
-		return appendTimestamp(dst, time.UnixMicro(julianMicros(b)), false), nil
-	case l.kind == logicalDecimal:
-		d, err := decode.BigEndianDecimal(b, l.scale)
+		return dst, fileerr.TooLarge("a row", a.limit)
+	case l.Julian:
+		return appendTimestamp(dst, time.UnixMicro(JulianMicros(b)), false), nil
+	case l.Kind == LogicalDecimal:
+		d, err := decode.BigEndianDecimal(b, l.Scale)
 		if err != nil {
 			a.rejectReason = err.Error()
 		}
 		return append(dst, d.String()...), nil
-	case l.kind == logicalUUID:
-		return decode.AppendQuoted(dst, formatUUID(b)), nil
-	case l.kind == logicalBinary:
+	case l.Kind == LogicalUUID:
+		return decode.AppendQuoted(dst, FormatUUID(b)), nil
+	case l.Kind == LogicalBinary:
 		return append(hex.AppendEncode(append(dst, `"\\x`...), b), '"'), nil
 	case !utf8.Valid(b):
 		a.rejectReason = "text is not valid UTF-8"
@@ -258,20 +253,20 @@ func (a *assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
 	return decode.AppendQuoted(dst, b), nil
 }
 
-func appendInt(dst []byte, l *logical, x int64, unsigned uint64) []byte {
-	switch l.kind {
-	case logicalUnsigned:
+func appendInt(dst []byte, l *Logical, x int64, unsigned uint64) []byte {
+	switch l.Kind {
+	case LogicalUnsigned:
 		return strconv.AppendUint(dst, unsigned, 10)
-	case logicalDecimal:
-		return append(dst, column.DecimalFromInt64(x, l.scale).String()...)
-	case logicalDate:
+	case LogicalDecimal:
+		return append(dst, column.DecimalFromInt64(x, l.Scale).String()...)
+	case LogicalDate:
 		days := min(max(x, math.MinInt32), math.MaxInt32)
 		return time.Unix(days*86400, 0).UTC().AppendFormat(dst, `"2006-01-02"`)
-	case logicalTime:
-		return time.UnixMicro(ticksToMicros(x, l.nanos)).UTC().AppendFormat(dst, `"15:04:05.999999"`)
-	case logicalTimestamp:
-		perSecond := int64(time.Second) / l.nanos
-		return appendTimestamp(dst, time.Unix(x/perSecond, x%perSecond*l.nanos), l.utc)
+	case LogicalTime:
+		return time.UnixMicro(TicksToMicros(x, l.Nanos)).UTC().AppendFormat(dst, `"15:04:05.999999"`)
+	case LogicalTimestamp:
+		perSecond := int64(time.Second) / l.Nanos
+		return appendTimestamp(dst, time.Unix(x/perSecond, x%perSecond*l.Nanos), l.UTC)
 	}
 	return strconv.AppendInt(dst, x, 10)
 }
@@ -283,28 +278,28 @@ func appendTimestamp(dst []byte, t time.Time, zoned bool) []byte {
 	return append(dst, '"')
 }
 
-var logicalValueKinds = map[logicalKind]ingest.ValueKind{
-	logicalDate: ingest.DateValue, logicalTime: ingest.TimeValue, logicalTimestamp: ingest.TimestampValue, logicalText: ingest.TextValue,
-	logicalJSON: ingest.DocumentValue, logicalBinary: ingest.BinaryValue, logicalUUID: ingest.UUIDValue, logicalFloat: ingest.Float64Value,
+var logicalValueKinds = map[LogicalKind]ingest.ValueKind{
+	LogicalDate: ingest.DateValue, LogicalTime: ingest.TimeValue, LogicalTimestamp: ingest.TimestampValue, LogicalText: ingest.TextValue,
+	LogicalJSON: ingest.DocumentValue, LogicalBinary: ingest.BinaryValue, LogicalUUID: ingest.UUIDValue, LogicalFloat: ingest.Float64Value,
 }
 
-// valueType describes the JSON that an assembler writes for the node.
-func (n *parquetNode) valueType() *ingest.ValueType {
+// ValueType describes the JSON that an assembler writes for the node.
+func (n *Node) ValueType() *ingest.ValueType {
 	t := &ingest.ValueType{}
 	switch {
-	case n.unsupported != nil:
-		t.Unreadable = n.unsupported
-	case n.kind == scalarNode && n.leaf.physical == parquet.Types.Float:
+	case n.Unsupported != nil:
+		t.Unreadable = n.Unsupported
+	case n.Kind == ScalarNode && n.leaf.Physical == parquet.Types.Float:
 		t.Kind = ingest.Float32Value
-	case n.kind == scalarNode:
-		t.Kind = logicalValueKinds[n.leaf.logical.kind]
-	case n.kind == listNode:
-		t.Elem = n.children[0].valueType()
-	case n.kind == mapNode:
-		t.Values = n.children[1].valueType()
+	case n.Kind == ScalarNode:
+		t.Kind = logicalValueKinds[n.leaf.Logical.Kind]
+	case n.Kind == ListNode:
+		t.Elem = n.Children[0].ValueType()
+	case n.Kind == MapNode:
+		t.Values = n.Children[1].ValueType()
 	default:
-		for _, child := range n.children {
-			t.Fields = append(t.Fields, ingest.FieldType{Name: child.name, Type: child.valueType()})
+		for _, child := range n.Children {
+			t.Fields = append(t.Fields, ingest.FieldType{Name: child.name, Type: child.ValueType()})
 		}
 	}
 	return t

@@ -1,4 +1,4 @@
-package file
+package parquetfmt
 
 import (
 	"bytes"
@@ -17,6 +17,8 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
@@ -92,64 +94,64 @@ func readPageHeader(r *thriftReader) (h pageHeader) {
 	return h
 }
 
-// pageDecoder decodes the data pages of one column chunk into levels and values of the physical
+// PageDecoder decodes the data pages of one column chunk into levels and values of the physical
 // type. Every read of a Parquet column goes through it: it verifies page checksums, and charges a
 // budget before it allocates memory for a size that the file declares.
-type pageDecoder struct {
-	leaf  *leaf
+type PageDecoder struct {
+	Leaf  *Leaf
 	codec compress.Compression
-	rest  []byte // the pages that have not been read
+	Rest  []byte // the pages that have not been read
 	left  int64  // their number of entries
 
-	budget               *budget
+	Budget               *filemem.Budget
 	dictBytes, pageBytes int // charged for the dictionary and for the current page
 	buf                  []byte
 
-	dict *column.Vector // nil without a dictionary page
+	Dict *column.Vector // nil without a dictionary page
 	// The current page has n entries, of which present have a value. The values are in native or,
-	// if byID is set, ids into dict. Levels are empty if their maximum is 0.
-	n, present int
-	defs, reps []uint32
-	byID       bool
-	ids        []uint32
-	native     column.Vector
+	// if ByID is set, ids into dict. Levels are empty if their maximum is 0.
+	N, Present int
+	Defs, Reps []uint32
+	ByID       bool
+	IDs        []uint32
+	Native     column.Vector
 }
 
-// open reads a column chunk into memory. The decoder keeps its buffers.
-func (d *pageDecoder) open(ctx context.Context, f *File, group int, l *leaf, b *budget) error {
+// Open reads a column chunk into memory. The decoder keeps its buffers.
+func (d *PageDecoder) Open(ctx context.Context, f *File, group int, l *Leaf, b *filemem.Budget) error {
 	c := &f.chunks[group][l.index]
-	d.leaf, d.codec, d.left, d.budget = l, c.codec, c.values, b
-	d.dict, d.dictBytes, d.pageBytes, d.n = nil, 0, 0, 0
+	d.Leaf, d.codec, d.left, d.Budget = l, c.codec, c.values, b
+	d.Dict, d.dictBytes, d.pageBytes, d.N = nil, 0, 0, 0
 	if c.unavailable {
-		return fmt.Errorf("%w: Parquet columns that are encrypted or stored in another file", ErrUnsupported)
+		return fmt.Errorf("%w: Parquet columns that are encrypted or stored in another file", fileerr.ErrUnsupported)
 	}
-	if l.maxRep == 0 && c.values != f.groups[group] {
-		return corruptf("column chunk has %d values, but its row group has %d rows", c.values, f.groups[group])
+	if l.maxRep == 0 && c.values != f.Groups[group] {
+		return fileerr.Corruptf("column chunk has %d values, but its row group has %d rows", c.values, f.Groups[group])
 	}
-	if err := b.reserveChunk(int(c.size)); err != nil {
+	if err := b.ReserveChunk(int(c.size)); err != nil {
 		return err
 	}
-	if d.rest = make([]byte, c.size); c.size == 0 {
+	if d.Rest = make([]byte, c.size); c.size == 0 {
 		return nil
 	}
-	return f.r.ReadAt(ctx, d.rest, c.start)
+	return f.r.ReadAt(ctx, d.Rest, c.start)
 }
 
-// next decodes the next data page and returns false after the last one. If the page has at most
+// Next decodes the next data page and returns false after the last one. If the page has at most
 // skip entries, next sets only d.n and does not decode the page.
-func (d *pageDecoder) next(skip int64) (bool, error) {
-	for d.left > 0 && len(d.rest) > 0 {
-		r := newThriftReader(d.rest)
+func (d *PageDecoder) Next(skip int64) (bool, error) {
+	for d.left > 0 && len(d.Rest) > 0 {
+		r := newThriftReader(d.Rest)
 		h := readPageHeader(r)
 		stored := r.take(uint64(h.compressedSize))
 		if r.err != nil {
 			return false, r.err
 		}
-		d.rest = r.b
+		d.Rest = r.b
 		if h.hasCRC && crc32.ChecksumIEEE(stored) != h.crc {
-			return false, corruptf("page checksum mismatch")
+			return false, fileerr.Corruptf("page checksum mismatch")
 		}
-		d.budget.release(d.pageBytes)
+		d.Budget.Release(d.pageBytes)
 		d.pageBytes = 0
 		switch h.typ {
 		case dictionaryPage:
@@ -157,7 +159,7 @@ func (d *pageDecoder) next(skip int64) (bool, error) {
 				return false, err
 			}
 		case dataPageV1, dataPageV2:
-			if d.n, d.left = h.values, d.left-int64(h.values); skip > 0 && int64(d.n) <= skip {
+			if d.N, d.left = h.values, d.left-int64(h.values); skip > 0 && int64(d.N) <= skip {
 				return true, nil
 			}
 			return true, recoverCorrupt(func() error { return d.readData(&h, stored) })
@@ -167,8 +169,8 @@ func (d *pageDecoder) next(skip int64) (bool, error) {
 }
 
 // reserve charges memory for the current page.
-func (d *pageDecoder) reserve(n int) error {
-	err := d.budget.reserve(n)
+func (d *PageDecoder) reserve(n int) error {
+	err := d.Budget.Reserve(n)
 	if err == nil {
 		d.pageBytes += n
 	}
@@ -176,29 +178,29 @@ func (d *pageDecoder) reserve(n int) error {
 }
 
 // release returns the decoder's memory to the budget. The decoder must not be used afterwards.
-func (d *pageDecoder) release() {
-	d.budget.release(d.dictBytes + d.pageBytes)
-	*d = pageDecoder{budget: d.budget}
+func (d *PageDecoder) release() {
+	d.Budget.Release(d.dictBytes + d.pageBytes)
+	*d = PageDecoder{Budget: d.Budget}
 }
 
-func (d *pageDecoder) readDictionary(h *pageHeader, stored []byte) error {
-	if d.dict != nil {
-		return corruptf("duplicate dictionary page")
+func (d *PageDecoder) readDictionary(h *pageHeader, stored []byte) error {
+	if d.Dict != nil {
+		return fileerr.Corruptf("duplicate dictionary page")
 	}
 	b, err := d.decompress(stored, h.size)
 	if err != nil {
 		return err
 	}
-	if err := d.budget.reserve(len(b) + 4*h.values); err != nil {
+	if err := d.Budget.Reserve(len(b) + 4*h.values); err != nil {
 		return err
 	}
-	d.dict, d.dictBytes = column.New(nativeType(d.leaf.physical), 0), len(b)+4*h.values
-	return appendPlain(d.dict, b, h.values, d.leaf.physical, d.leaf.length)
+	d.Dict, d.dictBytes = column.New(nativeType(d.Leaf.Physical), 0), len(b)+4*h.values
+	return appendPlain(d.Dict, b, h.values, d.Leaf.Physical, d.Leaf.length)
 }
 
-func (d *pageDecoder) readData(h *pageHeader, stored []byte) error {
-	d.reps, d.defs = d.reps[:0], d.defs[:0]
-	if err := d.reserve(4 * d.n * (min(d.leaf.maxDef, 1) + min(d.leaf.maxRep, 1))); err != nil {
+func (d *PageDecoder) readData(h *pageHeader, stored []byte) error {
+	d.Reps, d.Defs = d.Reps[:0], d.Defs[:0]
+	if err := d.reserve(4 * d.N * (min(d.Leaf.MaxDef, 1) + min(d.Leaf.maxRep, 1))); err != nil {
 		return err
 	}
 	readLevels := d.readLevelsV1
@@ -209,42 +211,42 @@ func (d *pageDecoder) readData(h *pageHeader, stored []byte) error {
 	if err != nil {
 		return err
 	}
-	present := d.n
-	if top := uint32(d.leaf.maxDef); top > 0 {
+	present := d.N
+	if top := uint32(d.Leaf.MaxDef); top > 0 {
 		present = 0
-		for _, def := range d.defs {
+		for _, def := range d.Defs {
 			if def == top {
 				present++
 			}
 		}
 	}
-	d.present = present
+	d.Present = present
 	return d.readValues(values, h.encoding)
 }
 
 // readLevelsV1 decodes the levels of a version 1 page and returns its encoded values.
-func (d *pageDecoder) readLevelsV1(h *pageHeader, stored []byte) ([]byte, error) {
+func (d *PageDecoder) readLevelsV1(h *pageHeader, stored []byte) ([]byte, error) {
 	b, err := d.decompress(stored, h.size)
-	if err == nil && d.leaf.maxRep > 0 {
-		d.reps, b, err = prefixedLevels(d.reps, b, h.repEncoding, d.leaf.maxRep, d.n)
+	if err == nil && d.Leaf.maxRep > 0 {
+		d.Reps, b, err = prefixedLevels(d.Reps, b, h.repEncoding, d.Leaf.maxRep, d.N)
 	}
-	if err == nil && d.leaf.maxDef > 0 {
-		d.defs, b, err = prefixedLevels(d.defs, b, h.defEncoding, d.leaf.maxDef, d.n)
+	if err == nil && d.Leaf.MaxDef > 0 {
+		d.Defs, b, err = prefixedLevels(d.Defs, b, h.defEncoding, d.Leaf.MaxDef, d.N)
 	}
 	return b, err
 }
 
 // readLevelsV2 decodes the levels of a version 2 page and returns its encoded values.
-func (d *pageDecoder) readLevelsV2(h *pageHeader, stored []byte) (values []byte, err error) {
+func (d *PageDecoder) readLevelsV2(h *pageHeader, stored []byte) (values []byte, err error) {
 	levels := h.repBytes + h.defBytes
 	if levels > len(stored) || levels > h.size {
-		return nil, corruptf("repetition or definition levels are truncated")
+		return nil, fileerr.Corruptf("repetition or definition levels are truncated")
 	}
-	if d.leaf.maxRep > 0 {
-		d.reps, err = readLevels(d.reps, stored[:h.repBytes], d.leaf.maxRep, d.n)
+	if d.Leaf.maxRep > 0 {
+		d.Reps, err = readLevels(d.Reps, stored[:h.repBytes], d.Leaf.maxRep, d.N)
 	}
-	if err == nil && d.leaf.maxDef > 0 {
-		d.defs, err = readLevels(d.defs, stored[h.repBytes:levels], d.leaf.maxDef, d.n)
+	if err == nil && d.Leaf.MaxDef > 0 {
+		d.Defs, err = readLevels(d.Defs, stored[h.repBytes:levels], d.Leaf.MaxDef, d.N)
 	}
 	if err != nil || h.uncompressed {
 		return stored[levels:], err
@@ -254,10 +256,10 @@ func (d *pageDecoder) readLevelsV2(h *pageHeader, stored []byte) (values []byte,
 
 func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int) ([]uint32, []byte, error) {
 	if enc != parquet.Encodings.RLE {
-		return dst, nil, fmt.Errorf("%w: levels encoded as %v", ErrUnsupported, enc)
+		return dst, nil, fmt.Errorf("%w: levels encoded as %v", fileerr.ErrUnsupported, enc)
 	}
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
-		return dst, nil, corruptf("repetition or definition levels are truncated")
+		return dst, nil, fileerr.Corruptf("repetition or definition levels are truncated")
 	}
 	size := binary.LittleEndian.Uint32(b)
 	dst, err := readLevels(dst, b[4:4+size], highest, n)
@@ -267,16 +269,16 @@ func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int
 func readLevels(dst []uint32, b []byte, highest, n int) ([]uint32, error) {
 	dst, top, err := appendHybrid(dst, b, bits.Len(uint(highest)), n)
 	if err == nil && int(top) > highest {
-		err = corruptf("repetition or definition level %d exceeds the maximum of %d", top, highest)
+		err = fileerr.Corruptf("repetition or definition level %d exceeds the maximum of %d", top, highest)
 	}
 	return dst, err
 }
 
-func (d *pageDecoder) readValues(b []byte, enc parquet.Encoding) error {
-	n, native := d.present, &d.native
-	native.Reset(nativeType(d.leaf.physical))
-	d.ids = d.ids[:0]
-	if d.byID = n > 0 && (enc == parquet.Encodings.RLEDict || enc == parquet.Encodings.PlainDict); d.byID {
+func (d *PageDecoder) readValues(b []byte, enc parquet.Encoding) error {
+	n, native := d.Present, &d.Native
+	native.Reset(nativeType(d.Leaf.Physical))
+	d.IDs = d.IDs[:0]
+	if d.ByID = n > 0 && (enc == parquet.Encodings.RLEDict || enc == parquet.Encodings.PlainDict); d.ByID {
 		return d.readIDs(b)
 	}
 	if n == 0 { // Writers may omit the values of such a page entirely.
@@ -287,51 +289,51 @@ func (d *pageDecoder) readValues(b []byte, enc parquet.Encoding) error {
 	}
 	switch enc {
 	case parquet.Encodings.Plain:
-		return appendPlain(native, b, n, d.leaf.physical, d.leaf.length)
+		return appendPlain(native, b, n, d.Leaf.Physical, d.Leaf.length)
 	case parquet.Encodings.RLE:
 		return d.readBoolRuns(b)
 	case parquet.Encodings.DeltaBinaryPacked:
 		return appendDeltaInts(native, b, n)
 	case byteStreamSplit:
-		return appendSplit(native, b, n, d.leaf.physical, d.leaf.length)
+		return appendSplit(native, b, n, d.Leaf.Physical, d.Leaf.length)
 	case parquet.Encodings.DeltaLengthByteArray, parquet.Encodings.DeltaByteArray:
-		if d.leaf.physical != parquet.Types.ByteArray && d.leaf.physical != parquet.Types.FixedLenByteArray {
-			return corruptf("%v cannot be encoded as %v", d.leaf.physical, enc)
+		if d.Leaf.Physical != parquet.Types.ByteArray && d.Leaf.Physical != parquet.Types.FixedLenByteArray {
+			return fileerr.Corruptf("%v cannot be encoded as %v", d.Leaf.Physical, enc)
 		}
 		if enc == parquet.Encodings.DeltaByteArray {
 			return appendDeltaStrings(native, b, n, d.reserve)
 		}
 		return appendDeltaLengths(native, b, n)
 	}
-	return fmt.Errorf("%w: encoding %v", ErrUnsupported, enc)
+	return fmt.Errorf("%w: encoding %v", fileerr.ErrUnsupported, enc)
 }
 
-func (d *pageDecoder) readIDs(b []byte) error {
+func (d *PageDecoder) readIDs(b []byte) error {
 	switch {
-	case d.dict == nil:
-		return corruptf("dictionary-encoded page has no dictionary")
+	case d.Dict == nil:
+		return fileerr.Corruptf("dictionary-encoded page has no dictionary")
 	case len(b) == 0:
-		return corruptf("dictionary ids are truncated")
+		return fileerr.Corruptf("dictionary ids are truncated")
 	}
-	if err := d.reserve(4 * d.present); err != nil {
+	if err := d.reserve(4 * d.Present); err != nil {
 		return err
 	}
-	ids, top, err := appendHybrid(d.ids, b[1:], int(b[0]), d.present)
-	if d.ids = ids; err == nil && int(top) >= d.dict.N {
-		err = corruptf("id %d is out of range for a dictionary of %d values", top, d.dict.N)
+	ids, top, err := appendHybrid(d.IDs, b[1:], int(b[0]), d.Present)
+	if d.IDs = ids; err == nil && int(top) >= d.Dict.N {
+		err = fileerr.Corruptf("id %d is out of range for a dictionary of %d values", top, d.Dict.N)
 	}
 	return err
 }
 
-func (d *pageDecoder) readBoolRuns(b []byte) (err error) {
-	if d.leaf.physical != parquet.Types.Boolean || len(b) < 4 {
-		return corruptf("run-length encoding is invalid for %v", d.leaf.physical)
+func (d *PageDecoder) readBoolRuns(b []byte) (err error) {
+	if d.Leaf.Physical != parquet.Types.Boolean || len(b) < 4 {
+		return fileerr.Corruptf("run-length encoding is invalid for %v", d.Leaf.Physical)
 	}
-	d.ids, _, err = appendHybrid(d.ids, b[4:], 1, d.present)
-	for _, x := range d.ids {
-		d.native.Bools = append(d.native.Bools, x != 0)
+	d.IDs, _, err = appendHybrid(d.IDs, b[4:], 1, d.Present)
+	for _, x := range d.IDs {
+		d.Native.Bools = append(d.Native.Bools, x != 0)
 	}
-	d.native.N = len(d.ids)
+	d.Native.N = len(d.IDs)
 	return err
 }
 
@@ -339,7 +341,7 @@ func (d *pageDecoder) readBoolRuns(b []byte) (err error) {
 const zstdSlack = 64
 
 // decompress returns the size bytes that src holds. The result is valid until the next call.
-func (d *pageDecoder) decompress(src []byte, size int) ([]byte, error) {
+func (d *PageDecoder) decompress(src []byte, size int) ([]byte, error) {
 	if d.codec == compress.Codecs.Uncompressed {
 		return src, nil
 	}
@@ -355,7 +357,7 @@ func (d *pageDecoder) decompress(src []byte, size int) ([]byte, error) {
 	}
 	dst := d.buf[: size : size+zstdSlack]
 	if err := decompressPage(d.codec, dst, src); err != nil {
-		return nil, corrupt(err)
+		return nil, fileerr.Corrupt(err)
 	}
 	return dst, nil
 }
@@ -404,7 +406,7 @@ func decompressPage(codec compress.Compression, dst, src []byte) error {
 	case lz4Raw:
 		return lz4Block(dst, src)
 	}
-	return fmt.Errorf("%w: Parquet compression codec %v", ErrUnsupported, codec)
+	return fmt.Errorf("%w: Parquet compression codec %v", fileerr.ErrUnsupported, codec)
 }
 
 // readExactly fills dst and reads on to the end of r, where a codec verifies its own checksum.
@@ -420,4 +422,41 @@ func readExactly(r io.Reader, dst []byte) error {
 		return nil
 	}
 	return err
+}
+
+var errTooMuchText = fmt.Errorf("%w: more than 4 GiB of text in one page", fileerr.ErrUnsupported)
+
+// recoverCorrupt calls f and converts a panic to ErrCorrupt.
+func recoverCorrupt(f func() error) (err error) {
+	defer func() {
+		if recover() != nil {
+			err = fileerr.Corruptf("malformed data")
+		}
+	}()
+	return f()
+}
+
+// Spread expands d.ids to one ID per row (0 for NULL) and returns the null bitmap. Values without a
+// dictionary get sequential IDs.
+func (d *PageDecoder) Spread() column.Bitmap {
+	n, top := d.N, uint32(d.Leaf.MaxDef)
+	nulls := column.NewBitmap(n)
+	if !d.ByID {
+		d.IDs = d.IDs[:0]
+		for i := range d.Present {
+			d.IDs = append(d.IDs, uint32(i))
+		}
+	}
+	from := len(d.IDs)
+	d.IDs = extend(d.IDs, n-from)
+	for i := n - 1; i >= 0; i-- {
+		if d.Defs[i] == top {
+			from--
+			d.IDs[i] = d.IDs[from]
+		} else {
+			d.IDs[i] = 0
+			nulls.Set(i)
+		}
+	}
+	return nulls
 }

@@ -1,4 +1,4 @@
-package file
+package parquetfmt
 
 import (
 	"bytes"
@@ -8,7 +8,11 @@ import (
 
 	"github.com/apache/arrow/go/v17/parquet/compress"
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 )
+
+var lz4FrameMagic = []byte{0x04, 0x22, 0x4d, 0x18}
 
 // Parquet has two LZ4 codecs. LZ4_RAW is one block. LZ4 is the
 // older, ill-defined one: blocks in Hadoop's frames, LZ4's own frames, or a bare
@@ -27,7 +31,7 @@ func lz4Block(dst, src []byte) error {
 }
 
 func lz4Any(dst, src []byte) error {
-	if bytes.HasPrefix(src, magicLZ4) {
+	if bytes.HasPrefix(src, lz4FrameMagic) {
 		_, err := io.ReadFull(lz4.NewReader(bytes.NewReader(src)), dst)
 		return err
 	}
@@ -44,7 +48,7 @@ func lz4Hadoop(dst, src []byte) error {
 		plain, packed := binary.BigEndian.Uint32(src), binary.BigEndian.Uint32(src[4:])
 		src = src[8:]
 		if uint64(plain) > uint64(len(dst)) || uint64(packed) > uint64(len(src)) {
-			return corruptf("LZ4 frame extends beyond the page")
+			return fileerr.Corruptf("LZ4 frame extends beyond the page")
 		}
 		if err := lz4Block(dst[:plain], src[:packed]); err != nil {
 			return err
@@ -52,7 +56,7 @@ func lz4Hadoop(dst, src []byte) error {
 		dst, src = dst[plain:], src[packed:]
 	}
 	if len(dst) > 0 || len(src) > 0 {
-		return corruptf("LZ4 frame lengths do not match the page size")
+		return fileerr.Corruptf("LZ4 frame lengths do not match the page size")
 	}
 	return nil
 }

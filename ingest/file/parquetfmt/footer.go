@@ -1,4 +1,4 @@
-package file
+package parquetfmt
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/apache/arrow/go/v17/parquet/compress"
+
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 )
 
 // This file follows parquet.thrift of the Apache Parquet format. Numbers in case clauses are the
@@ -40,26 +42,26 @@ const (
 func readFooter(ctx context.Context, b ReaderAt, size int64) (*parquetFooter, error) {
 	var tail [8]byte
 	if size <= int64(len(tail)) {
-		return nil, corruptf("file of %d bytes is too small to be a Parquet file", size)
+		return nil, fileerr.Corruptf("file of %d bytes is too small to be a Parquet file", size)
 	}
 	size -= int64(len(tail))
 	if err := b.ReadAt(ctx, tail[:], size); err != nil {
-		return nil, corrupt(err)
+		return nil, fileerr.Corrupt(err)
 	}
 	length := int64(binary.LittleEndian.Uint32(tail[:]))
 	switch magic := string(tail[4:]); {
 	case magic == "PARE":
-		return nil, fmt.Errorf("%w: encrypted Parquet files", ErrUnsupported)
+		return nil, fmt.Errorf("%w: encrypted Parquet files", fileerr.ErrUnsupported)
 	case magic != "PAR1":
-		return nil, corruptf("the file does not end with Parquet's magic bytes")
+		return nil, fileerr.Corruptf("the file does not end with Parquet's magic bytes")
 	case length > size:
-		return nil, corruptf("footer length %d exceeds the file size of %d bytes", length, size)
+		return nil, fileerr.Corruptf("footer length %d exceeds the file size of %d bytes", length, size)
 	case length > maxFooterBytes:
-		return nil, tooLarge("the footer", maxFooterBytes)
+		return nil, fileerr.TooLarge("the footer", maxFooterBytes)
 	}
 	data := make([]byte, length)
 	if err := b.ReadAt(ctx, data, size-length); err != nil {
-		return nil, corrupt(err)
+		return nil, fileerr.Corrupt(err)
 	}
 	f, r := &parquetFooter{}, newThriftReader(data)
 	r.readStruct(func(id int64) {

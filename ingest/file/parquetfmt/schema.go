@@ -1,4 +1,4 @@
-package file
+package parquetfmt
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow/go/v17/parquet"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -21,8 +22,8 @@ type schemaElement struct {
 
 // annotation is the logical type of an element. The zero value means that it has none.
 type annotation struct {
-	logical     logical
-	shape       nodeKind // listNode or mapNode, if the element is annotated as one
+	logical     Logical
+	shape       NodeKind // ListNode or MapNode, if the element is annotated as one
 	unsupported string   // the name of a type that cannot be read
 }
 
@@ -66,33 +67,33 @@ func readLogicalType(r *thriftReader) (a annotation) {
 	r.readStruct(func(id int64) {
 		switch id {
 		case 1, 4: // STRING, ENUM
-			a.logical.kind = logicalText
+			a.logical.Kind = LogicalText
 		case 2:
-			a.shape = mapNode
+			a.shape = MapNode
 		case 3:
-			a.shape = listNode
+			a.shape = ListNode
 		case 5:
 			var scale, precision int64
 			readPair(r, func() { scale = r.readInt() }, func() { precision = r.readInt() })
 			a = decimalType(precision, scale)
 		case 6:
-			a.logical.kind = logicalDate
+			a.logical.Kind = LogicalDate
 		case 7:
-			a = readTimeType(r, logicalTime)
+			a = readTimeType(r, LogicalTime)
 		case 8:
-			a = readTimeType(r, logicalTimestamp)
+			a = readTimeType(r, LogicalTimestamp)
 		case 10:
-			a.logical.kind = logicalInt
-			readPair(r, func() { a.logical.bits = int(r.readInt()) }, func() {
+			a.logical.Kind = LogicalInt
+			readPair(r, func() { a.logical.Bits = int(r.readInt()) }, func() {
 				if !r.readBool() {
-					a.logical.kind = logicalUnsigned
+					a.logical.Kind = LogicalUnsigned
 				}
 			})
 		case 11, 13: // UNKNOWN (always NULL) and BSON are read as their physical type.
 		case 12:
-			a.logical.kind = logicalJSON
+			a.logical.Kind = LogicalJSON
 		case 14:
-			a.logical.kind = logicalUUID
+			a.logical.Kind = LogicalUUID
 		default:
 			a.unsupported = cmp.Or(unsupportedTypes[id], fmt.Sprintf("number %d", id))
 		}
@@ -115,10 +116,10 @@ func readPair(r *thriftReader, first, second func()) {
 // tickNanos is the length of each member of the TimeUnit union.
 var tickNanos = map[int64]int64{1: 1_000_000, 2: 1000, 3: 1}
 
-func readTimeType(r *thriftReader, kind logicalKind) annotation {
-	l := logical{kind: kind}
-	readPair(r, func() { l.utc = r.readBool() }, func() { r.readStruct(func(unit int64) { l.nanos = tickNanos[unit] }) })
-	if l.nanos == 0 {
+func readTimeType(r *thriftReader, kind LogicalKind) annotation {
+	l := Logical{Kind: kind}
+	readPair(r, func() { l.UTC = r.readBool() }, func() { r.readStruct(func(unit int64) { l.Nanos = tickNanos[unit] }) })
+	if l.Nanos == 0 {
 		return annotation{unsupported: "TIME or TIMESTAMP with an unknown unit"}
 	}
 	return annotation{logical: l}
@@ -128,32 +129,32 @@ func decimalType(precision, scale int64) annotation {
 	if scale < 0 || scale > schema.MaxPrecision || precision < 1 || precision > schema.MaxPrecision {
 		return annotation{unsupported: fmt.Sprintf("DECIMAL(%d,%d)", precision, scale)}
 	}
-	return annotation{logical: logical{kind: logicalDecimal, scale: uint8(scale), precision: uint8(precision)}}
+	return annotation{logical: Logical{Kind: LogicalDecimal, Scale: uint8(scale), Precision: uint8(precision)}}
 }
 
 // convertedType translates the ConvertedType enum, which older writers use. -1 means none.
 func convertedType(t int, precision, scale int64) (a annotation) {
 	switch t {
 	case 0, 4: // UTF8, ENUM
-		a.logical.kind = logicalText
+		a.logical.Kind = LogicalText
 	case 1, 2: // MAP, MAP_KEY_VALUE
-		a.shape = mapNode
+		a.shape = MapNode
 	case 3:
-		a.shape = listNode
+		a.shape = ListNode
 	case 5:
 		return decimalType(precision, scale)
 	case 6:
-		a.logical.kind = logicalDate
+		a.logical.Kind = LogicalDate
 	case 7, 8: // TIME_MILLIS, TIME_MICROS
-		a.logical = logical{kind: logicalTime, nanos: tickNanos[int64(t-6)]}
+		a.logical = Logical{Kind: LogicalTime, Nanos: tickNanos[int64(t-6)]}
 	case 9, 10: // TIMESTAMP_MILLIS, TIMESTAMP_MICROS
-		a.logical = logical{kind: logicalTimestamp, nanos: tickNanos[int64(t-8)], utc: true}
+		a.logical = Logical{Kind: LogicalTimestamp, Nanos: tickNanos[int64(t-8)], UTC: true}
 	case 11, 12, 13, 14: // UINT_8 to UINT_64
-		a.logical = logical{kind: logicalUnsigned, bits: 8 << (t - 11)}
+		a.logical = Logical{Kind: LogicalUnsigned, Bits: 8 << (t - 11)}
 	case 15, 16, 17, 18: // INT_8 to INT_64
-		a.logical = logical{kind: logicalInt, bits: 8 << (t - 15)}
+		a.logical = Logical{Kind: LogicalInt, Bits: 8 << (t - 15)}
 	case 19:
-		a.logical.kind = logicalJSON
+		a.logical.Kind = LogicalJSON
 	case 21:
 		a.unsupported = "INTERVAL"
 	}
@@ -161,58 +162,58 @@ func convertedType(t int, precision, scale int64) (a annotation) {
 }
 
 // annotates reports whether the logical type can be stored as the physical type.
-func (l logical) annotates(t parquet.Type, length int) bool {
+func (l Logical) annotates(t parquet.Type, length int) bool {
 	integer := t == parquet.Types.Int32 || t == parquet.Types.Int64
 	bytes := t == parquet.Types.ByteArray || t == parquet.Types.FixedLenByteArray
-	switch l.kind {
-	case logicalText, logicalJSON:
+	switch l.Kind {
+	case LogicalText, LogicalJSON:
 		return bytes
-	case logicalUUID:
+	case LogicalUUID:
 		return t == parquet.Types.FixedLenByteArray && length == 16
-	case logicalDecimal:
+	case LogicalDecimal:
 		return integer || bytes
-	case logicalTimestamp:
+	case LogicalTimestamp:
 		return t == parquet.Types.Int64
 	}
 	return integer
 }
 
-type nodeKind uint8
+type NodeKind uint8
 
 const (
-	structNode nodeKind = iota
-	listNode
-	mapNode
-	scalarNode
+	StructNode NodeKind = iota
+	ListNode
+	MapNode
+	ScalarNode
 )
 
-// parquetNode is a value in a row. The wrapper groups in which Parquet encodes lists and maps have
+// Node is a value in a row. The wrapper groups in which Parquet encodes lists and maps have
 // no node of their own.
-type parquetNode struct {
+type Node struct {
 	name string
-	kind nodeKind
-	// def is the lowest definition level at which the value is not NULL. A list or map has entries
+	Kind NodeKind
+	// Def is the lowest definition level at which the value is not NULL. A list or map has entries
 	// above that level, and rep is the repetition level of every entry but the first.
-	def, rep int
-	// children are the fields of a struct, the element of a list, or the key and value of a map.
-	children []*parquetNode
-	leaf     *leaf // of a scalar
-	// unsupported is set if the value cannot be read. A struct can be read in part as long as one
+	Def, rep int
+	// Children are the fields of a struct, the element of a list, or the key and value of a map.
+	Children []*Node
+	leaf     *Leaf // of a scalar
+	// Unsupported is set if the value cannot be read. A struct can be read in part as long as one
 	// of its fields can.
-	unsupported error
+	Unsupported error
 }
 
-// leaf describes a column chunk.
-type leaf struct {
+// Leaf describes a column chunk.
+type Leaf struct {
 	index          int // among the chunks of a row group
-	physical       parquet.Type
+	Physical       parquet.Type
 	length         int // of fixed-length byte arrays
-	logical        logical
-	maxDef, maxRep int
+	Logical        Logical
+	MaxDef, maxRep int
 }
 
 const (
-	maxSchemaDepth = 100
+	MaxSchemaDepth = 100
 	// maxPathBytes bounds the total length of the dotted names of all columns.
 	maxPathBytes = 32 << 20
 )
@@ -242,18 +243,18 @@ func (p position) below(e *schemaElement) position {
 }
 
 // buildSchema returns the root struct of the schema and its number of leaves.
-func buildSchema(elements []schemaElement) (*parquetNode, int, error) {
+func buildSchema(elements []schemaElement) (*Node, int, error) {
 	b := &schemaBuilder{rest: elements}
 	root := b.structOf(b.take(), position{})
 	if b.err == nil && len(b.rest) > 0 {
-		b.err = corruptf("schema has %d elements that are not descendants of the root element", len(b.rest))
+		b.err = fileerr.Corruptf("schema has %d elements that are not descendants of the root element", len(b.rest))
 	}
 	return root, b.leaves, b.err
 }
 
 func (b *schemaBuilder) take() *schemaElement {
 	if len(b.rest) == 0 {
-		b.err = cmp.Or(b.err, corruptf("schema has fewer elements than it declares"))
+		b.err = cmp.Or(b.err, fileerr.Corruptf("schema has fewer elements than it declares"))
 		return &schemaElement{}
 	}
 	e := &b.rest[0]
@@ -262,115 +263,115 @@ func (b *schemaBuilder) take() *schemaElement {
 }
 
 // field builds the next element as a child of the element at parent.
-func (b *schemaBuilder) field(parent position) *parquetNode {
+func (b *schemaBuilder) field(parent position) *Node {
 	e := b.take()
 	n := b.value(e, parent.below(e))
 	if e.repetition == parquet.Repetitions.Repeated {
-		n = container(listNode, parent, n)
+		n = container(ListNode, parent, n)
 	}
 	n.name = e.name
 	return n
 }
 
 // value builds one occurrence of an element.
-func (b *schemaBuilder) value(e *schemaElement, at position) (n *parquetNode) {
-	if b.pathBytes += at.pathBytes; at.depth > maxSchemaDepth {
-		b.err = cmp.Or(b.err, fmt.Errorf("%w: schema nested more than %d levels deep", ErrUnsupported, maxSchemaDepth))
+func (b *schemaBuilder) value(e *schemaElement, at position) (n *Node) {
+	if b.pathBytes += at.pathBytes; at.depth > MaxSchemaDepth {
+		b.err = cmp.Or(b.err, fmt.Errorf("%w: schema nested more than %d levels deep", fileerr.ErrUnsupported, MaxSchemaDepth))
 	} else if b.pathBytes > maxPathBytes {
-		b.err = cmp.Or(b.err, tooLarge("the schema", maxPathBytes))
+		b.err = cmp.Or(b.err, fileerr.TooLarge("the schema", maxPathBytes))
 	}
 	switch {
 	case b.err != nil:
-		return &parquetNode{}
+		return &Node{}
 	case e.children == 0 && e.physical != parquet.Types.Undefined:
 		n = b.scalar(e, at)
-	case e.shape != structNode && e.children == 1 && len(b.rest) > 0 && b.rest[0].repetition == parquet.Repetitions.Repeated:
+	case e.shape != StructNode && e.children == 1 && len(b.rest) > 0 && b.rest[0].repetition == parquet.Repetitions.Repeated:
 		n = b.wrapped(e, at)
 	default:
 		n = b.structOf(e, at)
 	}
 	if e.unsupported != "" {
-		n.unsupported = fmt.Errorf("%w: Parquet type %s", ErrUnsupported, e.unsupported)
+		n.Unsupported = fmt.Errorf("%w: Parquet type %s", fileerr.ErrUnsupported, e.unsupported)
 	}
 	return n
 }
 
-func (b *schemaBuilder) scalar(e *schemaElement, at position) *parquetNode {
-	l := &leaf{index: b.leaves, physical: e.physical, length: e.length, logical: e.logical, maxDef: at.def, maxRep: at.rep}
-	n := &parquetNode{kind: scalarNode, def: at.def, leaf: l}
+func (b *schemaBuilder) scalar(e *schemaElement, at position) *Node {
+	l := &Leaf{index: b.leaves, Physical: e.physical, length: e.length, Logical: e.logical, MaxDef: at.def, maxRep: at.rep}
+	n := &Node{Kind: ScalarNode, Def: at.def, leaf: l}
 	b.leaves++
 	switch {
 	case e.physical > parquet.Types.FixedLenByteArray:
-		n.unsupported = fmt.Errorf("%w: Parquet physical type number %d", ErrUnsupported, e.physical)
-	case l.logical.kind == logicalUnknown:
-		l.logical = physicalLogical(e.physical)
-	case !l.logical.annotates(e.physical, e.length):
-		n.unsupported = fmt.Errorf("%w: this logical type on Parquet type %v", ErrUnsupported, e.physical)
+		n.Unsupported = fmt.Errorf("%w: Parquet physical type number %d", fileerr.ErrUnsupported, e.physical)
+	case l.Logical.Kind == logicalUnknown:
+		l.Logical = physicalLogical(e.physical)
+	case !l.Logical.annotates(e.physical, e.length):
+		n.Unsupported = fmt.Errorf("%w: this logical type on Parquet type %v", fileerr.ErrUnsupported, e.physical)
 	}
 	return n
 }
 
-func (b *schemaBuilder) structOf(e *schemaElement, at position) *parquetNode {
-	n := &parquetNode{kind: structNode, def: at.def}
+func (b *schemaBuilder) structOf(e *schemaElement, at position) *Node {
+	n := &Node{Kind: StructNode, Def: at.def}
 	readable := false
 	for i := 0; i < e.children && b.err == nil; i++ {
 		child := b.field(at)
-		n.children = append(n.children, child)
-		readable = readable || child.unsupported == nil
+		n.Children = append(n.Children, child)
+		readable = readable || child.Unsupported == nil
 	}
 	if !readable {
-		n.unsupported = cmp.Or(n.firstUnsupported(), fmt.Errorf("%w: Parquet group without columns", ErrUnsupported))
+		n.Unsupported = cmp.Or(n.FirstUnsupported(), fmt.Errorf("%w: Parquet group without columns", fileerr.ErrUnsupported))
 	}
 	return n
 }
 
 // wrapped builds a group annotated as LIST or MAP, whose only child is repeated. It follows the
 // backward-compatibility rules in the format's LogicalTypes.md.
-func (b *schemaBuilder) wrapped(e *schemaElement, at position) *parquetNode {
+func (b *schemaBuilder) wrapped(e *schemaElement, at position) *Node {
 	entry := b.take()
 	inside := at.below(entry)
-	if e.shape == mapNode && entry.children == 2 {
-		return container(mapNode, at, b.field(inside), b.field(inside))
+	if e.shape == MapNode && entry.children == 2 {
+		return container(MapNode, at, b.field(inside), b.field(inside))
 	}
 	isElement := entry.children != 1 || entry.name == "array" || entry.name == e.name+"_tuple" ||
 		len(b.rest) > 0 && b.rest[0].repetition == parquet.Repetitions.Repeated
 	if isElement {
-		return container(listNode, at, b.value(entry, inside))
+		return container(ListNode, at, b.value(entry, inside))
 	}
-	return container(listNode, at, b.field(inside))
+	return container(ListNode, at, b.field(inside))
 }
 
-func container(kind nodeKind, at position, children ...*parquetNode) *parquetNode {
-	n := &parquetNode{kind: kind, def: at.def, rep: at.rep + 1, children: children}
-	n.unsupported = n.firstUnsupported()
+func container(kind NodeKind, at position, children ...*Node) *Node {
+	n := &Node{Kind: kind, Def: at.def, rep: at.rep + 1, Children: children}
+	n.Unsupported = n.FirstUnsupported()
 	return n
 }
 
-// firstUnsupported returns why the value cannot be read in full, or nil if it can.
-func (n *parquetNode) firstUnsupported() error {
-	err := n.unsupported
-	for i := 0; i < len(n.children) && err == nil; i++ {
-		err = n.children[i].firstUnsupported()
+// FirstUnsupported returns why the value cannot be read in full, or nil if it can.
+func (n *Node) FirstUnsupported() error {
+	err := n.Unsupported
+	for i := 0; i < len(n.Children) && err == nil; i++ {
+		err = n.Children[i].FirstUnsupported()
 	}
 	return err
 }
 
-// columnLeaf returns the leaf of a scalar or of a list of scalars, and nil for any other value.
+// ColumnLeaf returns the leaf of a scalar or of a list of scalars, and nil for any other value.
 // Such a value is decoded from its pages straight into a vector.
-func (n *parquetNode) columnLeaf() *leaf {
-	if n.kind == listNode {
-		return n.children[0].leaf
+func (n *Node) ColumnLeaf() *Leaf {
+	if n.Kind == ListNode {
+		return n.Children[0].leaf
 	}
 	return n.leaf
 }
 
-// walk calls f for each field of a struct, with its path, and descends into the fields that are
+// Walk calls f for each field of a struct, with its path, and descends into the fields that are
 // structs if f returns true.
-func (n *parquetNode) walk(path []string, f func(n *parquetNode, path []string) bool) {
-	for _, child := range n.children {
+func (n *Node) Walk(path []string, f func(n *Node, path []string) bool) {
+	for _, child := range n.Children {
 		keys := append(path[:len(path):len(path)], child.name)
-		if f(child, keys) && child.kind == structNode {
-			child.walk(keys, f)
+		if f(child, keys) && child.Kind == StructNode {
+			child.Walk(keys, f)
 		}
 	}
 }

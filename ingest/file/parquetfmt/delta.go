@@ -1,4 +1,4 @@
-package file
+package parquetfmt
 
 import (
 	"encoding/binary"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow/go/v17/parquet"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -26,7 +27,7 @@ func readDeltas(b []byte, limit int) (values []int64, rest []byte, err error) {
 		return nil, nil, err
 	}
 	if block == 0 || block > 1<<20 || minis == 0 || block%minis != 0 || block/minis%8 != 0 || count > uint64(limit) {
-		return nil, nil, corruptf("invalid delta encoding header")
+		return nil, nil, fileerr.Corruptf("invalid delta encoding header")
 	}
 	if count == 0 {
 		return nil, b, nil
@@ -39,7 +40,7 @@ func readDeltas(b []byte, limit int) (values []int64, rest []byte, err error) {
 			return nil, nil, err
 		}
 		if uint64(len(b)) < minis {
-			return nil, nil, corruptf("delta-encoded data is truncated")
+			return nil, nil, fileerr.Corruptf("delta-encoded data is truncated")
 		}
 		widths := b[:minis]
 		b = b[minis:]
@@ -49,7 +50,7 @@ func readDeltas(b []byte, limit int) (values []int64, rest []byte, err error) {
 			}
 			size := perMini / 8 * int(w)
 			if w > 64 || len(b) < size {
-				return nil, nil, corruptf("delta-encoded data is truncated")
+				return nil, nil, fileerr.Corruptf("delta-encoded data is truncated")
 			}
 			values = appendDeltas(values, b[:size], int(w), min(perMini, int(count)-len(values)), low)
 			b = b[size:]
@@ -90,7 +91,7 @@ func bitsAt(b []byte, bit, width int) uint64 {
 func uvarint(b []byte) (uint64, []byte, error) {
 	v, n := binary.Uvarint(b)
 	if n <= 0 {
-		return 0, nil, corruptf("invalid number")
+		return 0, nil, fileerr.Corruptf("invalid number")
 	}
 	return v, b[n:], nil
 }
@@ -98,7 +99,7 @@ func uvarint(b []byte) (uint64, []byte, error) {
 func zigzag(b []byte) (int64, []byte, error) {
 	v, n := binary.Varint(b)
 	if n <= 0 {
-		return 0, nil, corruptf("invalid number")
+		return 0, nil, fileerr.Corruptf("invalid number")
 	}
 	return v, b[n:], nil
 }
@@ -110,7 +111,7 @@ func appendDeltaInts(v *column.Vector, b []byte, n int) error {
 		return err
 	}
 	if len(values) != n {
-		return corruptf("found %d delta-encoded values, expected %d", len(values), n)
+		return fileerr.Corruptf("found %d delta-encoded values, expected %d", len(values), n)
 	}
 	switch v.Kind() {
 	case schema.KindInt64:
@@ -120,7 +121,7 @@ func appendDeltaInts(v *column.Vector, b []byte, n int) error {
 			v.Int32s = append(v.Int32s, int32(x))
 		}
 	default:
-		return corruptf("delta encoding is invalid for %v", v.Kind())
+		return fileerr.Corruptf("delta encoding is invalid for %v", v.Kind())
 	}
 	v.N += n
 	return nil
@@ -133,11 +134,11 @@ func appendDeltaLengths(v *column.Vector, b []byte, n int) error {
 		return err
 	}
 	if len(lengths) != n {
-		return corruptf("found %d value lengths, expected %d", len(lengths), n)
+		return fileerr.Corruptf("found %d value lengths, expected %d", len(lengths), n)
 	}
 	for _, l := range lengths {
 		if l < 0 || l > int64(len(b)) {
-			return corruptf("byte array length %d exceeds the remaining %d bytes", l, len(b))
+			return fileerr.Corruptf("byte array length %d exceeds the remaining %d bytes", l, len(b))
 		}
 		if uint64(len(v.Data))+uint64(l) > math.MaxUint32 {
 			return errTooMuchText
@@ -161,12 +162,12 @@ func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) err
 		return err
 	}
 	if len(prefixes) != n {
-		return corruptf("found %d prefix lengths, expected %d", len(prefixes), n)
+		return fileerr.Corruptf("found %d prefix lengths, expected %d", len(prefixes), n)
 	}
 	var last []byte
 	for i, p := range prefixes {
 		if p < 0 || p > int64(len(last)) {
-			return corruptf("prefix length %d exceeds the previous value's length %d", p, len(last))
+			return fileerr.Corruptf("prefix length %d exceeds the previous value's length %d", p, len(last))
 		}
 		if err := reserve(int(p)); err != nil {
 			return err
@@ -185,7 +186,7 @@ func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) err
 func appendSplit(v *column.Vector, b []byte, n int, t parquet.Type, length int) error {
 	width := fixedWidth(t, length)
 	if width <= 0 || bits.Len(uint(n)) > 31 || len(b) != n*width {
-		return corruptf("wrong data size for %d BYTE_STREAM_SPLIT values of %d bytes each: got %d bytes", n, width, len(b))
+		return fileerr.Corruptf("wrong data size for %d BYTE_STREAM_SPLIT values of %d bytes each: got %d bytes", n, width, len(b))
 	}
 	joined := make([]byte, len(b))
 	for k := range width {

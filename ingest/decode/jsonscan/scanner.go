@@ -1,4 +1,4 @@
-package decode
+package jsonscan
 
 import (
 	"encoding/binary"
@@ -7,31 +7,31 @@ import (
 	"unicode/utf8"
 )
 
-// scanner walks JSON text strictly by RFC 8259. Its methods take the text and
+// Scanner walks JSON text strictly by RFC 8259. Its methods take the text and
 // a position and return the position after what they read, or -1 when the text
 // is malformed; at and msg then describe the error. A scanner is used by one
 // goroutine.
-type scanner struct {
-	maxDepth int
-	at       int
-	msg      string
+type Scanner struct {
+	MaxDepth int
+	ErrPos   int
+	ErrMsg   string
 }
 
-func (s *scanner) fail(at int, msg string) int {
-	s.at, s.msg = at, msg
+func (s *Scanner) fail(at int, msg string) int {
+	s.ErrPos, s.ErrMsg = at, msg
 	return -1
 }
 
-// unexpected reports a syntax error at position i.
-func (s *scanner) unexpected(b []byte, i int, want string) int {
+// Unexpected reports a syntax error at position i.
+func (s *Scanner) Unexpected(b []byte, i int, want string) int {
 	if i >= len(b) {
 		return s.fail(len(b), "unexpected end of record, expected "+want)
 	}
 	return s.fail(i, fmt.Sprintf("unexpected character %q, expected %s", b[i], want))
 }
 
-// skipSpace returns the first position from i on that is not white space.
-func skipSpace(b []byte, i int) int {
+// SkipSpace returns the first position from i on that is not white space.
+func SkipSpace(b []byte, i int) int {
 	for i < len(b) && (b[i] == ' ' || b[i] == '\n' || b[i] == '\t' || b[i] == '\r') {
 		i++
 	}
@@ -51,9 +51,9 @@ func stringStops(w uint64) uint64 {
 	return ((quote-lowBits)&^quote | (slash-lowBits)&^slash | (w-lowBits*' ')&^w) & highBits
 }
 
-// text scans a string, starting after its opening quote. It returns the position of the closing
+// Text scans a string, starting after its opening quote. It returns the position of the closing
 // quote and whether the string has escapes.
-func (s *scanner) text(b []byte, i int) (end int, escaped bool) {
+func (s *Scanner) Text(b []byte, i int) (end int, escaped bool) {
 	start := i
 	var seen uint64 // bitwise OR of all bytes; detects non-ASCII
 	for i+8 <= len(b) {
@@ -75,7 +75,7 @@ func (s *scanner) text(b []byte, i int) (end int, escaped bool) {
 }
 
 // textEnd continues a string scan at the first special byte, b[i].
-func (s *scanner) textEnd(b []byte, start, i int, seen uint64) (int, bool) {
+func (s *Scanner) textEnd(b []byte, start, i int, seen uint64) (int, bool) {
 	if i < len(b) && b[i] == '"' {
 		if seen&highBits != 0 && !utf8.Valid(b[start:i]) {
 			return s.badUTF8(b, start, i), false
@@ -86,7 +86,7 @@ func (s *scanner) textEnd(b []byte, start, i int, seen uint64) (int, bool) {
 }
 
 // badUTF8 fails at the first invalid byte of b[start:end].
-func (s *scanner) badUTF8(b []byte, start, end int) int {
+func (s *Scanner) badUTF8(b []byte, start, end int) int {
 	for start < end {
 		r, n := utf8.DecodeRune(b[start:end])
 		if r == utf8.RuneError && n <= 1 {
@@ -98,7 +98,7 @@ func (s *scanner) badUTF8(b []byte, start, end int) int {
 }
 
 // escapedText is the slow path for strings that contain escapes or are malformed.
-func (s *scanner) escapedText(b []byte, start, i int) int {
+func (s *Scanner) escapedText(b []byte, start, i int) int {
 	for i < len(b) {
 		switch c := b[i]; {
 		case c == '"':
@@ -120,7 +120,7 @@ func (s *scanner) escapedText(b []byte, start, i int) int {
 }
 
 // escape validates the escape sequence at i. It consumes a surrogate pair as a unit.
-func (s *scanner) escape(b []byte, i int) int {
+func (s *Scanner) escape(b []byte, i int) int {
 	if i+1 >= len(b) {
 		return s.fail(len(b), "unterminated string")
 	}
@@ -156,7 +156,7 @@ func hex4(b []byte, i int) rune {
 	}
 	var r rune
 	for _, c := range b[i : i+4] {
-		v := hexValue(c)
+		v := HexValue(c)
 		if v < 0 {
 			return -1
 		}
@@ -165,7 +165,7 @@ func hex4(b []byte, i int) rune {
 	return r
 }
 
-func hexValue(c byte) int {
+func HexValue(c byte) int {
 	switch {
 	case '0' <= c && c <= '9':
 		return int(c - '0')
@@ -177,8 +177,8 @@ func hexValue(c byte) int {
 	return -1
 }
 
-// unescape appends the value of a string's raw text, which text has checked.
-func unescape(dst, raw []byte) []byte {
+// Unescape appends the value of a string's raw text, which text has checked.
+func Unescape(dst, raw []byte) []byte {
 	for i := 0; i < len(raw); {
 		if raw[i] != '\\' {
 			j := i + 1
@@ -221,39 +221,39 @@ func unescapeByte(c byte) byte {
 	return c
 }
 
-func isDigit(c byte) bool { return c-'0' <= 9 }
+func IsDigit(c byte) bool { return c-'0' <= 9 }
 
 // digits returns the first position at or after i that is not a digit.
 func digits(b []byte, i int) int {
-	for i < len(b) && isDigit(b[i]) {
+	for i < len(b) && IsDigit(b[i]) {
 		i++
 	}
 	return i
 }
 
-// number reads a number by the strict grammar: no plus sign, no leading zero,
+// Number reads a number by the strict grammar: no plus sign, no leading zero,
 // digits on both sides of the point.
-func (s *scanner) number(b []byte, i int) int {
+func (s *Scanner) Number(b []byte, i int) int {
 	if i < len(b) && b[i] == '-' {
 		i++
 	}
 	switch {
 	case i < len(b) && b[i] == '0':
 		i++
-		if i < len(b) && isDigit(b[i]) {
+		if i < len(b) && IsDigit(b[i]) {
 			return s.fail(i, "number with a leading zero")
 		}
 	default:
 		j := digits(b, i)
 		if j == i {
-			return s.unexpected(b, i, "a digit")
+			return s.Unexpected(b, i, "a digit")
 		}
 		i = j
 	}
 	if i < len(b) && b[i] == '.' {
 		j := digits(b, i+1)
 		if j == i+1 {
-			return s.unexpected(b, j, "a digit")
+			return s.Unexpected(b, j, "a digit")
 		}
 		i = j
 	}
@@ -263,33 +263,33 @@ func (s *scanner) number(b []byte, i int) int {
 	return i
 }
 
-func (s *scanner) exponent(b []byte, i int) int {
+func (s *Scanner) exponent(b []byte, i int) int {
 	if i < len(b) && (b[i] == '+' || b[i] == '-') {
 		i++
 	}
 	j := digits(b, i)
 	if j == i {
-		return s.unexpected(b, j, "a digit")
+		return s.Unexpected(b, j, "a digit")
 	}
 	return j
 }
 
-// literal reads the word at i: true, false or null.
-func (s *scanner) literal(b []byte, i int, word string) int {
+// Literal reads the word at i: true, false or null.
+func (s *Scanner) Literal(b []byte, i int, word string) int {
 	if len(b)-i < len(word) || string(b[i:i+len(word)]) != word {
-		return s.unexpected(b, i, "a value")
+		return s.Unexpected(b, i, "a value")
 	}
 	return i + len(word)
 }
 
-// skip validates and discards one value.
-func (s *scanner) skip(b []byte, i, depth int) int {
+// Skip validates and discards one value.
+func (s *Scanner) Skip(b []byte, i, depth int) int {
 	if i >= len(b) {
-		return s.unexpected(b, i, "a value")
+		return s.Unexpected(b, i, "a value")
 	}
 	switch c := b[i]; c {
 	case '"':
-		end, _ := s.text(b, i+1)
+		end, _ := s.Text(b, i+1)
 		if end < 0 {
 			return -1
 		}
@@ -299,96 +299,96 @@ func (s *scanner) skip(b []byte, i, depth int) int {
 	case '[':
 		return s.skipArray(b, i+1, depth+1)
 	case 't':
-		return s.literal(b, i, "true")
+		return s.Literal(b, i, "true")
 	case 'f':
-		return s.literal(b, i, "false")
+		return s.Literal(b, i, "false")
 	case 'n':
-		return s.literal(b, i, "null")
+		return s.Literal(b, i, "null")
 	default:
-		if c != '-' && !isDigit(c) {
-			return s.unexpected(b, i, "a value")
+		if c != '-' && !IsDigit(c) {
+			return s.Unexpected(b, i, "a value")
 		}
-		return s.number(b, i)
+		return s.Number(b, i)
 	}
 }
 
-func (s *scanner) skipObject(b []byte, i, depth int) int {
-	if depth > s.maxDepth {
-		return s.tooDeep(i)
+func (s *Scanner) skipObject(b []byte, i, depth int) int {
+	if depth > s.MaxDepth {
+		return s.TooDeep(i)
 	}
-	if i = skipSpace(b, i); i < len(b) && b[i] == '}' {
+	if i = SkipSpace(b, i); i < len(b) && b[i] == '}' {
 		return i + 1
 	}
 	for {
 		if i >= len(b) || b[i] != '"' {
-			return s.unexpected(b, i, "a key")
+			return s.Unexpected(b, i, "a key")
 		}
-		end, _ := s.text(b, i+1)
+		end, _ := s.Text(b, i+1)
 		if end < 0 {
 			return -1
 		}
-		if i = s.colon(b, end+1); i < 0 {
+		if i = s.Colon(b, end+1); i < 0 {
 			return -1
 		}
-		if i = s.skip(b, i, depth); i < 0 {
+		if i = s.Skip(b, i, depth); i < 0 {
 			return -1
 		}
 		var last bool
-		if i, last = s.comma(b, i, '}'); i < 0 || last {
+		if i, last = s.Comma(b, i, '}'); i < 0 || last {
 			return i
 		}
 	}
 }
 
-func (s *scanner) skipArray(b []byte, i, depth int) int {
-	if depth > s.maxDepth {
-		return s.tooDeep(i)
+func (s *Scanner) skipArray(b []byte, i, depth int) int {
+	if depth > s.MaxDepth {
+		return s.TooDeep(i)
 	}
-	if i = skipSpace(b, i); i < len(b) && b[i] == ']' {
+	if i = SkipSpace(b, i); i < len(b) && b[i] == ']' {
 		return i + 1
 	}
 	for {
-		if i = s.skip(b, i, depth); i < 0 {
+		if i = s.Skip(b, i, depth); i < 0 {
 			return -1
 		}
 		var last bool
-		if i, last = s.comma(b, i, ']'); i < 0 || last {
+		if i, last = s.Comma(b, i, ']'); i < 0 || last {
 			return i
 		}
 	}
 }
 
-func (s *scanner) tooDeep(i int) int {
-	return s.fail(i-1, fmt.Sprintf("nesting deeper than %d", s.maxDepth))
+func (s *Scanner) TooDeep(i int) int {
+	return s.fail(i-1, fmt.Sprintf("nesting deeper than %d", s.MaxDepth))
 }
 
-// colon reads the colon after a key and the space around it.
-func (s *scanner) colon(b []byte, i int) int {
+// Colon reads the colon after a key and the space around it.
+func (s *Scanner) Colon(b []byte, i int) int {
 	if i < len(b) && b[i] != ':' {
-		i = skipSpace(b, i)
+		i = SkipSpace(b, i)
 	}
 	if i >= len(b) || b[i] != ':' {
-		return s.unexpected(b, i, "':'")
+		return s.Unexpected(b, i, "':'")
 	}
-	return skipSpace(b, i+1)
+	return SkipSpace(b, i+1)
 }
 
-// comma reads what follows a member: a comma (and the space after it), or the
+// Comma reads what follows a member: a comma (and the space after it), or the
 // closing bracket, for which last is true.
-func (s *scanner) comma(b []byte, i int, closing byte) (next int, last bool) {
-	i = skipSpace(b, i)
+func (s *Scanner) Comma(b []byte, i int, closing byte) (next int, last bool) {
+	i = SkipSpace(b, i)
 	switch {
 	case i < len(b) && b[i] == ',':
-		return skipSpace(b, i+1), false
+		return SkipSpace(b, i+1), false
 	case i < len(b) && b[i] == closing:
 		return i + 1, true
 	}
-	return s.unexpected(b, i, fmt.Sprintf("',' or '%c'", closing)), false
+	return s.Unexpected(b, i, fmt.Sprintf("',' or '%c'", closing)), false
 }
 
-// compact appends a valid JSON value without the white space between its
+// Compact appends a valid JSON value without the white space between its
 // tokens; strings and numbers keep their spelling.
-func compact(dst, raw []byte) []byte {
+func Compact(dst, raw []byte) []byte {
 	for i := 0; i < len(raw); {
 		switch raw[i] {
 		case ' ', '\n', '\t', '\r':
@@ -416,51 +416,51 @@ func stringEnd(raw []byte, i int) int {
 	return i + 1
 }
 
-// members calls f with the unescaped key and the text of each member of the object at b[i], until f
+// Members calls f with the unescaped key and the text of each member of the object at b[i], until f
 // returns false. It returns the position after the object, or -1 if the object is malformed or f
 // stopped the iteration.
-func (s *scanner) members(b []byte, i int, f func(key, value []byte) bool) int {
+func (s *Scanner) Members(b []byte, i int, f func(key, value []byte) bool) int {
 	if i >= len(b) || b[i] != '{' {
-		return s.unexpected(b, i, "an object")
+		return s.Unexpected(b, i, "an object")
 	}
-	if i = skipSpace(b, i+1); i < len(b) && b[i] == '}' {
+	if i = SkipSpace(b, i+1); i < len(b) && b[i] == '}' {
 		return i + 1
 	}
 	for {
 		if i >= len(b) || b[i] != '"' {
-			return s.unexpected(b, i, "a key")
+			return s.Unexpected(b, i, "a key")
 		}
-		end, escaped := s.text(b, i+1)
+		end, escaped := s.Text(b, i+1)
 		if end < 0 {
 			return -1
 		}
 		key := b[i+1 : end]
 		if escaped {
-			key = unescape(nil, key)
+			key = Unescape(nil, key)
 		}
-		if i = s.colon(b, end+1); i < 0 {
+		if i = s.Colon(b, end+1); i < 0 {
 			return -1
 		}
-		next := s.skip(b, i, 1)
+		next := s.Skip(b, i, 1)
 		if next < 0 || !f(key, b[i:next]) {
 			return -1
 		}
 		var last bool
-		if i, last = s.comma(b, next, '}'); i < 0 || last {
+		if i, last = s.Comma(b, next, '}'); i < 0 || last {
 			return i
 		}
 	}
 }
 
-// eachElement calls f with the text of each element of a valid array, until f returns a reason.
-func (s *scanner) eachElement(array []byte, f func(value []byte) string) string {
-	for i := skipSpace(array, 1); array[i] != ']'; {
-		end := s.skip(array, i, 1)
+// EachElement calls f with the text of each element of a valid array, until f returns a reason.
+func (s *Scanner) EachElement(array []byte, f func(value []byte) string) string {
+	for i := SkipSpace(array, 1); array[i] != ']'; {
+		end := s.Skip(array, i, 1)
 		if reason := f(array[i:end]); reason != "" {
 			return reason
 		}
-		if i = skipSpace(array, end); array[i] == ',' {
-			i = skipSpace(array, i+1)
+		if i = SkipSpace(array, end); array[i] == ',' {
+			i = SkipSpace(array, i+1)
 		}
 	}
 	return ""

@@ -1,4 +1,4 @@
-package file
+package parquetfmt
 
 import (
 	"encoding/binary"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/apache/arrow/go/v17/parquet"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -54,7 +55,7 @@ func appendPlain(v *column.Vector, b []byte, n int, t parquet.Type, length int) 
 	}
 	width := fixedWidth(t, length)
 	if width <= 0 || n > len(b)/width {
-		return corruptf("%d values of %d bytes cannot fit in %d bytes", n, width, len(b))
+		return fileerr.Corruptf("%d values of %d bytes cannot fit in %d bytes", n, width, len(b))
 	}
 	b = b[:n*width]
 	switch v.Kind() {
@@ -87,7 +88,7 @@ func appendPlain(v *column.Vector, b []byte, n int, t parquet.Type, length int) 
 
 func appendPlainBools(v *column.Vector, b []byte, n int) error {
 	if n > 8*len(b) {
-		return corruptf("%d booleans cannot fit in %d bytes", n, len(b))
+		return fileerr.Corruptf("%d booleans cannot fit in %d bytes", n, len(b))
 	}
 	for i := range n {
 		v.Bools = append(v.Bools, b[i>>3]>>(i&7)&1 != 0)
@@ -113,7 +114,7 @@ func appendFixedBytes(v *column.Vector, b []byte, n, width int) error {
 // appendByteArrays appends length-prefixed values.
 func appendByteArrays(v *column.Vector, b []byte, n int) error {
 	if n > len(b)/4 {
-		return corruptf("%d byte arrays cannot fit in %d bytes", n, len(b))
+		return fileerr.Corruptf("%d byte arrays cannot fit in %d bytes", n, len(b))
 	}
 	if uint64(len(v.Data))+uint64(len(b)) > math.MaxUint32 {
 		return errTooMuchText
@@ -127,12 +128,12 @@ func appendByteArrays(v *column.Vector, b []byte, n int) error {
 	}
 	for i := range offsets {
 		if len(b) < 4 {
-			return corruptf("byte array data is missing %d values", n-i)
+			return fileerr.Corruptf("byte array data is missing %d values", n-i)
 		}
 		size := binary.LittleEndian.Uint32(b)
 		b = b[4:]
 		if uint64(size) > uint64(len(b)) {
-			return corruptf("byte array length %d exceeds the remaining %d bytes", size, len(b))
+			return fileerr.Corruptf("byte array length %d exceeds the remaining %d bytes", size, len(b))
 		}
 		data = append(data, b[:size]...)
 		b = b[size:]

@@ -1,4 +1,4 @@
-package decode
+package avroschema
 
 import (
 	"encoding/json"
@@ -6,71 +6,71 @@ import (
 	"strings"
 )
 
-// AvroKind is the base type of an Avro value.
-type AvroKind uint8
+// Kind is the base type of an Avro value.
+type Kind uint8
 
 // The Avro base types.
 const (
-	AvroNull AvroKind = iota
-	AvroBool
-	AvroInt
-	AvroLong
-	AvroFloat
-	AvroDouble
-	AvroBytes
-	AvroString
-	AvroRecord
-	AvroEnum
-	AvroArray
-	AvroMap
-	AvroUnion
-	AvroFixed
+	Null Kind = iota
+	Bool
+	Int
+	Long
+	Float
+	Double
+	Bytes
+	String
+	Record
+	Enum
+	Array
+	Map
+	Union
+	Fixed
 )
 
-var avroPrimitives = map[string]AvroKind{
-	"null": AvroNull, "boolean": AvroBool, "int": AvroInt, "long": AvroLong, "float": AvroFloat,
-	"double": AvroDouble, "bytes": AvroBytes, "string": AvroString,
+var primitives = map[string]Kind{
+	"null": Null, "boolean": Bool, "int": Int, "long": Long, "float": Float,
+	"double": Double, "bytes": Bytes, "string": String,
 }
 
-// AvroType is a type of an Avro schema. Types with a name may refer to
+// Type is a type of an Avro schema. Types with a name may refer to
 // themselves.
-type AvroType struct {
-	Kind             AvroKind
-	Fields           []AvroField // records
-	Items            *AvroType   // arrays, maps
-	Options          []*AvroType // unions
+type Type struct {
+	Kind             Kind
+	Fields           []Field // records
+	Items            *Type   // arrays, maps
+	Options          []*Type // unions
 	Logical          string
 	Scale, Precision int      // decimals
-	connect          string   // the name of the Kafka Connect logical type
-	symbols          []string // enums
-	size             int      // fixed
+	ConnectName      string   // the name of the Kafka Connect logical type
+	Symbols          []string // enums
+	Size             int      // fixed
 }
 
-// AvroField is a field of a record.
-type AvroField struct {
+// Field is a field of a record.
+type Field struct {
 	Name string
-	Type *AvroType
+	Type *Type
 }
 
-// avroParser reads a schema; names holds the types that were given names.
-type avroParser struct{ names map[string]*AvroType }
+// parser reads a schema; names holds the types that were given names.
+type parser struct{ names map[string]*Type }
 
 // Limits on the nesting depth of schemas and values, and on the size of a fixed type.
 const (
-	MaxAvroDepth = 128
-	maxAvroFixed = 64 << 20
+	MaxDepth      = 128
+	maxFixedBytes = 64 << 20
 )
 
-// maxAvroSchemaBytes bounds the text of a schema, whose parsed form is many times larger.
-const maxAvroSchemaBytes = 8 << 20
+// maxSchemaBytes bounds the text of a schema, whose parsed form is many times larger.
+const maxSchemaBytes = 8 << 20
 
-// ParseAvro parses the schemas in order and returns the last. Each may refer to named types of
+// Parse parses the schemas in order and returns the last. Each may refer to named types of
 // earlier ones.
-func ParseAvro(texts ...string) (t *AvroType, err error) {
-	p := avroParser{names: map[string]*AvroType{}}
+func Parse(texts ...string) (t *Type, err error) {
+	p := parser{names: map[string]*Type{}}
 	for _, text := range texts {
-		if len(text) > maxAvroSchemaBytes {
-			return nil, fmt.Errorf("schema is larger than %d MiB", maxAvroSchemaBytes>>20)
+		if len(text) > maxSchemaBytes {
+			return nil, fmt.Errorf("schema is larger than %d MiB", maxSchemaBytes>>20)
 		}
 		var doc any
 		if err := json.Unmarshal([]byte(text), &doc); err != nil {
@@ -90,14 +90,14 @@ var connectTypes = map[string]string{
 	"io.debezium.time.NanoTimestamp": "local-timestamp-nanos",
 }
 
-func (p *avroParser) parse(doc any, space string, depth int) (*AvroType, error) {
-	if depth > MaxAvroDepth {
+func (p *parser) parse(doc any, space string, depth int) (*Type, error) {
+	if depth > MaxDepth {
 		return nil, fmt.Errorf("schema is nested too deeply")
 	}
 	switch d := doc.(type) {
 	case string:
-		if k, ok := avroPrimitives[d]; ok {
-			return &AvroType{Kind: k}, nil
+		if k, ok := primitives[d]; ok {
+			return &Type{Kind: k}, nil
 		}
 		for _, name := range []string{space + "." + d, d} {
 			if t := p.names[name]; t != nil {
@@ -106,7 +106,7 @@ func (p *avroParser) parse(doc any, space string, depth int) (*AvroType, error) 
 		}
 		return nil, fmt.Errorf("schema: unknown type %q", d)
 	case []any:
-		t, seen := &AvroType{Kind: AvroUnion}, map[*AvroType]bool{}
+		t, seen := &Type{Kind: Union}, map[*Type]bool{}
 		for _, o := range d {
 			option, err := p.parse(o, space, depth+1)
 			if err != nil {
@@ -125,7 +125,7 @@ func (p *avroParser) parse(doc any, space string, depth int) (*AvroType, error) 
 	return nil, fmt.Errorf("schema: %v is not a valid type", doc)
 }
 
-func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroType, error) {
+func (p *parser) object(d map[string]any, space string, depth int) (*Type, error) {
 	kind, ok := d["type"].(string)
 	if !ok {
 		return p.parse(d["type"], space, depth+1)
@@ -133,10 +133,10 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 	if s, ok := d["namespace"].(string); ok {
 		space = s
 	}
-	t := &AvroType{}
-	t.connect, _ = d["connect.name"].(string)
+	t := &Type{}
+	t.ConnectName, _ = d["connect.name"].(string)
 	if t.Logical, _ = d["logicalType"].(string); t.Logical == "" {
-		t.Logical = connectTypes[t.connect]
+		t.Logical = connectTypes[t.ConnectName]
 	}
 	t.Scale, t.Precision = intOf(d["scale"]), intOf(d["precision"])
 	if name, ok := d["name"].(string); ok {
@@ -153,27 +153,27 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 	var err error
 	switch kind {
 	case "record", "error":
-		t.Kind = AvroRecord
+		t.Kind = Record
 		return t, p.record(t, d, space, depth)
 	case "enum":
-		t.Kind = AvroEnum
+		t.Kind = Enum
 		symbols, _ := d["symbols"].([]any)
 		for _, s := range symbols {
-			t.symbols = append(t.symbols, fmt.Sprint(s))
+			t.Symbols = append(t.Symbols, fmt.Sprint(s))
 		}
 	case "array":
-		t.Kind = AvroArray
+		t.Kind = Array
 		t.Items, err = p.parse(d["items"], space, depth+1)
 	case "map":
-		t.Kind = AvroMap
+		t.Kind = Map
 		t.Items, err = p.parse(d["values"], space, depth+1)
 	case "fixed":
-		t.Kind, t.size = AvroFixed, intOf(d["size"])
-		if t.size < 0 || t.size > maxAvroFixed {
-			return nil, fmt.Errorf("schema: invalid fixed size of %d bytes", t.size)
+		t.Kind, t.Size = Fixed, intOf(d["size"])
+		if t.Size < 0 || t.Size > maxFixedBytes {
+			return nil, fmt.Errorf("schema: invalid fixed size of %d bytes", t.Size)
 		}
 	default:
-		k, ok := avroPrimitives[kind]
+		k, ok := primitives[kind]
 		if !ok {
 			return p.parse(kind, space, depth+1)
 		}
@@ -190,7 +190,7 @@ func intOf(v any) int {
 	return int(f)
 }
 
-func (p *avroParser) record(t *AvroType, d map[string]any, space string, depth int) error {
+func (p *parser) record(t *Type, d map[string]any, space string, depth int) error {
 	fields, _ := d["fields"].([]any)
 	seen := map[string]bool{}
 	for _, f := range fields {
@@ -207,7 +207,7 @@ func (p *avroParser) record(t *AvroType, d map[string]any, space string, depth i
 		if err != nil {
 			return err
 		}
-		t.Fields = append(t.Fields, AvroField{name, typ})
+		t.Fields = append(t.Fields, Field{name, typ})
 	}
 	return nil
 }

@@ -1,0 +1,93 @@
+package filemem
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
+
+// Budget is the memory shared by the columns that are decoded side by side.
+type Budget struct {
+	limit, used int
+	chunkBytes  int // the stored chunks, which the file's size bounds
+	Memory      *Reservation
+}
+
+// NewBudget returns a budget of limit bytes that is charged to r.
+func (r *Reservation) NewBudget(limit int) *Budget {
+	return &Budget{limit: limit, Memory: r}
+}
+
+// Reserve charges n bytes before they are allocated.
+func (b *Budget) Reserve(n int) error {
+	if n > b.limit-b.used {
+		return fileerr.TooLarge("decoding a page", b.limit)
+	}
+	b.used += n
+	return b.Memory.Reserve(Page, b.used)
+}
+
+// Release returns n reserved bytes to the budget.
+func (b *Budget) Release(n int) { b.used -= n }
+
+// ReserveChunk charges a stored column chunk of n bytes, which does not count against the limit.
+func (b *Budget) ReserveChunk(n int) error {
+	b.chunkBytes += n
+	return b.Memory.Reserve(Input, b.chunkBytes)
+}
+
+// Use is a purpose for which a reader holds memory.
+type Use int
+
+const (
+	Input Use = iota // column chunks, or the window of a decompressor
+	Page             // Parquet pages, an Avro block, or Pinot dictionaries and chunks
+	Row              // the row that is being parsed or assembled, and its copy
+	Batch            // decoded rows
+	numUses
+)
+
+// UnleasedBytes is what a reader may hold without a lease. Readers of ordinary text and Avro files
+// stay below it, and so never wait for memory.
+const UnleasedBytes = 8 << 20
+
+// Reservation charges the memory of one reader to the decode pool. Buffers are reused, so each use
+// is charged at its peak until release. It is used by one goroutine.
+type Reservation struct {
+	ctx   context.Context // cancels waits for memory
+	lease *resource.Lease
+	peaks [numUses]int
+}
+
+// NewReservation returns an empty reservation. A nil pool means the process's decode pool.
+func NewReservation(ctx context.Context, pool *resource.DecodePool) *Reservation {
+	if pool == nil {
+		pool = resource.Decoding()
+	}
+	return &Reservation{ctx: ctx, lease: pool.NewLease()}
+}
+
+// Reserve waits until a use may take n bytes in total. It fails only if the context ends, so the
+// rows of a file never depend on other readers.
+func (r *Reservation) Reserve(use Use, n int) error {
+	if n <= r.peaks[use] {
+		return nil
+	}
+	total := n - r.peaks[use]
+	for _, peak := range r.peaks {
+		total += peak
+	}
+	if total > UnleasedBytes {
+		if err := r.lease.Grow(r.ctx, int64(total-UnleasedBytes)); err != nil {
+			return err
+		}
+	}
+	r.peaks[use] = n
+	return nil
+}
+
+func (r *Reservation) Release() {
+	r.lease.Release()
+	clear(r.peaks[:])
+}

@@ -1,0 +1,86 @@
+package parquetfmt
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/apache/arrow/go/v17/parquet"
+
+	"github.com/alluviumdb/alluvium/ingest/decode"
+)
+
+// LogicalKind identifies a Parquet logical type.
+type LogicalKind uint8
+
+const (
+	logicalUnknown LogicalKind = iota
+	LogicalBool
+	LogicalInt
+	LogicalUnsigned
+	LogicalFloat
+	LogicalDecimal
+	LogicalDate
+	LogicalTime
+	LogicalTimestamp
+	LogicalText
+	LogicalJSON
+	LogicalBinary
+	LogicalUUID
+)
+
+// Logical is a logical type. nanos is the length of a tick of times and
+// timestamps, scale that of decimals.
+type Logical struct {
+	Kind      LogicalKind
+	Nanos     int64
+	UTC       bool
+	Scale     uint8
+	Precision uint8
+	Julian    bool // INT96: a day and a time of day
+	Bits      int  // of integers
+}
+
+// physicalLogical returns the default logical type of a physical type.
+func physicalLogical(t parquet.Type) Logical {
+	switch t {
+	case parquet.Types.Boolean:
+		return Logical{Kind: LogicalBool}
+	case parquet.Types.Int32:
+		return Logical{Kind: LogicalInt, Bits: 32}
+	case parquet.Types.Int64:
+		return Logical{Kind: LogicalInt, Bits: 64}
+	case parquet.Types.Int96:
+		return Logical{Kind: LogicalTimestamp, Julian: true}
+	case parquet.Types.Float, parquet.Types.Double:
+		return Logical{Kind: LogicalFloat}
+	}
+	return Logical{Kind: LogicalBinary}
+}
+
+func TicksToMicros(x, nanos int64) int64 {
+	switch nanos {
+	case 1_000_000:
+		return x * 1000
+	case 1:
+		return decode.NanosToMicros(x)
+	}
+	return x
+}
+
+func FormatUUID(b []byte) []byte {
+	if len(b) != 16 {
+		return b
+	}
+	return fmt.Appendf(nil, "%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
+// JulianMicros reads INT96: ns of the day, then the Julian day.
+func JulianMicros(b []byte) int64 {
+	const epoch = 2_440_588 // 1970-01-01
+	if len(b) != 12 {
+		return 0 // INT96 always has 12 bytes
+	}
+	nanos := int64(binary.LittleEndian.Uint64(b))
+	days := int64(binary.LittleEndian.Uint32(b[8:])) - epoch
+	return days*86_400_000_000 + decode.NanosToMicros(nanos)
+}

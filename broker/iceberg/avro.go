@@ -3,160 +3,104 @@ package iceberg
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
+	"sync"
+
+	"github.com/twmb/avro"
 )
 
-// Manifests are Avro container files. This package reads only the schemas that it writes, so it
-// needs only a small subset of Avro.
+// Manifests are uncompressed Avro container files. The header and blocks are encoded as the records
+// that the Avro specification defines for them. The library's ocf package is not used because it
+// omits avro.codec, and the previous release takes a file without that key for another program's.
+var (
+	// An array of pairs has the same encoding as the specification's map, and keeps its order.
+	headerCodec = lazyCodec(`{"type":"record","name":"header","fields":[
+	{"name":"Meta","type":{"type":"array","items":{"type":"record","name":"pair","fields":[
+		{"name":"key","type":"string"},{"name":"value","type":"string"}]}}},
+	{"name":"Sync","type":{"type":"fixed","name":"sync","size":16}}]}`)
+	blockCodec = lazyCodec(`{"type":"record","name":"block","fields":[
+	{"name":"Count","type":"long"},{"name":"Data","type":"bytes"},
+	{"name":"Sync","type":{"type":"fixed","name":"sync","size":16}}]}`)
+)
 
-var avroMagic = []byte("Obj\x01")
+func lazyCodec(schema string) func() *avro.Schema {
+	return sync.OnceValue(func() *avro.Schema { return avro.MustParse(schema) })
+}
+
+const avroMagic = "Obj\x01"
 
 // errForeign is returned for a file that another program wrote.
 var errForeign = errors.New("unexpected Avro schema")
 
-// encoder appends values in Avro's binary form.
-type encoder []byte
-
-func (e *encoder) long(v int64) { *e = binary.AppendVarint(*e, v) }
-
-func (e *encoder) bytes(b []byte) {
-	e.long(int64(len(b)))
-	*e = append(*e, b...)
+type pair[K, V any] struct {
+	Key   K `avro:"key"`
+	Value V `avro:"value"`
 }
 
-func (e *encoder) text(s string) { e.bytes([]byte(s)) }
+type headerEntry = pair[string, string]
 
-// missing and present choose the branch of a union of null and a type.
-func (e *encoder) missing() { e.long(0) }
-func (e *encoder) present() { e.long(1) }
-
-// entries writes an optional integer-keyed map as an array of pairs.
-func entries[V any](e *encoder, m map[int32]V, value func(V)) {
-	if m == nil {
-		e.missing()
-		return
-	}
-	e.present()
-	keys := make([]int32, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	if len(keys) > 0 {
-		e.long(int64(len(keys)))
-	}
-	for _, k := range keys {
-		e.long(int64(k))
-		value(m[k])
-	}
-	e.long(0)
+type avroHeader struct {
+	Meta []headerEntry
+	Sync [16]byte
 }
 
-// avroFile builds an uncompressed container file. meta holds additional header entries.
-func avroFile(schema string, meta [][2]string, records []encoder) []byte {
-	e := encoder(bytes.Clone(avroMagic))
-	meta = append([][2]string{{"avro.schema", schema}, {"avro.codec", "null"}}, meta...)
-	e.long(int64(len(meta)))
-	for _, m := range meta {
-		e.text(m[0])
-		e.text(m[1])
-	}
-	e.long(0)
-	body := slices.Concat(records...)
-	mark := sha256.Sum256(slices.Concat(e, body))
-	e = append(e, mark[:16]...)
-	if len(records) > 0 {
-		e.long(int64(len(records)))
-		e.bytes(body)
-		e = append(e, mark[:16]...)
-	}
-	return e
+type avroBlock struct {
+	Count int64
+	Data  []byte
+	Sync  [16]byte
 }
 
-// decoder reads Avro's binary encoding. The first error is sticky, and later reads return zero
-// values.
-type decoder struct {
-	b   []byte
-	err error
-}
-
-func (d *decoder) long() int64 {
-	v, n := binary.Varint(d.b)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) fail() {
-	if d.err == nil {
-		d.err = errors.New("unexpected end of Avro file")
-	}
-	d.b = nil
-}
-
-func (d *decoder) take(n int64) []byte {
-	if n < 0 || n > int64(len(d.b)) {
-		d.fail()
-		return nil
-	}
-	b := d.b[:n]
-	d.b = d.b[n:]
-	return b
-}
-
-func (d *decoder) bytes() []byte { return d.take(d.long()) }
-func (d *decoder) text() string  { return string(d.bytes()) }
-func (d *decoder) present() bool { return d.long() == 1 }
-
-func readEntries[V any](d *decoder, value func() V) map[int32]V {
-	if !d.present() {
-		return nil
-	}
-	m := map[int32]V{}
-	for n := d.long(); n > 0; n = d.long() {
-		for ; n > 0 && d.err == nil; n-- {
-			k := int32(d.long())
-			m[k] = value()
+// avroFile builds a container file that declares schema. codec must have the same binary encoding.
+// meta holds additional header entries.
+func avroFile[T any](schema string, codec *avro.Schema, meta []headerEntry, records []T) (data []byte, err error) {
+	block := avroBlock{Count: int64(len(records))}
+	for i := range records {
+		if block.Data, err = codec.AppendEncode(block.Data, &records[i]); err != nil {
+			return nil, err
 		}
 	}
-	return m
+	header := avroHeader{Meta: append([]headerEntry{{"avro.schema", schema}, {"avro.codec", "null"}}, meta...)}
+	if data, err = headerCodec().AppendEncode([]byte(avroMagic), &header); err != nil {
+		return nil, err
+	}
+	// The sync marker, which ends the header, is a hash of the content.
+	data = data[:len(data)-len(header.Sync)]
+	sum := sha256.Sum256(slices.Concat(data, block.Data))
+	copy(block.Sync[:], sum[:])
+	if data = append(data, block.Sync[:]...); len(records) == 0 {
+		return data, nil
+	}
+	return blockCodec().AppendEncode(data, &block)
 }
 
 // readAvro calls f for each record. It returns errForeign if the file has another schema or is
-// compressed.
-func readAvro(data []byte, schema string, f func(d *decoder)) error {
-	d := &decoder{b: data}
-	if !bytes.Equal(d.take(int64(len(avroMagic))), avroMagic) {
+// compressed. The schema in the file is never parsed.
+func readAvro[T any](data []byte, schema string, codec *avro.Schema, f func(*T)) error {
+	data, ok := bytes.CutPrefix(data, []byte(avroMagic))
+	if !ok {
 		return errForeign
 	}
-	meta := map[string]string{}
-	for n := d.long(); n > 0; n = d.long() {
-		for ; n > 0 && d.err == nil; n-- {
-			k := d.text()
-			meta[k] = d.text()
-		}
-	}
-	if d.err == nil && (meta["avro.schema"] != schema || meta["avro.codec"] != "null") {
+	var header avroHeader
+	data, err := headerCodec().Decode(data, &header)
+	if err == nil && (!slices.Contains(header.Meta, headerEntry{"avro.schema", schema}) || !slices.Contains(header.Meta, headerEntry{"avro.codec", "null"})) {
 		return errForeign
 	}
-	mark := d.take(16)
-	for len(d.b) > 0 && d.err == nil {
-		n := d.long()
-		block := &decoder{b: d.bytes()}
-		for ; n > 0 && block.err == nil; n-- {
-			f(block)
+	for len(data) > 0 && err == nil {
+		var block avroBlock
+		if data, err = blockCodec().Decode(data, &block, avro.AliasInput()); err == nil && block.Sync != header.Sync {
+			err = errors.New("sync marker mismatch")
 		}
-		if d.err == nil {
-			d.err = block.err
-		}
-		if !bytes.Equal(d.take(16), mark) {
-			d.fail()
+		for ; block.Count > 0 && err == nil; block.Count-- {
+			var record T
+			if block.Data, err = codec.Decode(block.Data, &record); err == nil {
+				f(&record)
+			}
 		}
 	}
-	return d.err
+	if err != nil {
+		return fmt.Errorf("invalid Avro file: %w", err)
+	}
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/twmb/avro"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -232,7 +233,7 @@ func (c *counts) summary(s *Snapshot) map[string]string {
 
 // manifests writes one manifest per partition spec and the manifest list, whose URI it returns.
 func (t *Table) manifests(ctx context.Context, m *metadata, columns *tableSchema, s *snapshot, all []*entry) (list string, err error) {
-	var lines []encoder
+	var records []manifest
 	for len(all) > 0 {
 		spec := m.spec(all[0].file.spec)
 		n := slices.IndexFunc(all, func(x *entry) bool { return x.file.spec != spec.ID })
@@ -245,22 +246,27 @@ func (t *Table) manifests(ctx context.Context, m *metadata, columns *tableSchema
 				least = min(least, x.sequence)
 			}
 		}
-		data, x := manifestFile(columns, spec, m.kinds(spec), all[:n])
+		data, x, err := manifestFile(columns, spec, m.kinds(spec), all[:n])
+		if err != nil {
+			return "", err
+		}
 		name := metadataDir + uuid.NewString() + ".avro"
 		if err := t.put(ctx, name, data); err != nil {
 			return "", err
 		}
-		x.path, x.sequence, x.least, x.snapshot = t.store.URI(t.prefix+name), s.Sequence, least, s.ID
-		var line encoder
-		x.write(&line)
-		lines, all = append(lines, line), all[n:]
+		x.Path, x.Sequence, x.MinSequence, x.Snapshot = t.store.URI(t.prefix+name), s.Sequence, least, s.ID
+		records, all = append(records, x), all[n:]
 	}
-	meta := [][2]string{{"snapshot-id", strconv.FormatInt(s.ID, 10)}, {"sequence-number", strconv.FormatInt(s.Sequence, 10)}, {"format-version", "2"}}
+	meta := []headerEntry{{"snapshot-id", strconv.FormatInt(s.ID, 10)}, {"sequence-number", strconv.FormatInt(s.Sequence, 10)}, {"format-version", "2"}}
 	if s.Parent != nil {
-		meta = append(meta, [2]string{"parent-snapshot-id", strconv.FormatInt(*s.Parent, 10)})
+		meta = append(meta, headerEntry{"parent-snapshot-id", strconv.FormatInt(*s.Parent, 10)})
+	}
+	data, err := avroFile(listSchema, listCodec(), meta, records)
+	if err != nil {
+		return "", err
 	}
 	name := metadataDir + "snap-" + strconv.FormatInt(s.ID, 10) + "-" + uuid.NewString() + ".avro"
-	return t.store.URI(t.prefix + name), t.put(ctx, name, avroFile(listSchema, meta, lines))
+	return t.store.URI(t.prefix + name), t.put(ctx, name, data)
 }
 
 // files returns a snapshot's live data files by path. The result is empty if another program wrote
@@ -271,26 +277,19 @@ func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string
 		return out, nil
 	}
 	var list []manifest
-	err := t.read(ctx, s.List, listSchema, func(d *decoder) {
-		list = append(list, manifest{})
-		list[len(list)-1].read(d)
-	})
+	err := readRecords(ctx, t, s.List, listSchema, listCodec(), func(x *manifest) { list = append(list, *x) })
 	for _, x := range list {
 		if err != nil {
 			break
 		}
-		spec := m.spec(x.spec)
+		spec := m.spec(x.Spec)
 		if spec == nil {
-			return nil, sqlerr.New(sqlerr.DataCorrupted, "%s references partition spec %d, which does not exist", s.List, x.spec)
+			return nil, sqlerr.New(sqlerr.DataCorrupted, "%s references partition spec %d, which does not exist", s.List, x.Spec)
 		}
 		kinds := m.kinds(spec)
-		err = t.read(ctx, x.path, schemaOf(spec, kinds), func(d *decoder) {
-			e := &entry{}
-			if e.read(d, spec.ID, kinds); e.status == fileAdded {
-				e.sequence = x.sequence
-			}
-			if e.status != fileRemoved {
-				out[e.file.path] = e
+		err = readRecords(ctx, t, x.Path, schemaOf(spec, kinds), entryCodec(kinds), func(r *entryRecord) {
+			if r.Status != fileRemoved {
+				out[r.File.Path] = r.entry(&x)
 			}
 		})
 	}
@@ -300,7 +299,7 @@ func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string
 	return out, err
 }
 
-func (t *Table) read(ctx context.Context, uri, schema string, f func(d *decoder)) error {
+func readRecords[T any](ctx context.Context, t *Table, uri, schema string, codec *avro.Schema, f func(*T)) error {
 	key, err := t.store.Key(uri)
 	if err != nil { // other programs use other URI forms
 		return errForeign
@@ -309,5 +308,5 @@ func (t *Table) read(ctx context.Context, uri, schema string, f func(d *decoder)
 	if err != nil {
 		return err
 	}
-	return readAvro(data, schema, f)
+	return readAvro(data, schema, codec, f)
 }

@@ -20,7 +20,7 @@ import (
 type dataFile struct {
 	path         string
 	spec         int32 // partition spec ID
-	partition    []any // a value for each field of the spec: nil, bool, int32, int64 or string
+	partition    []any // a value for each field of the spec: nil, bool, int64 or string
 	rows, bytes  int64
 	sizes        map[int32]int64 // compressed
 	values       map[int32]int64 // including NULLs

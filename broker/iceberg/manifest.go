@@ -1,10 +1,14 @@
 package iceberg
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/twmb/avro"
 )
 
 // Status values of manifest entries.
@@ -25,15 +29,22 @@ type entry struct {
 
 // manifest is a record of a manifest list.
 type manifest struct {
-	path                 string
-	length               int64
-	spec                 int32
-	sequence, least      int64 // least is min_sequence_number
-	snapshot             int64
-	added, kept, removed int64 // files
-	addedRows, keptRows  int64
-	removedRows          int64
+	Path         string `avro:"manifest_path"`
+	Length       int64  `avro:"manifest_length"`
+	Spec         int32  `avro:"partition_spec_id"`
+	Content      int32  `avro:"content"`
+	Sequence     int64  `avro:"sequence_number"`
+	MinSequence  int64  `avro:"min_sequence_number"`
+	Snapshot     int64  `avro:"added_snapshot_id"`
+	Added        int64  `avro:"added_files_count"`
+	Existing     int64  `avro:"existing_files_count"`
+	Removed      int64  `avro:"deleted_files_count"`
+	AddedRows    int64  `avro:"added_rows_count"`
+	ExistingRows int64  `avro:"existing_rows_count"`
+	RemovedRows  int64  `avro:"deleted_rows_count"`
 }
+
+var listCodec = lazyCodec(listSchema)
 
 // listSchema is the Avro schema of manifest lists.
 var listSchema = compact(`{"type":"record","name":"manifest_file","fields":[
@@ -107,145 +118,130 @@ func avroName(name string) string {
 	return b.String()
 }
 
-// write appends an entry. An added file inherits its sequence numbers from the manifest list.
-func (x *entry) write(e *encoder) {
-	e.long(x.status)
-	e.present()
-	e.long(x.snapshot)
-	for range 2 { // sequence_number and file_sequence_number
-		if x.status == fileAdded {
-			e.missing()
-			continue
-		}
-		e.present()
-		e.long(x.sequence)
-	}
-	f := x.file
-	e.long(0) // content: data
-	e.text(f.path)
-	e.text("PARQUET")
-	for _, v := range f.partition {
-		partitionValue(e, v)
-	}
-	e.long(f.rows)
-	e.long(f.bytes)
-	entries(e, f.sizes, e.long)
-	entries(e, f.values, e.long)
-	entries(e, f.nulls, e.long)
-	entries(e, f.lower, e.bytes)
-	entries(e, f.upper, e.bytes)
-	e.present()
-	e.long(1)
-	e.long(int64(len("PAR1"))) // where the only row group begins
-	e.long(0)
-	e.present()
-	e.long(int64(f.sort))
-}
-
-func partitionValue(e *encoder, v any) {
-	if v == nil {
-		e.missing()
-		return
-	}
-	e.present()
-	switch v := v.(type) {
-	case bool:
-		b := byte(0)
-		if v {
-			b = 1
-		}
-		*e = append(*e, b)
-	case int64:
-		e.long(v)
-	case string:
-		e.text(v)
-	}
-}
-
-func (x *entry) read(d *decoder, spec int32, kinds []string) {
-	x.status = d.long()
-	if d.present() {
-		x.snapshot = d.long()
-	}
-	for range 2 {
-		if d.present() {
-			x.sequence = d.long()
-		}
-	}
-	f := &dataFile{spec: spec, partition: make([]any, len(kinds))}
-	x.file = f
-	d.long()
-	f.path = d.text()
-	d.text()
+// entryCodec returns a schema with the same binary encoding as schemaOf's. Partition fields are named
+// by position, because escaped names can collide, and have no logical types, so that their values
+// decode as bool, int64 or string.
+func entryCodec(kinds []string) *avro.Schema {
+	fields := make([]string, len(kinds))
 	for i, kind := range kinds {
-		switch {
-		case !d.present():
-		case kind == `"boolean"`:
-			b := d.take(1)
-			f.partition[i] = len(b) > 0 && b[0] == 1
-		case kind == `"string"`:
-			f.partition[i] = d.text()
-		default:
-			f.partition[i] = d.long()
+		if kind != `"boolean"` && kind != `"string"` {
+			kind = `"long"`
 		}
+		fields[i] = fmt.Sprintf(`{"name":%q,"type":["null",%s]}`, positionName(i), kind)
 	}
-	f.rows, f.bytes = d.long(), d.long()
-	f.sizes, f.values, f.nulls = readEntries(d, d.long), readEntries(d, d.long), readEntries(d, d.long)
-	f.lower, f.upper = readEntries(d, d.bytes), readEntries(d, d.bytes)
-	d.present()
-	for n := d.long(); n > 0; n = d.long() {
-		for ; n > 0 && d.err == nil; n-- {
-			d.long()
-		}
+	return avro.MustParse(fmt.Sprintf(entrySchema, strings.Join(fields, ",")))
+}
+
+func positionName(i int) string { return "p" + strconv.Itoa(i) }
+
+// entryRecord is the stored form of an entry.
+type entryRecord struct {
+	Status       int64      `avro:"status"`
+	Snapshot     int64      `avro:"snapshot_id"`
+	Sequence     *int64     `avro:"sequence_number"`
+	FileSequence *int64     `avro:"file_sequence_number"`
+	File         fileRecord `avro:"data_file"`
+}
+
+// fileRecord is the stored form of a dataFile.
+type fileRecord struct {
+	Content   int32                  `avro:"content"`
+	Path      string                 `avro:"file_path"`
+	Format    string                 `avro:"file_format"`
+	Partition map[string]any         `avro:"partition"`
+	Rows      int64                  `avro:"record_count"`
+	Bytes     int64                  `avro:"file_size_in_bytes"`
+	Sizes     *[]pair[int32, int64]  `avro:"column_sizes"`
+	Values    *[]pair[int32, int64]  `avro:"value_counts"`
+	Nulls     *[]pair[int32, int64]  `avro:"null_value_counts"`
+	Lower     *[]pair[int32, []byte] `avro:"lower_bounds"`
+	Upper     *[]pair[int32, []byte] `avro:"upper_bounds"`
+	Splits    []int64                `avro:"split_offsets"`
+	Sort      int32                  `avro:"sort_order_id"`
+}
+
+func (x *entry) record() entryRecord {
+	f := x.file
+	r := entryRecord{Status: x.status, Snapshot: x.snapshot, File: fileRecord{
+		Path: f.path, Format: "PARQUET", Partition: map[string]any{}, Rows: f.rows, Bytes: f.bytes, Sort: f.sort,
+		Sizes: toPairs(f.sizes), Values: toPairs(f.values), Nulls: toPairs(f.nulls), Lower: toPairs(f.lower), Upper: toPairs(f.upper),
+		Splits: []int64{int64(len("PAR1"))}, // where the only row group begins
+	}}
+	if x.status != fileAdded { // An added file inherits its sequence numbers from the manifest list.
+		r.Sequence, r.FileSequence = &x.sequence, &x.sequence
 	}
-	d.present()
-	f.sort = int32(d.long())
+	for i, v := range f.partition {
+		r.File.Partition[positionName(i)] = v
+	}
+	return r
+}
+
+// entry converts a record of manifest m.
+func (r *entryRecord) entry(m *manifest) *entry {
+	f := &r.File
+	x := &entry{status: r.Status, snapshot: r.Snapshot, file: &dataFile{
+		path: f.Path, spec: m.Spec, partition: make([]any, len(f.Partition)), rows: f.Rows, bytes: f.Bytes, sort: f.Sort,
+		sizes: toMap(f.Sizes), values: toMap(f.Values), nulls: toMap(f.Nulls), lower: toMap(f.Lower), upper: toMap(f.Upper),
+	}}
+	if x.status == fileAdded {
+		x.sequence = m.Sequence
+	} else if s := cmp.Or(r.FileSequence, r.Sequence); s != nil {
+		x.sequence = *s
+	}
+	for i := range x.file.partition {
+		x.file.partition[i] = f.Partition[positionName(i)]
+	}
+	return x
+}
+
+// toPairs returns the entries of m in key order, or nil for a nil map.
+func toPairs[V any](m map[int32]V) *[]pair[int32, V] {
+	if m == nil {
+		return nil
+	}
+	pairs := make([]pair[int32, V], 0, len(m))
+	for k, v := range m {
+		pairs = append(pairs, pair[int32, V]{k, v})
+	}
+	slices.SortFunc(pairs, func(a, b pair[int32, V]) int { return cmp.Compare(a.Key, b.Key) })
+	return &pairs
+}
+
+func toMap[V any](pairs *[]pair[int32, V]) map[int32]V {
+	if pairs == nil {
+		return nil
+	}
+	m := map[int32]V{}
+	for _, p := range *pairs {
+		m[p.Key] = p.Value
+	}
+	return m
 }
 
 // manifestFile encodes a manifest for one spec and returns it with its manifest list record.
-func manifestFile(s *tableSchema, spec *partitionSpec, kinds []string, list []*entry) ([]byte, manifest) {
-	m := manifest{spec: spec.ID}
-	records := make([]encoder, len(list))
+func manifestFile(s *tableSchema, spec *partitionSpec, kinds []string, list []*entry) ([]byte, manifest, error) {
+	m := manifest{Spec: spec.ID}
+	records := make([]entryRecord, len(list))
 	for i, x := range list {
-		x.write(&records[i])
+		records[i] = x.record()
 		switch x.status {
 		case fileAdded:
-			m.added++
-			m.addedRows += x.file.rows
+			m.Added++
+			m.AddedRows += x.file.rows
 		case fileExisting:
-			m.kept++
-			m.keptRows += x.file.rows
+			m.Existing++
+			m.ExistingRows += x.file.rows
 		case fileRemoved:
-			m.removed++
-			m.removedRows += x.file.rows
+			m.Removed++
+			m.RemovedRows += x.file.rows
 		}
 	}
 	columns, _ := json.Marshal(s)
 	fields, _ := json.Marshal(spec.Fields)
-	data := avroFile(schemaOf(spec, kinds), [][2]string{
+	data, err := avroFile(schemaOf(spec, kinds), entryCodec(kinds), []headerEntry{
 		{"schema", string(columns)}, {"schema-id", strconv.Itoa(int(s.ID))}, {"partition-spec", string(fields)},
 		{"partition-spec-id", strconv.Itoa(int(spec.ID))}, {"format-version", "2"}, {"content", "data"},
 	}, records)
-	m.length = int64(len(data))
-	return data, m
-}
-
-func (m *manifest) write(e *encoder) {
-	e.text(m.path)
-	for _, v := range []int64{
-		m.length, int64(m.spec), 0, m.sequence, m.least, m.snapshot, m.added, m.kept, m.removed, m.addedRows, m.keptRows, m.removedRows,
-	} {
-		e.long(v)
-	}
-}
-
-func (m *manifest) read(d *decoder) {
-	m.path = d.text()
-	var spec, content int64
-	for _, v := range []*int64{
-		&m.length, &spec, &content, &m.sequence, &m.least, &m.snapshot, &m.added, &m.kept, &m.removed, &m.addedRows, &m.keptRows, &m.removedRows,
-	} {
-		*v = d.long()
-	}
-	m.spec = int32(spec)
+	m.Length = int64(len(data))
+	return data, m, err
 }

@@ -1,3 +1,6 @@
+// Package avroschema parses Avro writer schemas into the type graph that the stream decoder and the
+// file reader follow. It checks only what safe decoding needs, because a reader cannot correct the
+// schema of data that is already written. For example, it ignores field defaults.
 package avroschema
 
 import (

@@ -5,6 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
+// IsDecimal reports whether values of t are read as decimals.
 func (t *Type) IsDecimal() bool {
 	return t.Logical == "decimal" && t.Scale >= 0 && t.Scale <= schema.MaxPrecision
 }

@@ -343,6 +343,7 @@ func (f *Filler) TimeOfDay(micros int64) string {
 	return f.Text(append([]byte(nil), f.buf...))
 }
 
+// AppendComma appends a JSON separator to dst if needed is true.
 func AppendComma(dst []byte, needed bool) []byte {
 	if needed {
 		return append(dst, ',')

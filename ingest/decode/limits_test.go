@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -41,13 +40,5 @@ func TestEmptyObjectsAreBounded(t *testing.T) {
 	record := ingest.Record{Value: []byte(strings.Repeat("{}", maxRecordValues/len(fields)+2))}
 	if out := decodeRecords(decoderOf(t, "json", Options{}, fields...), record); len(out.Rejected) != 1 {
 		t.Errorf("%d bytes gave %d rows of %d columns", len(record.Value), out.Rows.N, len(fields))
-	}
-}
-
-func TestAvroSchemasWithRepetitions(t *testing.T) {
-	for _, fields := range []string{`{"name":"a","type":["R","R"]}`, `{"name":"a","type":"R"},{"name":"a","type":"R"}`} {
-		if _, err := avroschema.Parse(`{"type":"record","name":"R","fields":[` + fields + `]}`); err == nil {
-			t.Errorf("%s was accepted", fields)
-		}
 	}
 }

@@ -1,3 +1,5 @@
+// Package jsonscan validates and tokenizes JSON in place for ingest/decode, which converts the
+// tokens directly to column values.
 package jsonscan
 
 import (
@@ -9,7 +11,7 @@ import (
 
 // Scanner walks JSON text strictly by RFC 8259. Its methods take the text and
 // a position and return the position after what they read, or -1 when the text
-// is malformed; at and msg then describe the error. A scanner is used by one
+// is malformed; ErrPos and ErrMsg then describe the error. A scanner is used by one
 // goroutine.
 type Scanner struct {
 	MaxDepth int
@@ -165,6 +167,7 @@ func hex4(b []byte, i int) rune {
 	return r
 }
 
+// HexValue returns the value of a hexadecimal digit, or -1.
 func HexValue(c byte) int {
 	switch {
 	case '0' <= c && c <= '9':
@@ -177,7 +180,7 @@ func HexValue(c byte) int {
 	return -1
 }
 
-// Unescape appends the value of a string's raw text, which text has checked.
+// Unescape appends the value of a string's raw text, which Text has checked.
 func Unescape(dst, raw []byte) []byte {
 	for i := 0; i < len(raw); {
 		if raw[i] != '\\' {
@@ -221,6 +224,7 @@ func unescapeByte(c byte) byte {
 	return c
 }
 
+// IsDigit reports whether c is an ASCII digit.
 func IsDigit(c byte) bool { return c-'0' <= 9 }
 
 // digits returns the first position at or after i that is not a digit.
@@ -358,6 +362,7 @@ func (s *Scanner) skipArray(b []byte, i, depth int) int {
 	}
 }
 
+// TooDeep records that the value at i exceeds MaxDepth, and returns -1.
 func (s *Scanner) TooDeep(i int) int {
 	return s.fail(i-1, fmt.Sprintf("nesting deeper than %d", s.MaxDepth))
 }

@@ -1,3 +1,4 @@
+// Package fileerr classifies the errors of ingest/file and its format decoders.
 package fileerr
 
 import (
@@ -14,13 +15,14 @@ var (
 	ErrMismatch = errors.New("file does not match the schema")
 	// ErrUnsupported marks valid input that the reader does not support.
 	ErrUnsupported = errors.New("not supported")
-	// ErrNoFiles is returned by Find when a path leads to no file.
+	// ErrNoFiles is returned by file.Find when a path leads to no file.
 	ErrNoFiles = errors.New("no files found")
 )
 
 // ErrTooLarge marks data that exceeds a reader's memory limit.
 var ErrTooLarge = fmt.Errorf("%w: the decoded data exceeds the memory limit for this file", ErrUnsupported)
 
+// TooLarge returns an ErrTooLarge that says what exceeded limit, which is in bytes.
 func TooLarge(what string, limit int) error {
 	return fmt.Errorf("%w (%s needs more than %d MiB)", ErrTooLarge, what, limit>>20)
 }

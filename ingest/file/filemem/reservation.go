@@ -1,3 +1,5 @@
+// Package filemem charges the memory of file readers to the process's decode pool. Exceeding a
+// Budget is an error that depends only on the file, whereas a Reservation waits for other readers.
 package filemem
 
 import (
@@ -40,6 +42,7 @@ func (b *Budget) ReserveChunk(n int) error {
 // Use is a purpose for which a reader holds memory.
 type Use int
 
+// The uses of memory.
 const (
 	Input Use = iota // column chunks, or the window of a decompressor
 	Page             // Parquet pages, an Avro block, or Pinot dictionaries and chunks
@@ -87,6 +90,7 @@ func (r *Reservation) Reserve(use Use, n int) error {
 	return nil
 }
 
+// Release returns all memory to the pool.
 func (r *Reservation) Release() {
 	r.lease.Release()
 	clear(r.peaks[:])

@@ -12,6 +12,7 @@ import (
 // LogicalKind identifies a Parquet logical type.
 type LogicalKind uint8
 
+// The logical types.
 const (
 	logicalUnknown LogicalKind = iota
 	LogicalBool
@@ -28,8 +29,8 @@ const (
 	LogicalUUID
 )
 
-// Logical is a logical type. nanos is the length of a tick of times and
-// timestamps, scale that of decimals.
+// Logical is a logical type. Nanos is the length of a tick of times and
+// timestamps, Scale that of decimals.
 type Logical struct {
 	Kind      LogicalKind
 	Nanos     int64
@@ -57,6 +58,7 @@ func physicalLogical(t parquet.Type) Logical {
 	return Logical{Kind: LogicalBinary}
 }
 
+// TicksToMicros converts x ticks of nanos nanoseconds each to microseconds.
 func TicksToMicros(x, nanos int64) int64 {
 	switch nanos {
 	case 1_000_000:
@@ -67,6 +69,7 @@ func TicksToMicros(x, nanos int64) int64 {
 	return x
 }
 
+// FormatUUID returns the canonical text of a 16-byte UUID.
 func FormatUUID(b []byte) []byte {
 	if len(b) != 16 {
 		return b

@@ -108,8 +108,8 @@ type PageDecoder struct {
 	buf                  []byte
 
 	Dict *column.Vector // nil without a dictionary page
-	// The current page has n entries, of which present have a value. The values are in native or,
-	// if ByID is set, ids into dict. Levels are empty if their maximum is 0.
+	// The current page has N entries, of which Present have a value. The values are in Native or,
+	// if ByID is set, IDs into Dict. Levels are empty if their maximum is 0.
 	N, Present int
 	Defs, Reps []uint32
 	ByID       bool
@@ -138,7 +138,7 @@ func (d *PageDecoder) Open(ctx context.Context, f *File, group int, l *Leaf, b *
 }
 
 // Next decodes the next data page and returns false after the last one. If the page has at most
-// skip entries, next sets only d.n and does not decode the page.
+// skip entries, Next sets only d.N and does not decode the page.
 func (d *PageDecoder) Next(skip int64) (bool, error) {
 	for d.left > 0 && len(d.Rest) > 0 {
 		r := newThriftReader(d.Rest)

@@ -178,8 +178,10 @@ func (l Logical) annotates(t parquet.Type, length int) bool {
 	return integer
 }
 
+// NodeKind is the shape of a Node.
 type NodeKind uint8
 
+// The kinds of nodes.
 const (
 	StructNode NodeKind = iota
 	ListNode
@@ -213,6 +215,7 @@ type Leaf struct {
 }
 
 const (
+	// MaxSchemaDepth bounds the nesting of groups.
 	MaxSchemaDepth = 100
 	// maxPathBytes bounds the total length of the dotted names of all columns.
 	maxPathBytes = 32 << 20

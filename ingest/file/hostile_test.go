@@ -185,7 +185,7 @@ func TestPinotChunksAreCharged(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The sample is too small to need a lease otherwise.
-	if err := r.memory.Reserve(filemem.Input, filemem.UnleasedBytes); err != nil {
+	if err := r.memory.Reserve(filemem.Input, filemem.UnleasedBytes-r.memory.Bytes()); err != nil {
 		t.Fatal(err)
 	}
 	if !poolIsFree(opt.pool) {

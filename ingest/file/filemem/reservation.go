@@ -77,17 +77,21 @@ func (r *Reservation) Reserve(use Use, n int) error {
 	if n <= r.peaks[use] {
 		return nil
 	}
-	total := n - r.peaks[use]
-	for _, peak := range r.peaks {
-		total += peak
-	}
-	if total > UnleasedBytes {
+	if total := r.Bytes() + n - r.peaks[use]; total > UnleasedBytes {
 		if err := r.lease.Grow(r.ctx, int64(total-UnleasedBytes)); err != nil {
 			return err
 		}
 	}
 	r.peaks[use] = n
 	return nil
+}
+
+// Bytes returns the memory that is reserved for all uses.
+func (r *Reservation) Bytes() (total int) {
+	for _, peak := range r.peaks {
+		total += peak
+	}
+	return total
 }
 
 // Release returns all memory to the pool.

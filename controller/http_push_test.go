@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"hash/crc32"
 	"io"
 	"net/http"
 	"os"
@@ -17,9 +16,11 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi/ingestapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -74,7 +75,7 @@ func newPusher(t *testing.T) *pusher {
 		if err := os.WriteFile(path, file, 0o600); err != nil {
 			return nil, nil, err
 		}
-		return []string{load.Name}, nil, load.Emit(ctx, load.Name, path, crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli)))
+		return []string{load.Name}, nil, load.Emit(ctx, load.Name, path, crc32c.Sum(file))
 	}
 	return p
 }
@@ -97,7 +98,7 @@ func (p *pusher) has(want string) {
 	p.t.Helper()
 	var got []string
 	for seg := range p.State().TableSegments(p.State().TableOfType("events", "OFFLINE").Id) {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			got = append(got, seg.Name+":"+strconv.FormatUint(seg.Rows, 10))
 		}
 	}

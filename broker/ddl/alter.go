@@ -7,7 +7,9 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
@@ -106,9 +108,6 @@ type Validation struct {
 	NotNull string // a column that must not be NULL
 	Err     error  // is returned if a row violates the constraint
 }
-
-// Quote quotes an identifier.
-func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
 // requireCheck schedules the validation of a CHECK constraint before the change, unless Rechecks
 // covers it.
@@ -294,7 +293,7 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 		if next.Type.ID != f.Type.ID || def.RawDefault != nil {
 			t.changed = append(t.changed, f.Name)
 		}
-		err := schema.CheckField(f, &next)
+		err := pinotconf.CheckField(f, &next)
 		if err == nil && (def.RawDefault == nil || t.isSame(def.RawDefault, f.Name, next.Type)) {
 			*f = next
 			return nil
@@ -325,7 +324,7 @@ type Rewrite struct {
 }
 
 func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
-	x, source := Rewrite{Column: f.Name, Next: f.Name + "__next"}, Quote(f.Name)
+	x, source := Rewrite{Column: f.Name, Next: f.Name + "__next"}, sqlquote.Ident(f.Name)
 	for slices.ContainsFunc(t.Schema.Fields, func(other schema.Field) bool { return strings.EqualFold(other.Name, x.Next) }) {
 		x.Next += "_"
 	}
@@ -397,7 +396,7 @@ func (t *Table) RenameColumn(old, now string) error {
 	if at := t.Schema.Index(now); at >= 0 && at != i {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", now, t.Schema.Name)
 	}
-	if err := t.Schema.Rename(i, now, storedexpr.RenameColumns); err != nil {
+	if err := pinotconf.RenameColumn(t.Schema, i, now, storedexpr.RenameColumns); err != nil {
 		return err
 	}
 	if err := t.checkNames(); err != nil {
@@ -405,7 +404,7 @@ func (t *Table) RenameColumn(old, now string) error {
 	}
 	t.Renamed[now] = was
 	return t.editConfig(func(doc []byte) ([]byte, error) {
-		return schema.RenameInConfig(doc, was, now, storedexpr.RenameColumns)
+		return pinotconf.RenameInConfig(doc, was, now, storedexpr.RenameColumns)
 	})
 }
 

@@ -8,11 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -141,10 +142,7 @@ func (l *leafRun) overdue(ctx context.Context, instance string, hedgeDelay time.
 		if waited < hedgeDelay {
 			pause = min(pause, hedgeDelay-waited)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		retry.Sleep(ctx, pause)
 		waited += pause
 	}
 	return 0, false
@@ -236,7 +234,7 @@ func (l *leafRun) choice(st *clusterview.State, p *routing.Assignment, why strin
 	h := l.r.s.fleet.Health()
 	var others []string
 	for _, name := range p.Segments {
-		for _, inst := range api.Serving(st.Segment(l.leaf.Table.ID, name)) {
+		for _, inst := range clusterstate.Serving(st.Segment(l.leaf.Table.ID, name)) {
 			if text := inst + " " + strings.ToLower(h.Of(st.Instances[inst]).String()); inst != p.Instance && !slices.Contains(others, text) {
 				others = append(others, text)
 			}

@@ -5,10 +5,11 @@ import (
 	"reflect"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/members"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // CheckStream rejects a table whose stream is permanently unreadable, and adds transient errors
@@ -18,7 +19,7 @@ func (mgr *Manager) CheckStream(ctx context.Context, d *Definition) error {
 	if d.Config.Stream == nil {
 		return nil
 	}
-	config, err := schema.RestoreSecrets(d.ConfigJSON, d.secrets)
+	config, err := redact.RestoreSecrets(d.ConfigJSON, d.secrets)
 	if err != nil {
 		return err
 	}
@@ -38,7 +39,7 @@ func (mgr *Manager) CheckStream(ctx context.Context, d *Definition) error {
 
 // SameStream reports whether d has the same stream config as tab.
 func SameStream(tab *pb.Table, d *Definition) (bool, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	return err == nil && reflect.DeepEqual(def.Config.Stream, d.Config.Stream), err
 }
 

@@ -16,12 +16,9 @@ const (
 // oversizedPackages holds the limits of the packages that exceed maxPackageLines. Split a package
 // instead of raising its limit.
 var oversizedPackages = map[string]int{
-	"bench":              7600,
-	"broker/catalog":     6700,
 	"controller/state":   8500,
 	"ingest/decode":      6700,
 	"ingest/file":        8200,
-	"internal/schema":    7800,
 	"query/agg":          8100,
 	"query/plan/sqlbind": 6800,
 	"query/rel":          8500,

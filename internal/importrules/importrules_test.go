@@ -84,13 +84,19 @@ var rules = []rule{
 	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
 
 	{"internal/hive", nil},
+	{"internal/csvtext", nil},
+	{"ingest/avroschema", []string{"ingest"}},
+	{"ingest/decode/jsonscan", nil},
+	{"ingest/file/fileerr", nil},
+	{"ingest/file/filemem", []string{"ingest/file/fileerr", "internal/resource"}},
+	{"ingest/file/parquetfmt", []string{"ingest", "ingest/decode", "ingest/file/fileerr", "ingest/file/filemem", "internal/schema", "internal/column"}},
 	{"ingest/kpl", nil},
 	{"ingest/pinotseg", nil},
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// The files of a batch load are in local directories or in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
-	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/schema/pinotconf", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
-	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/security/redact", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/awsconf"}},
+	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/schema/pinotconf", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
+	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/security/redact", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/awsconf"}},
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column"}},

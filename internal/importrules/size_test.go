@@ -17,8 +17,6 @@ const (
 // instead of raising its limit.
 var oversizedPackages = map[string]int{
 	"controller/state":   8500,
-	"ingest/decode":      6700,
-	"ingest/file":        8200,
 	"query/agg":          8100,
 	"query/plan/sqlbind": 6800,
 	"query/rel":          8500,

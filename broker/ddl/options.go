@@ -301,8 +301,8 @@ func (t *Table) streams() map[string]any {
 
 func (t *Table) setStream(kind string) error {
 	kind = strings.ToLower(kind)
-	if kind != "kafka" && kind != "kinesis" && kind != "s3" {
-		return badOption("stream", kind, "kafka, kinesis or s3")
+	if !slices.Contains(schema.StreamKinds(), kind) {
+		return badOption("stream", kind, schema.FormatStreamKinds(""))
 	}
 	t.Type = schema.Realtime
 	t.config["tableType"] = string(t.Type)
@@ -422,7 +422,7 @@ func (t *Table) setStreamKey(key, value string) error {
 // setStreamProperty sets a key of streamConfigs on behalf of an option.
 func (t *Table) setStreamProperty(option, key, value string) error {
 	if kind, _ := t.streams()["streamType"].(string); kind == "" {
-		return sqlerr.New(sqlerr.InvalidParameter, "option %q requires stream = 'kafka', 'kinesis' or 's3'", option)
+		return sqlerr.New(sqlerr.InvalidParameter, "option %q requires stream = %s", option, schema.FormatStreamKinds("'"))
 	}
 	if t.streamOptions == nil {
 		t.streamOptions = map[string]string{}

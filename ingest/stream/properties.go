@@ -3,9 +3,6 @@ package stream
 import (
 	"strings"
 
-	"github.com/alluviumdb/alluvium/ingest/bucket"
-	"github.com/alluviumdb/alluvium/ingest/kafka"
-	"github.com/alluviumdb/alluvium/ingest/kinesis"
 	"github.com/alluviumdb/alluvium/ingest/registry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -16,13 +13,6 @@ func KnowsProperty(cfg *schema.StreamConfig, key string) bool {
 	if name, ok := strings.CutPrefix(key, cfg.DecoderPrefix()); ok {
 		return cfg.Format.Registry && registry.KnowsProperty(name)
 	}
-	switch cfg.Kind {
-	case "kafka":
-		return kafka.KnowsProperty(key)
-	case "kinesis":
-		return kinesis.KnowsProperty(key)
-	case "s3":
-		return bucket.KnowsProperty(key)
-	}
-	return false
+	d, ok := drivers[cfg.Kind]
+	return ok && d.knowsProperty(key)
 }

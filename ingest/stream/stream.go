@@ -1,13 +1,12 @@
 // Package stream opens the ingest.Source for a table's stream config. It selects the implementation
 // (Kafka, Kinesis or S3), expands secret references, attaches registry schemas and metadata to
 // records, and combines several topics into one source. To add a source type, register it in
-// openers and KnowsProperty.
+// drivers and name it in schema.StreamKinds.
 package stream
 
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -26,10 +25,16 @@ var hub = kinesis.NewHub()
 // Usage returns this process's read usage of metered (Kinesis) streams.
 func Usage() []ingest.Usage { return hub.Usage() }
 
-var openers = map[string]opener{
-	"kafka":   source(kafka.Open),
-	"kinesis": source(hub.Open),
-	"s3":      source(bucket.Open),
+// driver is the implementation of a stream type.
+type driver struct {
+	open          opener
+	knowsProperty func(key string) bool
+}
+
+var drivers = map[string]driver{
+	"kafka":   {source(kafka.Open), kafka.KnowsProperty},
+	"kinesis": {source(hub.Open), kinesis.KnowsProperty},
+	"s3":      {source(bucket.Open), bucket.KnowsProperty},
 }
 
 // source adapts a package's Open function. On error it returns a nil interface rather than a typed
@@ -44,25 +49,15 @@ func source[S ingest.Source](open func(context.Context, *schema.StreamConfig, in
 	}
 }
 
-// Kinds returns the supported stream types, sorted.
-func Kinds() []string {
-	var out []string
-	for k := range openers {
-		out = append(out, k)
-	}
-	slices.Sort(out)
-	return out
-}
-
 // Open returns the source for cfg and warnings for ignored properties. It does not wait for the
 // stream to respond.
 func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
-	open, ok := openers[strings.ToLower(cfg.Kind)]
+	d, ok := drivers[strings.ToLower(cfg.Kind)]
 	if !ok {
-		return nil, nil, fmt.Errorf("streamType %q is not supported (supported: %s)", cfg.Kind, strings.Join(Kinds(), ", "))
+		return nil, nil, fmt.Errorf("streamType %q is not supported (supported: %s)", cfg.Kind, strings.Join(schema.StreamKinds(), ", "))
 	}
 	if len(cfg.Others) > 0 {
-		return openTopics(ctx, open, cfg, ev)
+		return openTopics(ctx, d.open, cfg, ev)
 	}
-	return openEnriched(ctx, open, cfg, ev)
+	return openEnriched(ctx, d.open, cfg, ev)
 }

@@ -2,6 +2,8 @@ package stream
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,4 +32,10 @@ func TestOpen(t *testing.T) {
 	f(schema.StreamConfig{Kind: "pulsar", Topic: "t"}, `streamType "pulsar" is not supported (supported: kafka, kinesis, s3)`)
 	f(schema.StreamConfig{Kind: "kafka", Topic: "t"}, "broker.list")
 	f(schema.StreamConfig{Kind: "kinesis"}, "stream name")
+}
+
+func TestDriversMatchStreamKinds(t *testing.T) {
+	if got := slices.Sorted(maps.Keys(drivers)); !slices.Equal(got, schema.StreamKinds()) {
+		t.Errorf("drivers has %q, but schema.StreamKinds has %q", got, schema.StreamKinds())
+	}
 }

@@ -3,6 +3,7 @@ package pinotconf
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,8 +44,8 @@ func (r *tableReader) readStream(root *object) {
 	r.cfg.Stream = s
 	s.Kind, _ = o.str("streamType")
 	s.Kind = strings.ToLower(s.Kind)
-	if s.Kind != "kafka" && s.Kind != "kinesis" && s.Kind != "s3" {
-		o.fail("streamType", "%q is not supported; use kafka, kinesis or s3", s.Kind)
+	if !slices.Contains(schema.StreamKinds(), s.Kind) {
+		o.fail("streamType", "%q is not supported; use %s", s.Kind, schema.FormatStreamKinds(""))
 		return
 	}
 	if s.Topic = r.streamKey(o, "topic.name"); s.Topic == "" {

@@ -2,6 +2,7 @@ package decode
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -21,9 +22,6 @@ type csvRows struct {
 	tokenizer *csvtext.Tokenizer
 }
 
-// csvFieldsPerSplit bounds the tokenizer's memory. A line with more fields is split in parts.
-const csvFieldsPerSplit = 1024
-
 func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	d, err := newDecoder(s, opt)
 	if err != nil {
@@ -33,7 +31,7 @@ func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 		return nil, errors.New("paths into arrays are not supported for CSV records")
 	}
 	r := &csvRows{d: d, RecordFormat: opt.Format}
-	r.tokenizer = csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Message, Delimiter: r.Delimiter, Quote: r.Quote, MaxFields: csvFieldsPerSplit})
+	r.tokenizer = csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Message, Delimiter: r.Delimiter, Quote: r.Quote})
 	if d.plain = r; r.Header == "" {
 		return d, nil
 	}
@@ -46,12 +44,10 @@ func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 // header reads the names of the cells.
 func (r *csvRows) header(b []byte) (rest []byte, reason string) {
 	r.columns, r.names = r.columns[:0], r.names[:0]
-	for more := true; more; {
-		b, more, reason = r.split(b)
-		for _, name := range r.tokenizer.Fields {
-			r.names = append(r.names, strings.TrimSpace(string(name.Text)))
-		}
-	}
+	rest, status := r.tokenizer.EachField(b, func(name csvtext.Field) bool {
+		r.names = append(r.names, strings.TrimSpace(string(name.Text)))
+		return true
+	})
 	for _, n := range r.d.matchNames(&r.d.root, r.names) {
 		var targets []*target
 		if n != nil {
@@ -59,7 +55,7 @@ func (r *csvRows) header(b []byte) (rest []byte, reason string) {
 		}
 		r.columns = append(r.columns, targets)
 	}
-	return b, reason
+	return rest, csvSyntaxErrors[status]
 }
 
 func (r *csvRows) read(b []byte) (reason string) {
@@ -79,27 +75,25 @@ func (r *csvRows) read(b []byte) (reason string) {
 func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 	r.d.root.at.begin()
 	cells := 0
-	for more := true; more; {
-		// An invalid value takes precedence over a syntax error later in the line.
-		b, more, reason = r.split(b)
-		for _, cell := range r.tokenizer.Fields {
-			if cells++; cells > len(r.columns) {
-				continue
-			}
-			for _, t := range r.columns[cells-1] {
-				if reason := t.rejection(r.put(t.beginValue(), cell.Text, cell.Quoted)); reason != "" {
-					return nil, reason
-				}
+	rest, status := r.tokenizer.EachField(b, func(cell csvtext.Field) bool {
+		if cells++; cells > len(r.columns) {
+			return true
+		}
+		for _, t := range r.columns[cells-1] {
+			if rejection := t.rejection(r.put(t.beginValue(), cell.Text, cell.Quoted)); rejection != "" {
+				reason = rejection
+				return false
 			}
 		}
-	}
+		return true
+	})
 	switch {
-	case reason != "":
-		return nil, reason
+	case status != csvtext.OK:
+		return nil, cmp.Or(reason, csvSyntaxErrors[status])
 	case cells != len(r.columns):
 		return nil, fmt.Sprintf("malformed CSV: found %d fields, but the header has %d", cells, len(r.columns))
 	}
-	return b, r.d.endRow()
+	return rest, r.d.endRow()
 }
 
 func (r *csvRows) put(f *Filler, cell []byte, quoted bool) string {
@@ -120,15 +114,7 @@ func (f *Filler) Cell(b []byte) string {
 	return f.Untyped(b)
 }
 
-// split reads the next fields of a line into r.tokenizer.Fields. more reports whether the line
-// continues in rest.
-func (r *csvRows) split(b []byte) (rest []byte, more bool, reason string) {
-	switch n, status := r.tokenizer.Split(b); status {
-	case csvtext.Incomplete:
-		return nil, false, "malformed CSV: unterminated quoted field"
-	case csvtext.TextAfterQuote:
-		return nil, false, "malformed CSV: text after the closing quote of a field"
-	default:
-		return b[n:], status == csvtext.TooManyFields, ""
-	}
+var csvSyntaxErrors = map[csvtext.Status]string{
+	csvtext.Incomplete:     "malformed CSV: unterminated quoted field",
+	csvtext.TextAfterQuote: "malformed CSV: text after the closing quote of a field",
 }

@@ -14,7 +14,6 @@ func csvOptions(header string) Options {
 	return Options{Format: schema.RecordFormat{Delimiter: ',', Quote: '"', Header: header}}
 }
 
-// A line with more fields than the tokenizer returns at once keeps its field positions.
 func TestWideCSV(t *testing.T) {
 	gap := strings.Repeat(",", 5000)
 	d := decoderOf(t, "csv", csvOptions("a"+gap+"b"), schema.Field{Name: "b", Type: schema.Int64})

@@ -15,6 +15,7 @@ const (
 	// Dialect.Terminator. A CR before the terminator is dropped.
 	File Syntax = iota
 	// Message is RFC 4180 for complete input. A record ends at a CR, an LF or the end of the input.
+	// Read it with [Tokenizer.EachField].
 	Message
 	// Postgres is the syntax of COPY. The input is exactly one record; see [Tokenizer.RecordEnd].
 	// Any part of a field may be quoted, so a"b,c"d is the single field ab,cd.
@@ -30,7 +31,7 @@ type Dialect struct {
 	Escape     byte
 	Terminator byte // File only: LF or CR
 	NoQuotes   bool // File only: Quote is an ordinary character
-	MaxFields  int  // File and Message: per call of Split; 0 means no limit
+	MaxFields  int  // File only: per record; 0 means no limit
 }
 
 // Field is a field without its quotes and escapes.
@@ -39,15 +40,16 @@ type Field struct {
 	Quoted bool
 }
 
-// Status is the outcome of [Tokenizer.Split].
+// Status is the outcome of reading a record.
 type Status uint8
 
-// The outcomes of [Tokenizer.Split].
+// The statuses.
 const (
-	OK             Status = iota
-	Incomplete            // the input ends within quotes or, for File, before the terminator
-	TextAfterQuote        // unexpected text follows the closing quote of the last field in Fields
-	TooManyFields         // the record continues after Dialect.MaxFields fields
+	OK             Status = iota // the record has ended
+	Incomplete                   // the input ends within quotes or, for File, before the terminator
+	TextAfterQuote               // unexpected text follows the closing quote of the last field read
+	TooManyFields                // the record continues after Dialect.MaxFields fields
+	Stopped                      // the callback of EachField returned false
 )
 
 // Tokenizer splits records of one dialect. It is not safe for concurrent use.
@@ -81,9 +83,38 @@ func NewTokenizer(d Dialect) *Tokenizer {
 	return t
 }
 
-// Split reads the first record of b into t.Fields. For OK and TooManyFields, n is the number of
-// bytes consumed, including the terminator or delimiter. Otherwise n is 0, and t.Fields holds the
-// fields before the error.
+// EachField calls f for the fields of the first record of b in Message syntax, and returns the input
+// after the record. A field is valid until f returns. If f returns false, the status is Stopped.
+// Unlike Split, EachField stores no fields, so a record may have any number of them.
+func (t *Tokenizer) EachField(b []byte, f func(Field) bool) (rest []byte, status Status) {
+	for i := 0; ; i++ {
+		var field Field
+		if i < len(b) && b[i] == t.Quote {
+			t.scratch = t.scratch[:0]
+			if field.Text, i = t.unquote(b, i+1); i < 0 {
+				return nil, Incomplete
+			}
+			field = Field{t.join(0, field.Text), true}
+		} else {
+			end := t.unquotedEnd(b, i)
+			field.Text, i = b[i:end], end
+		}
+		switch {
+		case !f(field):
+			return nil, Stopped
+		case i == len(b):
+			return nil, OK
+		case b[i] == t.Delimiter:
+		case t.stops[b[i]]:
+			return b[i+1:], OK
+		default:
+			return nil, TextAfterQuote
+		}
+	}
+}
+
+// Split reads the first record of b, in File or Postgres syntax, into t.Fields. n is the record's
+// length including its terminator. After an error, n is 0 and t.Fields holds the fields read so far.
 func (t *Tokenizer) Split(b []byte) (n int, status Status) {
 	t.Fields, t.scratch, t.BackslashQuote = t.Fields[:0], t.scratch[:0], false
 	if t.Syntax == Postgres {
@@ -101,11 +132,11 @@ func (t *Tokenizer) Split(b []byte) (n int, status Status) {
 			f.Text, i = b[i:end], end
 		}
 		t.Fields = append(t.Fields, f)
-		if i == len(b) || b[i] != t.Delimiter || b[i] == t.Terminator && t.Syntax == File {
+		if i == len(b) || b[i] != t.Delimiter || b[i] == t.Terminator {
 			return t.endRecord(b, i)
 		}
 		if i++; len(t.Fields) == t.MaxFields {
-			return i, TooManyFields
+			return 0, TooManyFields
 		}
 	}
 }
@@ -113,11 +144,9 @@ func (t *Tokenizer) Split(b []byte) (n int, status Status) {
 // endRecord checks that the record ends at i, the position after its last field.
 func (t *Tokenizer) endRecord(b []byte, i int) (int, Status) {
 	switch {
-	case i == len(b) && t.Syntax == File:
+	case i == len(b):
 		t.Fields = t.Fields[:len(t.Fields)-1]
 		return 0, Incomplete
-	case i == len(b):
-		return i, OK
 	case !t.stops[b[i]]:
 		return 0, TextAfterQuote
 	}
@@ -135,24 +164,22 @@ func (t *Tokenizer) unquotedEnd(b []byte, i int) int {
 	return i
 }
 
-// quotedField reads a field from the position after its opening quote. next is the position at
+// quotedField reads a field of a File from the position after its opening quote. next is the position at
 // which a delimiter or terminator must follow, or -1 if the field is incomplete.
 func (t *Tokenizer) quotedField(b []byte, start int) (text []byte, next int) {
 	from := len(t.scratch)
 	if text, next = t.unquote(b, start); next < 0 {
 		return nil, -1
 	}
-	if t.Syntax == File {
-		if next == len(b) { // The closing quote may turn out to be doubled.
-			return nil, -1
-		}
-		t.BackslashQuote = b[next-2] == '\\'
-		if !t.BackslashPair && t.Escape == 0 && bytes.IndexByte(text, '\\') >= 0 {
-			t.BackslashPair = bytes.Contains(text, []byte(`\\`))
-		}
-		if b[next] == '\r' && t.Terminator == '\n' && (next+1 == len(b) || b[next+1] == '\n') {
-			next++
-		}
+	if next == len(b) { // The closing quote may turn out to be doubled.
+		return nil, -1
+	}
+	t.BackslashQuote = b[next-2] == '\\'
+	if !t.BackslashPair && t.Escape == 0 && bytes.IndexByte(text, '\\') >= 0 {
+		t.BackslashPair = bytes.Contains(text, []byte(`\\`))
+	}
+	if b[next] == '\r' && t.Terminator == '\n' && (next+1 == len(b) || b[next+1] == '\n') {
+		next++
 	}
 	return t.join(from, text), next
 }

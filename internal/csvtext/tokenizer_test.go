@@ -1,6 +1,7 @@
 package csvtext
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -20,6 +21,21 @@ func tokenizer(s Syntax, escape byte) *Tokenizer {
 	return NewTokenizer(Dialect{Syntax: s, Delimiter: ',', Quote: '"', Escape: escape, Terminator: '\n', MaxFields: 3})
 }
 
+func readRecord(tok *Tokenizer, b []byte) (fields []Field, n int, status Status) {
+	if tok.Syntax != Message {
+		n, status = tok.Split(b)
+		return tok.Fields, n, status
+	}
+	rest, status := tok.EachField(b, func(f Field) bool {
+		fields = append(fields, Field{slices.Clone(f.Text), f.Quoted})
+		return true
+	})
+	if status == OK {
+		n = len(b) - len(rest)
+	}
+	return fields, n, status
+}
+
 func TestSplit(t *testing.T) {
 	for _, c := range []struct {
 		syntax   Syntax
@@ -34,7 +50,7 @@ func TestSplit(t *testing.T) {
 		{File, 0, `"a"`, "", 0, Incomplete},
 		{File, 0, "\"a\"\r", "", 0, Incomplete},
 		{File, '\\', `"a\"\\\b""c"` + "\n", `<a"\\b"c>`, 13, OK},
-		{File, 0, "a,b,c,d\n", "a|b|c", 6, TooManyFields},
+		{File, 0, "a,b,c,d\n", "a|b|c", 0, TooManyFields},
 		{Message, 0, "a\rb", "a", 2, OK},
 		{Message, 0, `"a""b","c""d",""`, `<a"b>|<c"d>|<>`, 16, OK},
 		{Message, 0, `a"b,"c"d`, `a"b|<c>`, 0, TextAfterQuote},
@@ -45,8 +61,8 @@ func TestSplit(t *testing.T) {
 		{Postgres, '"', `a,b"`, "a", 0, Incomplete},
 	} {
 		tok := tokenizer(c.syntax, c.escape)
-		n, status := tok.Split([]byte(c.in))
-		if got := render(tok.Fields); got != c.want || n != c.n || status != c.status {
+		fields, n, status := readRecord(tok, []byte(c.in))
+		if got := render(fields); got != c.want || n != c.n || status != c.status {
 			t.Errorf("syntax %d, %q: got %q, %d, %d, want %q, %d, %d", c.syntax, c.in, got, n, status, c.want, c.n, c.status)
 		}
 	}

@@ -14,7 +14,7 @@ const (
 
 // StreamConfig names a stream and how to consume it.
 type StreamConfig struct {
-	Kind  string // "kafka", "kinesis" or "s3"
+	Kind  string // one of StreamKinds
 	Topic string // topic, stream name, or s3://bucket/prefix
 	// Decoder is the format of records: json, avro, protobuf, csv or debezium.
 	Decoder string

@@ -85,7 +85,7 @@ var rules = []rule{
 
 	{"internal/hive", nil},
 	{"internal/csvtext", nil},
-	{"ingest/avroschema", []string{"ingest"}},
+	{"ingest/avroschema", []string{"ingest", "internal/schema"}},
 	{"ingest/decode/jsonscan", nil},
 	{"ingest/file/fileerr", nil},
 	{"ingest/file/filemem", []string{"ingest/file/fileerr", "internal/resource"}},

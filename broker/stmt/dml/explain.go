@@ -39,9 +39,9 @@ func (t *writeTree) of(p *stmt.Prepared) (*planprint.Explained, error) {
 		return e, nil
 	case *insertPlan:
 		out, err := t.change("Insert", w.table, w.query)
-		if err == nil && w.conflict != nil {
+		if c, ok := w.conflict.(*onConflict); ok && err == nil {
 			resolution := "NOTHING"
-			if w.conflict.update != nil {
+			if c.update != nil {
 				resolution = "UPDATE"
 			}
 			out.Details = append(out.Details, "Conflict Resolution: "+resolution)
@@ -49,8 +49,6 @@ func (t *writeTree) of(p *stmt.Prepared) (*planprint.Explained, error) {
 		return out, err
 	case *updatePlan:
 		return t.change(map[string]string{"UPDATE": "Update", "DELETE": "Delete"}[w.verb], w.table, w.query)
-	case *versionedUpdate:
-		return t.change(map[string]string{"UPDATE": "Update", "DELETE": "Delete"}[w.verb], w.table, w.pieces.rows.query)
 	case *mergePlan:
 		return t.change("Merge", w.table, w.query)
 	case *ctePlan:

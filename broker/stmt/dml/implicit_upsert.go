@@ -25,22 +25,18 @@ type implicitUpsert struct {
 	groupOf  map[string]int
 }
 
-// prepareImplicitUpsert returns the conflict action that the table's mode implies, or nil. from is
+// prepareImplicitUpsert returns the conflict action that the table's mode implies, if any. from is
 // insertPlan.from: in a partial upsert, omitted columns keep their values.
-func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, from []int) (*onConflict, error) {
+func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, from []int) (conflictHandler, error) {
 	if !t.Config.Overwrites() {
-		return nil, nil
+		return rejectDuplicates{}, nil
 	}
 	clause := &pg.OnConflictClause{Action: pg.OnConflictAction_ONCONFLICT_NOTHING, Infer: &pg.InferClause{Conname: schema.PrimaryKeyName(t.Name), Location: -1}, Location: -1}
 	u := t.Config.Upsert
 	if u == nil { // dedup: the first row of a key stays
-		return prepareConflict(ctx, env, p, t, to, clause)
+		return prepareConflict(ctx, env, p, t, to, clause, nil)
 	}
 	clause.Action = pg.OnConflictAction_ONCONFLICT_UPDATE
-	c, err := prepareConflict(ctx, env, p, t, to, clause)
-	if err != nil {
-		return nil, err
-	}
 	own := &implicitUpsert{how: t.MergedBy()}
 	for i := range own.how {
 		switch name := t.Schema.Fields[i].Name; {
@@ -53,8 +49,7 @@ func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	for _, name := range t.Schema.PrimaryKey {
 		own.keys = append(own.keys, t.Schema.Index(name))
 	}
-	c.implicit, c.update.over = own, own.over
-	return c, nil
+	return prepareConflict(ctx, env, p, t, to, clause, own)
 }
 
 // values returns the comparison values of a row.

@@ -3,7 +3,8 @@
 //
 // Segments are immutable, so rows change in one of two ways. In an ordinary table, a statement
 // marks the old rows in delete bitmaps and appends their replacements. In a versioned table
-// (temporal, or upsert with a stream), it only appends new versions and tombstones.
+// (temporal, or upsert with a stream), it only appends new versions and tombstones. The strategy
+// interface holds the differences.
 package dml
 
 import (
@@ -17,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -37,13 +37,8 @@ type insertPlan struct {
 	values    *valueRows        // the source, for VALUES
 	query     *stmt.Prepared    // the source, for INSERT … SELECT
 	returning *returning        // nil without RETURNING
-	conflict  *onConflict
-	// rejectOverlaps is true for a plain INSERT into a temporal table, which fails if a key already
-	// has a value in the row's period.
-	rejectOverlaps bool
-	// action is the conflict action for a versioned table. changed is the plan of doUpdate.
-	action  conflictAction
-	changed *versionedConflict
+	conflict  conflictHandler
+	action    conflictAction // for a versioned table
 }
 
 // PrepareInsert prepares INSERT or PUT INTO.
@@ -108,16 +103,7 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 		return err
 	}
 	p.Statement = ins
-	switch {
-	case ins.action == doUpdate:
-		ins.changed, err = prepareVersionedConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
-	case isVersioned(t): // handled by resolveConflictAction
-	case n.OnConflictClause != nil:
-		ins.conflict, err = prepareConflict(ctx, env, p, t, n.Relation, n.OnConflictClause)
-	default:
-		ins.conflict, err = prepareImplicitUpsert(ctx, env, p, t, n.Relation, ins.from)
-	}
-	if err != nil {
+	if ins.conflict, err = strategyOf(t).prepareConflict(ctx, env, p, ins, n); err != nil {
 		return err
 	}
 	if exprs := n.ReturningClause.GetExprs(); len(exprs) > 0 {
@@ -240,60 +226,41 @@ func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 		}
 	}
 	times := stmt.MaxAttempts
-	if ins.conflict != nil { // conflicts on hot keys can recur
+	if _, ok := ins.conflict.(*onConflict); ok { // conflicts on hot keys can recur
 		times = maxConflictAttempts
 	}
 	return env.Retry(r, p, times, func(w stmt.Statement) error { return w.(*insertPlan).once(env, r, params) })
 }
 
 func (ins *insertPlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
-	k := newTableWriter(r.Ctx, env, ins.table)
-	defer k.close()
-	if ins.rejectOverlaps || ins.action != noConflictAction {
+	if ins.action != noConflictAction {
 		if err := env.Txn.CheckNoTimeTravel("INSERT"); err != nil {
 			return err
 		}
-		k.hasBase, k.base = ins.table.Temporal() != nil, env.Txn.BaseCommit()
 	}
-	if ins.returning != nil || ins.rejectOverlaps {
+	k := newTableWriter(r.Ctx, env, ins.table)
+	defer k.close()
+	if ins.returning != nil {
 		k.retained = emptyRows(ins.table)
 	}
-	k.keys, k.bufferOnly = constraint.NewKeyChecker(env, r, ins.table, nil), ins.conflict != nil || ins.action != noConflictAction
-	if ins.action != noConflictAction { // only accounts for the memory of the buffered rows
-		k.keys = constraint.NewKeyCollector(ins.table, r.FnCtx.Memory)
-	}
-	if !k.bufferOnly {
-		k.refs = constraint.NewForeignKeyChecker(env, r, ins.table, nil)
-	}
+	ins.conflict.begin(r, k)
 	var err error
 	if ins.values != nil {
 		err = ins.writeValues(env, r, k, params)
 	} else {
 		err = ins.writeQuery(env, r, k, params)
 	}
-	var deleted *txn.RowSet
-	switch {
-	case err != nil:
-	case ins.rejectOverlaps:
-		err = checkNoOverlap(env, r, ins.table, k.retained)
-	case ins.action != noConflictAction:
-		err = ins.applyConflictAction(env, r, k, params)
-	case ins.conflict != nil:
-		deleted, err = ins.conflict.resolve(env, r, k, params)
-	default:
-		err = k.checkKeys(r, nil)
+	if err != nil {
+		return err
 	}
+	fresh, err := ins.conflict.resolve(r, k, params)
 	if err == nil && ins.returning != nil { // before the commit, so that an error writes nothing
-		fresh := k.retained.N
-		if ins.conflict != nil {
-			fresh = k.keys.Fresh
-		}
 		r.Batches, err = ins.returning.compute(env, r, k.retained, fresh, params)
 	}
 	if err != nil {
 		return err
 	}
-	if err := k.finishWithDeletes(deleted, ins.conflict.catalogIndex()); err != nil {
+	if err := k.finish(); err != nil {
 		return err
 	}
 	if k.spare != nil && k.spare.N < 1000 {
@@ -374,7 +341,7 @@ func FillTable(env *stmt.Env, r *stmt.Execution, t *schema.Table, source *stmt.P
 	if err := ins.writeQuery(env, r, k, nil); err != nil {
 		return "", err
 	}
-	if err := k.checkKeys(r, nil); err != nil {
+	if err := k.checkKeys(r); err != nil {
 		return "", err
 	}
 	return "SELECT " + strconv.FormatInt(k.n, 10), k.finish()

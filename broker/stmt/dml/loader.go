@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -23,7 +22,7 @@ type Loader struct{ ins insertPlan }
 // NewLoader returns a Loader for a table from ResolveTarget. Call SetColumns before using it.
 func NewLoader(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table) (Loader, error) {
 	rules, err := constraint.RulesWithPolicies(ctx, env, p, t, access.Insert)
-	return Loader{insertPlan{table: t, rules: rules}}, err
+	return Loader{insertPlan{table: t, rules: rules, conflict: rejectDuplicates{}}}, err
 }
 
 // SetColumns declares the fields of the table that the input has, in the order of the input.
@@ -64,17 +63,13 @@ func (l *Loader) BuildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, e
 type Load struct {
 	r        *stmt.Execution
 	w        *tableWriter
-	conflict *onConflict
+	conflict conflictHandler
 }
 
 // Begin starts a load.
 func (l *Loader) Begin(env *stmt.Env, r *stmt.Execution) *Load {
-	t := l.ins.table
-	w := newTableWriter(r.Ctx, env, t)
-	w.keys, w.bufferOnly = constraint.NewKeyChecker(env, r, t, nil), l.ins.conflict != nil
-	if !w.bufferOnly {
-		w.refs = constraint.NewForeignKeyChecker(env, r, t, nil)
-	}
+	w := newTableWriter(r.Ctx, env, l.ins.table)
+	l.ins.conflict.begin(r, w)
 	return &Load{r: r, w: w, conflict: l.ins.conflict}
 }
 
@@ -94,16 +89,10 @@ func (l *Load) TakeSpare() *column.Batch {
 // Finish checks the keys, commits the rows or adds them to the transaction, and returns their
 // number. The number is meaningless after an error.
 func (l *Load) Finish() (n int64, err error) {
-	var replaced *txn.RowSet
-	if l.conflict == nil {
-		err = l.w.checkKeys(l.r, nil)
-	} else {
-		replaced, err = l.conflict.resolve(l.w.env, l.r, l.w, nil)
-	}
-	if err != nil {
+	if _, err := l.conflict.resolve(l.r, l.w, nil); err != nil {
 		return 0, err
 	}
-	return l.w.n, l.w.finishWithDeletes(replaced, l.conflict.catalogIndex())
+	return l.w.n, l.w.finish()
 }
 
 // Close discards the rows unless Finish has succeeded.

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -74,9 +73,7 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 		values = append(values, list)
 	}
 	clause := &pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: which}}
-	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: []*pg.Node{
-		syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row")), syntax.ResTarget(clause),
-	}}
+	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: append(selectPosition(name), syntax.ResTarget(clause))}
 	if t.Temporal() != nil { // rows of a temporal table are never deleted by position
 		sel.TargetList[0], sel.TargetList[1] = syntax.ResTarget(sql.Int(0)), syntax.ResTarget(sql.Int(0))
 	}
@@ -165,38 +162,26 @@ func caseWhen(cond, then *pg.Node) *pg.Node {
 // for it.
 func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
 	x, sel := &updatePlan{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
-	var op schema.Op
 	switch c.CommandType {
 	case pg.CmdType_CMD_NOTHING:
 		m.clauses = append(m.clauses, mergeClause{})
 		return nil, nil
-	case pg.CmdType_CMD_DELETE:
-		mark, err := strategyOf(m.table).tombstone()
+	case pg.CmdType_CMD_UPDATE, pg.CmdType_CMD_DELETE:
+		if c.CommandType == pg.CmdType_CMD_DELETE {
+			x.verb = "DELETE"
+		}
+		values, err := x.assign(p.Parsed, c.TargetList)
 		if err != nil {
 			return nil, err
 		}
-		if x.verb = "DELETE"; mark != nil {
-			op = mark.op
-			if err := x.assign(p, name, sel, mark.set); err != nil {
-				return nil, err
-			}
-			break
-		}
-		if err := x.checkMergeable(env); err != nil {
+		if err := cmp.Or(checkAllAssignable(m.table, values), x.checkMergeable(env)); err != nil {
 			return nil, err
 		}
-		m.clauses = append(m.clauses, mergeClause{old: true})
-		return nil, nil
-	case pg.CmdType_CMD_UPDATE:
-		if _, err := strategyOf(m.table).assignments(p.Parsed, c.TargetList); err != nil {
-			return nil, err
+		if values == nil {
+			m.clauses = append(m.clauses, mergeClause{old: true})
+			return nil, nil
 		}
-		if err := x.assign(p, name, sel, c.TargetList); err != nil {
-			return nil, err
-		}
-		if err := x.checkMergeable(env); err != nil {
-			return nil, err
-		}
+		x.rows = selectRow(m.table, name, sel, values)
 	default:
 		cols, err := syntax.ColumnsOf(p.Parsed, m.table, c.TargetList)
 		if err != nil {
@@ -228,7 +213,7 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 		}
 	}
 	x.rows.placeOutputs(sel, first, types)
-	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: x.rows, op: op}
+	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: x.rows, op: x.op}
 	if c.CommandType != pg.CmdType_CMD_DELETE {
 		var err error
 		if x.rows.rules, err = constraint.RulesOf(ctx, env, m.table); err != nil {
@@ -245,30 +230,28 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 
 // Execute implements stmt.Statement.
 func (m *mergePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
-	may, once := env.Txn.CheckNoSnapshot, (*mergePlan).once
-	if isVersioned(m.table) {
-		may, once = env.Txn.CheckNoTimeTravel, (*mergePlan).onceVersioned
-	}
-	if err := may("MERGE"); err != nil {
+	if err := strategyOf(m.table).checkWritable(env.Txn, "MERGE"); err != nil {
 		return err
 	}
 	env.BeginWithRunner(ctx, r, p.Text(), false)
-	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error { return once(w.(*mergePlan), env, r, params) })
+	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error { return w.(*mergePlan).once(env, r, params) })
 }
 
 func (m *mergePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
 	k := newTableWriter(r.Ctx, env, m.table)
-	defer k.close()
-	k.keys, k.refs = constraint.NewKeyChecker(env, r, m.table, nil), constraint.NewForeignKeyChecker(env, r, m.table, nil)
-	deleted, n, err := m.collect(env, r, k, params)
+	k.catalogIndex = m.catalogIndex
+	a := strategyOf(m.table).newApplier(r, k)
+	defer a.close()
+	a.begin("MERGE", nil)
+	n, err := m.collect(env, r, a, params)
 	if err == nil {
-		err = k.checkKeys(r, deleted)
+		err = a.validate()
 	}
 	if err != nil {
 		return err
 	}
 	r.Tag = "MERGE " + strconv.FormatInt(n, 10)
-	return k.finishWithDeletes(deleted, m.catalogIndex)
+	return a.commit()
 }
 
 var errMergedTwice = sqlerr.New(sqlerr.CardinalityViolation, "MERGE command cannot affect row a second time").
@@ -285,45 +268,30 @@ func clausesOf(b *column.Batch) []int {
 	return clause
 }
 
-// collect runs the query and writes the new rows to k. It returns the rows to delete and the number
-// of affected rows.
-func (m *mergePlan) collect(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) (*txn.RowSet, int64, error) {
-	rows, err := env.Query(r, m.query, params)
-	if err != nil {
-		return nil, 0, err
-	}
-	defer rows.Close()
-	deleted, n := &txn.RowSet{}, int64(0)
-	for {
-		b, err := rows.Next()
-		if err != nil || b == nil {
-			return deleted, n, err
-		}
+// collect runs the query, passes the changes to a, and returns the number of affected rows.
+func (m *mergePlan) collect(env *stmt.Env, r *stmt.Execution, a applier, params []column.Value) (n int64, err error) {
+	err = env.ForEachBatch(r, m.query, params, func(b *column.Batch) error {
 		clause := clausesOf(b)
-		for i := range clause {
-			if clause[i] == 0 || !m.clauses[clause[i]-1].old {
-				continue
-			}
-			if !deleted.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
-				return nil, 0, errMergedTwice
-			}
-			deleted.N++
+		if err := a.retireMatched(m, b, clause); err != nil {
+			return err
 		}
-		for c := range m.clauses {
+		for c, action := range m.clauses {
 			of := b.Where(func(i int) bool { return clause[i] == c+1 })
-			if m.clauses[c].old || m.clauses[c].rows != nil {
+			if action.old || action.rows != nil {
 				n += int64(of.N)
 			}
-			if m.clauses[c].rows == nil || of.N == 0 {
+			if action.rows == nil || of.N == 0 {
 				continue
 			}
-			out, err := m.clauses[c].rows.buildRows(r.FnCtx, of)
-			if err == nil {
-				err = k.add(out)
-			}
+			rows, err := action.rows.buildRows(r.FnCtx, of)
 			if err != nil {
-				return nil, 0, err
+				return err
+			}
+			if err := a.writeMerged(action, rows); err != nil {
+				return err
 			}
 		}
-	}
+		return nil
+	})
+	return n, err
 }

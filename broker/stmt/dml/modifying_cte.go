@@ -175,8 +175,6 @@ func writtenTable(p *stmt.Prepared) *schema.Table {
 		return w.table
 	case *updatePlan:
 		return w.table
-	case *versionedUpdate:
-		return w.table
 	}
 	return nil
 }

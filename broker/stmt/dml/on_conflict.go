@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -31,24 +30,28 @@ type onConflict struct {
 	implicit *implicitUpsert
 }
 
-// catalogIndex returns txn.Change.CatalogIndex for the updated rows. c may be nil.
-func (c *onConflict) catalogIndex() uint64 {
-	if c == nil || c.update == nil {
-		return 0
-	}
-	return c.update.catalogIndex
+// rejectDuplicates is the conflictHandler without a conflict action. It enforces the table's unique
+// and foreign keys, if there are any.
+type rejectDuplicates struct{}
+
+func (rejectDuplicates) begin(r *stmt.Execution, k *tableWriter) {
+	k.collectKeys(r, nil)
+}
+
+func (rejectDuplicates) resolve(r *stmt.Execution, k *tableWriter, _ []column.Value) (int, error) {
+	return int(k.n), k.checkKeys(r)
 }
 
 // excluded is the SQL name of the rows proposed for insertion.
 const excluded = "excluded"
 
-// prepareConflict plans ON CONFLICT. It returns nil if the table has no unique key.
-func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*onConflict, error) {
+// prepareConflict plans ON CONFLICT for a table with delete bitmaps. implicit may be nil.
+func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause, implicit *implicitUpsert) (conflictHandler, error) {
 	keys, index, err := arbiters(t, c)
 	if err != nil || len(keys) == 0 {
-		return nil, err
+		return rejectDuplicates{}, err
 	}
-	out := &onConflict{keys: keys, index: index}
+	out := &onConflict{keys: keys, index: index, implicit: implicit}
 	if c.Action != pg.OnConflictAction_ONCONFLICT_UPDATE {
 		return out, nil
 	}
@@ -67,12 +70,15 @@ func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *sc
 			where = append(where, sql.Equal(syntax.InternalColumn(target, name), syntax.InternalColumn(excluded, name)))
 		}
 	}
-	if c.WhereClause != nil {
-		where = append(where, c.WhereClause)
+	if err := rejectSnapshotTarget(p.Parsed, to, "UPDATE"); err != nil { // takes precedence over a missing privilege
+		return nil, err
 	}
-	out.update = &updatePlan{verb: "UPDATE", extra: excludedRows(t, &out.excluded)}
+	out.update = &updatePlan{extra: excludedRows(t, &out.excluded)}
+	if implicit != nil {
+		out.update.over = implicit.over
+	}
 	own := &stmt.Prepared{Parsed: p.Parsed, DeclaredTypes: p.ParamTypes, CatalogVersion: p.CatalogVersion}
-	if err := out.update.prepare(ctx, env, own, to, fromExcluded(where), c.TargetList, nil); err != nil {
+	if err := out.update.prepare(ctx, env, own, updateClauses{"UPDATE", to, fromExcluded(append(where, c.WhereClause)), c.TargetList, nil}); err != nil {
 		return nil, err
 	}
 	for i, t := range own.ParamTypes {
@@ -153,22 +159,25 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 	return nil, nil, sqlerr.New("42P10", "there is no unique or exclusion constraint matching the ON CONFLICT specification").At(loc)
 }
 
+func (c *onConflict) begin(r *stmt.Execution, k *tableWriter) {
+	k.keys, k.bufferOnly = constraint.NewKeyChecker(k.env, r, k.table, nil), true
+}
+
 // resolve applies the conflict action to the rows that k has buffered. Rows with new keys are
-// inserted, and the others are skipped or update the stored rows. It returns the stored rows that
-// are replaced.
-func (c *onConflict) resolve(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) (*txn.RowSet, error) {
-	rows, keys := k.rows, k.keys
+// inserted, and the others are skipped or update the stored rows.
+func (c *onConflict) resolve(r *stmt.Execution, k *tableWriter, params []column.Value) (int, error) {
+	env, rows, keys := k.env, k.rows, k.keys
 	k.rows, k.bufferOnly = nil, false
 	defer func() { keys.Release() }()
 	if k.keys = constraint.NewKeyChecker(env, r, k.table, nil); rows == nil {
-		return nil, nil
+		return 0, nil
 	}
 	k.keys.Written = keys.Written
 	if k.refs = constraint.NewForeignKeyChecker(env, r, k.table, nil); k.refs != nil {
 		k.refs.Written = keys.Written
 	}
 	if err := keys.CheckNotNull(); err != nil {
-		return nil, err
+		return 0, err
 	}
 	if one := c.implicit.latest(rows); one != rows {
 		again := constraint.NewKeyChecker(env, r, k.table, nil)
@@ -176,24 +185,23 @@ func (c *onConflict) resolve(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 		keys.Release()
 		rows, keys = one, again
 		if err := keys.Add(rows); err != nil {
-			return nil, err
+			return 0, err
 		}
 	}
 	taken, duplicate, err := c.classify(env, r, keys)
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
 	fresh := rows.Where(func(i int) bool { return !taken[i] && !duplicate[i] })
 	if fresh.N > 0 {
 		if err := k.add(fresh); err != nil {
-			return nil, err
+			return 0, err
 		}
 	}
 	k.keys.Fresh = fresh.N
-	var deleted *txn.RowSet
 	if c.update != nil {
-		if deleted, err = c.replace(env, r, k, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
-			return nil, err
+		if err := c.replace(env, r, k, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
+			return 0, err
 		}
 	}
 	for _, u := range c.keys {
@@ -201,7 +209,7 @@ func (c *onConflict) resolve(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 			k.keys.Checked = append(k.keys.Checked, u.Name)
 		}
 	}
-	return deleted, k.checkKeys(r, deleted)
+	return fresh.N, k.checkKeys(r)
 }
 
 // classify reports for each row whether it conflicts with a stored row (taken) or with an earlier
@@ -239,27 +247,27 @@ func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint
 }
 
 // replace runs DO UPDATE for the conflicting rows in others.
-func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value, others *column.Batch) (*txn.RowSet, error) {
+func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value, others *column.Batch) error {
 	if others.N == 0 {
-		return nil, nil
+		return nil
 	}
 	c.excluded = others
 	defer func() { c.excluded = nil }()
 	if err := c.checkVisible(env, r, k.table); err != nil {
-		return nil, err
+		return err
 	}
 	frees := c.update.newFreed(env)
 	if frees != nil { // the query's snapshot must be newer than the row counts in frees
 		r.Runner = env.OpenRunner(r, false)
 	}
-	deleted, err := c.update.collect(env, r, k, params[:len(c.update.query.ParamTypes)], frees)
+	_, err := c.update.collect(r, strategyOf(k.table).newApplier(r, k), k, params, frees)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if k.more, err = frees.enforce(env, r, c.update, deleted, k.keys); err == nil && frees != nil && len(frees.deferred) > 0 {
+	if k.more, err = frees.enforce(env, r, c.update, k.deleted, k.keys); err == nil && frees != nil && len(frees.deferred) > 0 {
 		err = sqlerr.Unsupported("using ON CONFLICT DO UPDATE to change a key that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
 	}
-	return deleted, err
+	return err
 }
 
 // checkVisible fails with 40001 if a conflicting row is missing from the transaction's snapshot.

@@ -17,12 +17,35 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
+// conflictKey defines which rows of a versioned table conflict: those with the same key and, in a
+// temporal table, overlapping valid time.
+type conflictKey struct {
+	key      []string
+	from, to string // columns of valid time, "" for none
+}
+
+func conflictKeyOf(t *schema.Table) conflictKey {
+	x := t.Temporal()
+	switch {
+	case x == nil:
+		return conflictKey{key: t.Schema.PrimaryKey}
+	case x.Forward:
+		return conflictKey{key: x.Key, from: x.ValidFrom}
+	}
+	return conflictKey{key: x.Key, from: x.ValidFrom, to: x.ValidTo}
+}
+
+func (x *conflictKey) has(column string) bool {
+	return slices.Contains(x.key, column) || column == x.from || column == x.to
+}
+
 // conflictAction says how an insert into a versioned table handles rows that overlap stored
 // versions.
 type conflictAction uint8
 
 const (
 	noConflictAction conflictAction = iota
+	rejectOverlaps                  // plain INSERT into a temporal table: fail
 	doNothing                       // ON CONFLICT DO NOTHING: skip overlapping rows
 	skipUnchanged                   // PUT … SKIP UNCHANGED: skip rows that are already stored with the same values
 	// doUpdate is ON CONFLICT DO UPDATE; see versionedConflict.
@@ -33,7 +56,10 @@ const (
 // plain INSERT fails on overlaps only in a temporal table.
 func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.InsertStmt) error {
 	c, t := n.OnConflictClause, ins.table
-	ins.rejectOverlaps = !parsed.IsPut() && t.Temporal() != nil
+	if c == nil && !parsed.IsPut() && t.Temporal() != nil {
+		ins.action = rejectOverlaps
+		return nil
+	}
 	if parsed.SkipsUnchanged() {
 		ins.action = skipUnchanged
 	}
@@ -55,7 +81,6 @@ func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.Insert
 			return sqlerr.New("42P10", "the ON CONFLICT target must be the key of table %q", catalog.BaseName(t.Name)).At(int(c.Location))
 		}
 	}
-	ins.rejectOverlaps = false
 	if c.Action != pg.OnConflictAction_ONCONFLICT_UPDATE {
 		ins.action = doNothing
 		return nil
@@ -92,45 +117,6 @@ func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 		}
 	}
 	return true
-}
-
-// applyConflictAction decides which of the rows that k has buffered are written.
-func (ins *insertPlan) applyConflictAction(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) error {
-	rows := k.rows
-	k.keys.Release()
-	k.rows, k.keys, k.bufferOnly = nil, nil, false
-	if rows == nil {
-		return nil
-	}
-	overlaps := make([]spans, rows.N)
-	err := eachConflict(env, r, ins.table, rows, ins.action == skipUnchanged, nil, func(b *column.Batch) error {
-		for i := range b.N {
-			overlaps[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	if ins.action == doUpdate {
-		return ins.changed.write(env, r, k, rows, overlaps, params)
-	}
-	earlier := newPeriodIndex(ins.table, rows)
-	fresh := rows.Where(func(i int) bool {
-		from, to := earlier.of(i)
-		out := len(overlaps[i]) > 0 || earlier.overlaps(i)
-		if ins.action == skipUnchanged {
-			out = overlaps[i].cover(from, to) && !earlier.overlaps(i)
-		}
-		if !out {
-			earlier.add(i)
-		}
-		return !out
-	})
-	if fresh.N == 0 {
-		return nil
-	}
-	return k.add(fresh)
 }
 
 // eachConflict joins rows to the stored versions that they overlap. f receives three columns: the
@@ -180,25 +166,33 @@ func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *colum
 	return env.ForEachBatch(r, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, f)
 }
 
-// versionedConflict is ON CONFLICT DO UPDATE for a versioned table. Where a new row overlaps a
-// stored version of its key, SET is applied to the stored version. For the rest of its period, the
-// new row is written unchanged.
+// versionedConflict is the conflictHandler of a versioned table. With doUpdate, SET is applied to a
+// stored version where a new row of its key overlaps it. For the rest of its period, the new row is
+// written unchanged.
 type versionedConflict struct {
-	known versionRows // the stored versions, updated and clipped to the new row's period
+	action conflictAction
+	update *updatePlan // for doUpdate: the stored versions, updated and clipped to the new row's period
 	// excluded are the conflicting new rows of the current execution.
 	excluded *column.Batch
 }
 
-func prepareVersionedConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*versionedConflict, error) {
+func (s versionedStrategy) prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, ins *insertPlan, n *pg.InsertStmt) (conflictHandler, error) {
+	if ins.action == noConflictAction {
+		return rejectDuplicates{}, nil
+	}
+	x, t, to, c := &versionedConflict{action: ins.action}, s.table, n.Relation, n.OnConflictClause
+	if x.action != doUpdate {
+		return x, nil
+	}
 	if _, err := ResolveTarget(ctx, env, p, to, access.Update, c.TargetList); err != nil {
 		return nil, err
 	}
-	values, err := strategyOf(t).assignments(p.Parsed, c.TargetList)
+	x.update = &updatePlan{verb: "UPDATE", table: t, extra: excludedRows(t, &x.excluded)}
+	values, err := x.update.assign(p.Parsed, c.TargetList)
 	if err != nil {
 		return nil, err
 	}
-	x, name, by := &versionedConflict{}, syntax.AliasOrName(to), conflictKeyOf(t)
-	x.known.extra = excludedRows(t, &x.excluded)
+	name, by := syntax.AliasOrName(to), conflictKeyOf(t)
 	var where []*pg.Node
 	for _, k := range by.key {
 		where = append(where, sql.Equal(syntax.InternalColumn(name, k), syntax.InternalColumn(excluded, k)))
@@ -212,24 +206,78 @@ func prepareVersionedConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepar
 		where = append(where, sql.Op(from[0], "<", end[1]), sql.Op(end[0], ">", from[1]))
 		values[t.Schema.Index(by.from)], values[t.Schema.Index(by.to)] = sql.Greatest(from...), sql.Least(end...)
 	}
-	if c.WhereClause != nil {
-		where = append(where, c.WhereClause)
-	}
-	sel := fromExcluded(where)
-	sel.FromClause = append(sel.FromClause, &pg.Node{Node: &pg.Node_RangeVar{RangeVar: to}})
-	if err := x.known.plan(ctx, env, p, t, name, sel, values, p.ParamTypes); err != nil {
+	sel := fromExcluded(append(where, c.WhereClause))
+	sel.FromClause = append(sel.FromClause, sql.From(to)...)
+	if err := x.update.plan(ctx, env, p, name, sel, values, p.ParamTypes); err != nil {
 		return nil, err
 	}
-	for i, t := range x.known.rows.query.ParamTypes {
+	for i, t := range x.update.query.ParamTypes {
 		setParam(&p.ParamTypes, i+1, t)
 	}
-	x.known.rows.rules, err = constraint.RulesOf(ctx, env, t)
-	return x, err
+	return x, nil
+}
+
+func (x *versionedConflict) begin(r *stmt.Execution, k *tableWriter) {
+	k.setBase()
+	if x.action == rejectOverlaps {
+		k.retained = emptyRows(k.table)
+		k.collectKeys(r, nil)
+	} else { // the collector only accounts for the memory of the buffered rows
+		k.keys, k.bufferOnly = constraint.NewKeyCollector(k.table, r.FnCtx.Memory), true
+	}
+}
+
+func (x *versionedConflict) resolve(r *stmt.Execution, k *tableWriter, params []column.Value) (_ int, err error) {
+	if x.action == rejectOverlaps {
+		err = checkNoOverlap(k.env, r, k.table, k.retained)
+	} else {
+		err = x.applyAction(k.env, r, k, params)
+	}
+	return int(k.n), err
+}
+
+// applyAction decides which of the rows that k has buffered are written.
+func (x *versionedConflict) applyAction(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) error {
+	rows := k.rows
+	k.keys.Release()
+	k.rows, k.keys, k.bufferOnly = nil, nil, false
+	if rows == nil {
+		return nil
+	}
+	overlaps := make([]spans, rows.N)
+	err := eachConflict(env, r, k.table, rows, x.action == skipUnchanged, nil, func(b *column.Batch) error {
+		for i := range b.N {
+			overlaps[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if x.action == doUpdate {
+		return x.write(r, k, rows, overlaps, params)
+	}
+	earlier := newPeriodIndex(k.table, rows)
+	fresh := rows.Where(func(i int) bool {
+		from, to := earlier.of(i)
+		out := len(overlaps[i]) > 0 || earlier.overlaps(i)
+		if x.action == skipUnchanged {
+			out = overlaps[i].cover(from, to) && !earlier.overlaps(i)
+		}
+		if !out {
+			earlier.add(i)
+		}
+		return !out
+	})
+	if fresh.N == 0 {
+		return nil
+	}
+	return k.add(fresh)
 }
 
 // write writes the result of the conflict action to k. overlaps[i] are the periods in which row i
 // conflicts.
-func (x *versionedConflict) write(env *stmt.Env, r *stmt.Execution, k *tableWriter, rows *column.Batch, overlaps []spans, params []column.Value) error {
+func (x *versionedConflict) write(r *stmt.Execution, k *tableWriter, rows *column.Batch, overlaps []spans, params []column.Value) error {
 	times := newPeriodIndex(k.table, rows)
 	for i := range rows.N {
 		if times.overlaps(i) {
@@ -240,7 +288,7 @@ func (x *versionedConflict) write(env *stmt.Env, r *stmt.Execution, k *tableWrit
 	x.excluded = rows.Where(func(i int) bool { return len(overlaps[i]) > 0 })
 	defer func() { x.excluded = nil }()
 	if x.excluded.N > 0 {
-		if err := x.known.rows.writeQuery(env, r, k, params); err != nil {
+		if _, err := x.update.collect(r, strategyOf(k.table).newApplier(r, k), k, params, nil); err != nil {
 			return err
 		}
 	}

@@ -261,15 +261,15 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 		set = append(set, sql.As(to, c))
 	}
 	query := sql.Select{From: sql.From(stmt.VirtualRef(v.Name)), Where: where}.Node()
-	x := &updatePlan{verb: "UPDATE", extra: v, except: deleted}
+	x, verb := &updatePlan{extra: v, except: deleted}, "UPDATE"
 	if action == cascade && next == nil {
-		x.verb, set = "DELETE", nil
+		verb, set = "DELETE", nil
 	}
 	old := r.Runner
 	defer func() { r.Runner = old }()
 	r.Runner = env.OpenRunnerAt(r, false, "", nil) // the query's snapshot must be newer than the row counts
 	own := &stmt.Prepared{Parsed: syntax.Unguarded(b.Statement(query)), CatalogVersion: env.Txn.CatalogVersion()}
-	if err := x.prepare(r.Ctx, env, own, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil); err != nil {
+	if err := x.prepare(r.Ctx, env, own, updateClauses{verb, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil}); err != nil {
 		return err
 	}
 	err = x.once(env, r, nil)

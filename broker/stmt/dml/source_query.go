@@ -78,3 +78,8 @@ func (ins *insertPlan) sources() []int {
 	}
 	return ins.from
 }
+
+// selectPosition returns the outputs _segment and _row of the table with the given alias.
+func selectPosition(name string) []*pg.Node {
+	return []*pg.Node{syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row"))}
+}

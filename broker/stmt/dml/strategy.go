@@ -6,68 +6,72 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// strategy plans changes to the existing rows of one model of table. Every strategy produces a
-// query for the affected rows (planSource), whose output goes to a tableWriter. They differ in the
-// rows that the query computes, and in how old rows are retired.
+// strategy is what differs between table models when SQL changes stored rows. UPDATE, DELETE, ON
+// CONFLICT DO UPDATE and MERGE all run a query for the affected rows and pass its output to a
+// tableWriter. The strategy decides which values the query computes and how old rows are retired.
 type strategy interface {
-	// prepareUpdate plans an UPDATE or DELETE and sets p.Statement.
-	prepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) error
-	// assignments validates a SET list and returns the expressions of a new row version by field, with
-	// nil for unchanged fields. It returns nil if the table has no row versions.
+	// checkWritable fails if the session's settings forbid a write that depends on stored rows.
+	checkWritable(tx *txn.Txn, verb string) error
+	// checkUpdate rejects the clauses of an UPDATE or DELETE that the model does not support.
+	checkUpdate(parsed *sql.Statement, u updateClauses) error
+	// assignments validates a SET list and returns the expressions of the new row by field, with nil
+	// for the stored value.
 	assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error)
-	// tombstone describes the row version that deletes a row, or returns nil if the table has none.
-	tombstone() (*tombstone, error)
+	// tombstone is like assignments for the row that is appended, with op, to delete a row. values is
+	// nil if the model deletes rows by position.
+	tombstone() (values []*pg.Node, op schema.Op, err error)
+	// prepareConflict plans what an INSERT does with rows whose key is already stored.
+	prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, ins *insertPlan, n *pg.InsertStmt) (conflictHandler, error)
+	// newApplier returns the applier for one attempt of a statement that writes to k.
+	newApplier(r *stmt.Execution, k *tableWriter) applier
 }
 
-// tombstone is a copy of a row that is written with op after the assignments in set.
-type tombstone struct {
-	set []*pg.Node
-	op  schema.Op
+// applier applies the changes of one attempt of a statement. The caller calls begin, passes the
+// rows, calls validate and commit, and always calls close. ON CONFLICT DO UPDATE calls only retire,
+// because the enclosing INSERT validates and commits.
+type applier interface {
+	// begin starts conflict detection, so it must precede the statement's query. set lists the columns
+	// that an UPDATE changes.
+	begin(verb string, set []string)
+	// retire takes a batch from the query of x, and returns the rows that x must change.
+	retire(x *updatePlan, found *column.Batch) *column.Batch
+	// retireMatched takes a batch from the query of m, with the result of clausesOf. Either it or
+	// writeMerged returns errMergedTwice if a row is changed again.
+	retireMatched(m *mergePlan, found *column.Batch, clause []int) error
+	// writeMerged writes the table rows that a WHEN clause has built.
+	writeMerged(c mergeClause, rows *column.Batch) error
+	// validate enforces the constraints that span rows.
+	validate() error
+	// commit commits the changes, or adds them to the open transaction.
+	commit() error
+	close()
+}
+
+// conflictHandler deals with inserted rows whose key is already stored.
+type conflictHandler interface {
+	// begin sets up k before it receives rows.
+	begin(r *stmt.Execution, k *tableWriter)
+	// resolve rejects, skips or applies the conflicting rows. It returns how many leading rows of k
+	// RETURNING reports as inserted.
+	resolve(r *stmt.Execution, k *tableWriter, params []column.Value) (inserted int, err error)
 }
 
 func strategyOf(t *schema.Table) strategy {
 	switch {
 	case t.Temporal() != nil:
-		return temporalStrategy{t}
+		return temporalStrategy{versionedStrategy{t}}
 	case t.Config.Replaces():
-		return upsertStrategy{t}
+		return upsertStrategy{versionedStrategy{t}}
 	}
-	return bitmapStrategy{}
+	return bitmapStrategy{t}
 }
 
 // isVersioned reports whether SQL modifies a table by appending row versions instead of using
 // delete bitmaps. That is true of temporal tables and of upsert tables with a stream.
 func isVersioned(t *schema.Table) bool { return t.Temporal() != nil || t.Config.Replaces() }
-
-// updateClauses are the parts of an UPDATE or DELETE.
-type updateClauses struct {
-	verb           string
-	target         *pg.RangeVar
-	sel            *pg.SelectStmt // WITH, WHERE and the additional tables; planning completes it
-	set, returning []*pg.Node
-}
-
-// PrepareDelete prepares DELETE.
-func PrepareDelete(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.DeleteStmt) error {
-	t, err := ResolveTarget(ctx, env, p, n.Relation, access.Delete, nil)
-	if err != nil {
-		return err
-	}
-	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.UsingClause}
-	return strategyOf(t).prepareUpdate(ctx, env, p, updateClauses{"DELETE", n.Relation, sel, nil, n.ReturningClause.GetExprs()})
-}
-
-// PrepareUpdate prepares UPDATE.
-func PrepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.UpdateStmt) error {
-	t, err := ResolveTarget(ctx, env, p, n.Relation, access.Update, n.TargetList)
-	if err != nil {
-		return err
-	}
-	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.FromClause}
-	return strategyOf(t).prepareUpdate(ctx, env, p, updateClauses{"UPDATE", n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs()})
-}

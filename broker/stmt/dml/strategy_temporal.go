@@ -2,85 +2,76 @@ package dml
 
 import (
 	"context"
+	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // temporalStrategy appends versions that override the old ones in their valid time.
-type temporalStrategy struct{ table *schema.Table }
+type temporalStrategy struct{ versionedStrategy }
 
-func (temporalStrategy) tombstone() (*tombstone, error) { return &tombstone{op: schema.OpDelete}, nil }
+func (s temporalStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
+	return make([]*pg.Node, len(s.table.Schema.Fields)), schema.OpDelete, nil
+}
 
-func (s temporalStrategy) prepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) error {
-	t, r, verb := s.table, u.target, u.verb
-	times, valid := p.Parsed.TimesOf(int(r.Location)), t.Temporal()
-	if times != nil && (!times.Portion || times.System != nil) {
-		return sqlerr.New(sqlerr.SyntaxError, "the only time clause allowed in %s is FOR PORTION OF VALID_TIME", verb).At(times.At).WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
+func (temporalStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) error {
+	if times := parsed.TimesOf(int(u.target.Location)); times != nil && (!times.Portion || times.System != nil) {
+		return sqlerr.New(sqlerr.SyntaxError, "the only time clause allowed in %s is FOR PORTION OF VALID_TIME", u.verb).At(times.At).WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
 	}
-	values, err := s.assignments(p.Parsed, u.set)
-	if err != nil {
-		return err
-	}
-	name := syntax.AliasOrName(r)
-	x, old := &versionedUpdate{verb: verb, table: t}, make([]*pg.Node, len(values))
-	if times != nil {
-		x.cut(times.Valid, name, values, old)
-	}
-	if verb == "DELETE" {
-		if x.pieces.op = schema.OpDelete; valid.Forward && times != nil {
-			x.pieces.op = schema.OpClose
-		}
-	}
-	written := &pg.RangeVar{Schemaname: r.Schemaname, Relname: r.Relname, Alias: r.Alias, Inh: true, Location: -1} // without FOR PORTION OF
-	if err := x.prepare(ctx, env, p, u, values, written); err != nil {
-		return err
-	}
-	if times == nil || !valid.Forward {
-		return nil
-	}
-	resume := &pg.SelectStmt{WithClause: u.sel.WithClause, FromClause: u.sel.FromClause, WhereClause: u.sel.WhereClause}
-	resume.WhereClause = sql.And(resume.WhereClause, sql.Op(syntax.InternalColumn(name, "_valid_to"), ">", times.Valid.To.Node))
-	return x.resumed.plan(ctx, env, p, t, name, resume, old, p.ParamTypes)
+	return nil
 }
 
 func (s temporalStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error) {
-	t := s.table
-	values, valid := make([]*pg.Node, len(t.Schema.Fields)), t.Temporal()
-	if len(set) == 0 {
-		return values, nil
-	}
-	cols, err := syntax.ColumnsOf(parsed, t, set)
-	if err != nil {
-		return nil, err
-	}
-	for i, c := range cols {
-		if f := t.Schema.Fields[c].Name; valid.InKey(f) || f == valid.ValidFrom || f == valid.ValidTo {
-			return nil, sqlerr.Unsupported("UPDATE of key or valid time column " + f).At(int(set[i].GetResTarget().GetLocation())).
+	fields, valid := s.table.Schema.Fields, s.table.Temporal()
+	return s.assign(parsed, set, make([]*pg.Node, len(fields)), func(c, at int) error {
+		if f := fields[c].Name; valid.InKey(f) || f == valid.ValidFrom || f == valid.ValidTo {
+			return sqlerr.Unsupported("UPDATE of key or valid time column " + f).At(at).
 				WithHint("Delete the row and write a new one with PUT INTO instead.")
 		}
-		if values[c], err = assigned(set[i].GetResTarget().GetVal()); err != nil {
-			return nil, err
-		}
-		if err := checkAssignable(&t.Schema.Fields[c], values[c]); err != nil {
-			return nil, err
-		}
-	}
-	return values, nil
+		return nil
+	})
 }
 
-// cut clips the new versions to FOR PORTION OF, and starts the resumed rows at its end.
-func (x *versionedUpdate) cut(c *sql.TimeClause, name string, values, resumed []*pg.Node) {
+// clip limits the new versions, which have the given values, to the period of FOR PORTION OF. name
+// is the table's alias.
+func (x *updatePlan) clip(period *sql.TimeClause, name string, values []*pg.Node) {
 	valid := x.table.Temporal()
-	from := x.table.Schema.Index(valid.ValidFrom)
-	values[from] = sql.Greatest(syntax.InternalColumn(name, valid.ValidFrom), c.From.Node)
-	resumed[from] = c.To.Node
+	values[x.table.Schema.Index(valid.ValidFrom)] = sql.Greatest(syntax.InternalColumn(name, valid.ValidFrom), period.From.Node)
 	if !valid.Forward {
-		values[x.table.Schema.Index(valid.ValidTo)] = sql.Least(syntax.InternalColumn(name, valid.ValidTo), c.To.Node)
+		values[x.table.Schema.Index(valid.ValidTo)] = sql.Least(syntax.InternalColumn(name, valid.ValidTo), period.To.Node)
+	} else if x.op == schema.OpDelete {
+		x.op = schema.OpClose
 	}
+}
+
+// planResumed plans x.resumed if the table needs it. found is the query of x.
+func (x *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Prepared, period *sql.TimeClause, name string, found *pg.SelectStmt) (err error) {
+	valid := x.table.Temporal()
+	if !valid.Forward {
+		return nil
+	}
+	sel := &pg.SelectStmt{WithClause: found.WithClause, FromClause: found.FromClause}
+	sel.WhereClause = sql.And(found.WhereClause, sql.Op(syntax.InternalColumn(name, "_valid_to"), ">", period.To.Node))
+	values, types := make([]*pg.Node, len(x.table.Schema.Fields)), slices.Clone(p.ParamTypes)
+	values[x.table.Schema.Index(valid.ValidFrom)] = period.To.Node
+	x.resumed = selectRow(x.table, name, sel, values)
+	x.resumed.placeOutputs(sel, 0, &types)
+	x.resumed.query, err = planSource(ctx, env, p, sel, types, nil, x.resumed)
+	return err
+}
+
+// writeResumed appends the rows of x.resumed after the rows that k has received.
+func (x *updatePlan) writeResumed(r *stmt.Execution, k *tableWriter, params []column.Value) error {
+	if err := k.flush(); err != nil { // k.op applies to a whole block
+		return err
+	}
+	k.op, k.retained = schema.OpPut, nil
+	return x.resumed.writeQuery(k.env, r, k, params)
 }

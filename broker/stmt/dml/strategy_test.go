@@ -17,8 +17,8 @@ func TestVersionedUpdateOfIdentityColumn(t *testing.T) {
 			t.Fatal(err)
 		}
 		set := list[0].Node.GetUpdateStmt().TargetList
-		_, upsertErr := upsertStrategy{table: table}.assignments(&list[0], set)
-		_, temporalErr := temporalStrategy{table: table}.assignments(&list[0], set)
+		_, upsertErr := upsertStrategy{versionedStrategy{table}}.assignments(&list[0], set)
+		_, temporalErr := temporalStrategy{versionedStrategy{table}}.assignments(&list[0], set)
 		for kind, err := range map[string]error{"upsert": upsertErr, "temporal": temporalErr} {
 			if (err == nil) != valid || err != nil && sqlerr.Code(err) != sqlerr.GeneratedAlways {
 				t.Errorf("%s table, SET id = %s: error %v", kind, value, err)

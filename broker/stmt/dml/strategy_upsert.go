@@ -1,13 +1,10 @@
 package dml
 
 import (
-	"context"
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/broker/internal/syntax"
-	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -20,86 +17,56 @@ import (
 // concurrent stream updates to other columns survive.
 
 // upsertStrategy appends rows that supersede those with the same primary key.
-type upsertStrategy struct{ table *schema.Table }
+type upsertStrategy struct{ versionedStrategy }
 
-func (s upsertStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error) {
-	return upsertAssignments(parsed, "UPDATE", s.table, set)
-}
-
-func (s upsertStrategy) tombstone() (*tombstone, error) {
-	i, err := tombstoneColumn(s.table)
-	if err != nil {
-		return nil, err
-	}
-	mark := &pg.ResTarget{Name: s.table.Schema.Fields[i].Name, Val: sql.True(), Location: -1}
-	return &tombstone{set: []*pg.Node{{Node: &pg.Node_ResTarget{ResTarget: mark}}}}, nil
-}
-
-func (s upsertStrategy) prepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) error {
-	t, verb := s.table, u.verb
-	if err := rejectSnapshotTarget(p.Parsed, u.target, verb); err != nil {
+func (s upsertStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) error {
+	if err := rejectSnapshotTarget(parsed, u.target, u.verb); err != nil {
 		return err
 	}
-	if t.Config.Upsert.Partial && len(u.returning) > 0 {
-		return sqlerr.Unsupported(verb + " with RETURNING on a partial upsert table").WithHint("Partial rows are merged after they are written. Use SELECT to read the merged rows.")
+	if s.table.Config.Upsert.Partial && len(u.returning) > 0 {
+		return sqlerr.Unsupported(u.verb + " with RETURNING on a partial upsert table").WithHint("Partial rows are merged after they are written. Use SELECT to read the merged rows.")
 	}
-	values, err := upsertAssignments(p.Parsed, verb, t, u.set)
-	if err != nil {
-		return err
-	}
-	x := &versionedUpdate{verb: verb, table: t}
-	return x.prepare(ctx, env, p, u, values, u.target)
+	return nil
 }
 
-// upsertAssignments returns, by field, the expressions that a DELETE or UPDATE writes. Nil means
-// the stored value.
-func upsertAssignments(parsed *sql.Statement, verb string, t *schema.Table, set []*pg.Node) ([]*pg.Node, error) {
+// unchanged returns, by field, the expressions of a row that changes nothing. Nil means the stored
+// value.
+func (s upsertStrategy) unchanged() []*pg.Node {
+	t := s.table
 	u, how, values := t.Config.Upsert, t.MergedBy(), make([]*pg.Node, len(t.Schema.Fields))
 	for i, by := range how { // in a partial upsert, NULL keeps the previous value
 		if by != "" && by != schema.ForceOverwrite && !t.Schema.Fields[i].NotNull && u.Partial {
 			values[i] = sql.Null()
 		}
 	}
-	if verb == "DELETE" {
-		deleted, err := tombstoneColumn(t)
-		if err != nil {
-			return nil, err
-		}
-		values[deleted] = sql.True()
-		return values, nil
-	}
-	cols, err := syntax.ColumnsOf(parsed, t, set)
-	if err != nil {
-		return nil, err
-	}
-	for i, c := range cols {
-		name, at := t.Schema.Fields[c].Name, int(set[i].GetResTarget().GetLocation())
-		switch {
-		case slices.Contains(t.Schema.PrimaryKey, name):
-			return nil, sqlerr.Unsupported("UPDATE of primary key column " + name + " of an upsert table").At(at).
-				WithHint("Delete the row and insert a new one instead.")
-		case u.Partial && how[c] != "" && how[c] != schema.Overwrite && how[c] != schema.ForceOverwrite:
-			return nil, sqlerr.Unsupported("UPDATE of column " + name + " with partial upsert strategy " + string(how[c])).At(at).
-				WithHint("Insert a row with the key and the value to merge instead.")
-		}
-		if values[c], err = assigned(set[i].GetResTarget().GetVal()); err != nil {
-			return nil, err
-		}
-		if err := checkAssignable(&t.Schema.Fields[c], values[c]); err != nil {
-			return nil, err
-		}
-	}
-	return values, nil
+	return values
 }
 
-// tombstoneColumn returns the index of the column that marks a key as deleted.
-func tombstoneColumn(t *schema.Table) (int, error) {
-	name := t.Config.Upsert.Deleted
+func (s upsertStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error) {
+	t := s.table
+	u, how := t.Config.Upsert, t.MergedBy()
+	return s.assign(parsed, set, s.unchanged(), func(c, at int) error {
+		switch name := t.Schema.Fields[c].Name; {
+		case slices.Contains(t.Schema.PrimaryKey, name):
+			return sqlerr.Unsupported("UPDATE of primary key column " + name + " of an upsert table").At(at).
+				WithHint("Delete the row and insert a new one instead.")
+		case u.Partial && how[c] != "" && how[c] != schema.Overwrite && how[c] != schema.ForceOverwrite:
+			return sqlerr.Unsupported("UPDATE of column " + name + " with partial upsert strategy " + string(how[c])).At(at).
+				WithHint("Insert a row with the key and the value to merge instead.")
+		}
+		return nil
+	})
+}
+
+func (s upsertStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
+	name := s.table.Config.Upsert.Deleted
 	if name == "" {
-		return 0, sqlerr.Unsupported("DELETE from a stream table without the deleted_by option").
+		return nil, 0, sqlerr.Unsupported("DELETE from a stream table without the deleted_by option").
 			WithHint("Use WITH (deleted_by = column) to name a BOOLEAN column that marks a key as deleted.")
 	}
-	return t.Schema.Index(name), nil
+	values := s.unchanged()
+	values[s.table.Schema.Index(name)] = sql.True()
+	return values, schema.OpPut, nil
 }
 
 // nullOmittedColumns replaces the defaults of omitted columns with NULL in a partial upsert stream
@@ -124,26 +91,4 @@ func checkMerge(t *schema.Table) error {
 		return sqlerr.Unsupported("MERGE into a partial upsert stream table").WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
 	}
 	return nil
-}
-
-// conflictKey defines which rows of a versioned table conflict: those with the same key and, in a
-// temporal table, overlapping valid time.
-type conflictKey struct {
-	key      []string
-	from, to string // columns of valid time, "" for none
-}
-
-func conflictKeyOf(t *schema.Table) conflictKey {
-	x := t.Temporal()
-	switch {
-	case x == nil:
-		return conflictKey{key: t.Schema.PrimaryKey}
-	case x.Forward:
-		return conflictKey{key: x.Key, from: x.ValidFrom}
-	}
-	return conflictKey{key: x.Key, from: x.ValidFrom, to: x.ValidTo}
-}
-
-func (x *conflictKey) has(column string) bool {
-	return slices.Contains(x.key, column) || column == x.from || column == x.to
 }

@@ -16,8 +16,7 @@ import (
 )
 
 // tableWriter receives the rows that one statement writes to one table. It stages one block in the
-// background while it fills the next. The caller calls finish or finishWithDeletes, and always
-// close.
+// background while it fills the next. The caller calls finish, and always close.
 type tableWriter struct {
 	env   *stmt.Env
 	temp  *txn.TempTable // working copy of a temporary table, or nil
@@ -41,6 +40,10 @@ type tableWriter struct {
 	keyWrites *pb.KeyWrites
 	// refs is nil if the table has no foreign keys.
 	refs *constraint.ForeignKeyChecker
+	// deleted are the stored rows that are deleted atomically with the write, or nil. catalogIndex is
+	// their txn.Change.CatalogIndex.
+	deleted      *txn.RowSet
+	catalogIndex uint64
 	// more are other changes that must commit with the rows.
 	more []txn.Change
 	// bufferOnly keeps all rows in memory, because a conflict action has yet to decide which are
@@ -242,8 +245,11 @@ func (k *tableWriter) awaitStaged() error {
 	return r.err
 }
 
-// finish adds the rows to the open transaction, or commits them.
+// finish adds the rows and the deletes to the open transaction, or commits them.
 func (k *tableWriter) finish() error {
+	if k.deleted != nil && k.deleted.N > 0 {
+		return k.finishWithDeletes()
+	}
 	if k.temp != nil {
 		err := k.stage()
 		if err == nil {
@@ -274,10 +280,21 @@ func (k *tableWriter) ownCommit() bool {
 	return k.hasBase || k.table.Temporal() != nil && !k.env.Txn.DefersCommit()
 }
 
-// checkKeys enforces unique and foreign keys. deleted, which may be nil, are rows that the statement
-// deletes and that therefore do not conflict.
-func (k *tableWriter) checkKeys(r *stmt.Execution, deleted *txn.RowSet) error {
-	claim, err := k.keys.Check(k.env, r, deleted)
+// setBase makes a commit to a temporal table conflict with any commit after the one that the
+// statement is about to read.
+func (k *tableWriter) setBase() {
+	k.hasBase, k.base = k.table.Temporal() != nil, k.env.Txn.BaseCommit()
+}
+
+// collectKeys makes k collect the unique and foreign keys of its rows for checkKeys. If set is not
+// nil, only keys with one of those columns are checked.
+func (k *tableWriter) collectKeys(r *stmt.Execution, set []string) {
+	k.keys, k.refs = constraint.NewKeyChecker(k.env, r, k.table, set), constraint.NewForeignKeyChecker(k.env, r, k.table, set)
+}
+
+// checkKeys enforces unique and foreign keys. The rows in k.deleted do not conflict.
+func (k *tableWriter) checkKeys(r *stmt.Execution) error {
+	claim, err := k.keys.Check(k.env, r, k.deleted)
 	if err != nil {
 		return err
 	}
@@ -308,20 +325,21 @@ func (k *tableWriter) takeChanges() []txn.Change {
 	return append(staged, k.more...)
 }
 
-// finishWithDeletes is like finish, and atomically deletes the rows in deleted, which may be nil.
-// known is txn.Change.CatalogIndex.
-func (k *tableWriter) finishWithDeletes(deleted *txn.RowSet, known uint64) error {
-	switch {
-	case deleted == nil || deleted.N == 0:
-		return k.finish()
-	case k.temp != nil:
-		return k.replaceTemporary(deleted)
+func (k *tableWriter) finishWithDeletes() error {
+	if k.temp != nil {
+		if err := k.stage(); err != nil {
+			return err
+		}
+		return k.env.Txn.DeleteTempRows(k.temp, k.deleted)
 	}
-	dead, err := deleted.Encode(k.env.Txn.Writes.Of(k.table.ID).Blocks)
+	dead, err := k.deleted.Encode(k.env.Txn.Writes.Of(k.table.ID).Blocks)
 	if err != nil {
 		return err
 	}
-	return k.replace(dead, known)
+	if err := k.flush(); err != nil {
+		return err
+	}
+	return k.env.Txn.Apply(k.ctx, append([]txn.Change{{Table: k.table.ID, Dead: dead, CatalogIndex: k.catalogIndex}}, k.takeChanges()...)...)
 }
 
 // close releases memory and discards the blocks that were not handed over.
@@ -335,20 +353,4 @@ func (k *tableWriter) close() {
 		k.env.Txn.Discard(k.staged)
 		k.staged = nil
 	}
-}
-
-// replace applies the deletes and the new rows atomically.
-func (k *tableWriter) replace(dead []*pb.DeadRows, known uint64) error {
-	if err := k.flush(); err != nil {
-		return err
-	}
-	return k.env.Txn.Apply(k.ctx, append([]txn.Change{{Table: k.table.ID, Dead: dead, CatalogIndex: known}}, k.takeChanges()...)...)
-}
-
-// replaceTemporary deletes rows from a temporary table and adds the rows that k has received.
-func (k *tableWriter) replaceTemporary(deleted *txn.RowSet) error {
-	if err := k.stage(); err != nil {
-		return err
-	}
-	return k.env.Txn.DeleteTempRows(k.temp, deleted)
 }

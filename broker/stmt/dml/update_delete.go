@@ -20,26 +20,41 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// bitmapStrategy marks old rows in delete bitmaps and appends their replacements.
-type bitmapStrategy struct{}
-
-func (bitmapStrategy) prepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) error {
-	return (&updatePlan{verb: u.verb}).prepare(ctx, env, p, u.target, u.sel, u.set, u.returning)
+// updateClauses are the parts of an UPDATE or DELETE.
+type updateClauses struct {
+	verb           string
+	target         *pg.RangeVar
+	sel            *pg.SelectStmt // WITH, WHERE and the additional tables; planning completes it
+	set, returning []*pg.Node
 }
 
-func (bitmapStrategy) assignments(*sql.Statement, []*pg.Node) ([]*pg.Node, error) { return nil, nil }
-func (bitmapStrategy) tombstone() (*tombstone, error)                             { return nil, nil }
+// PrepareDelete prepares DELETE.
+func PrepareDelete(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.DeleteStmt) error {
+	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.UsingClause}
+	return new(updatePlan).prepare(ctx, env, p, updateClauses{"DELETE", n.Relation, sel, nil, n.ReturningClause.GetExprs()})
+}
 
-// updatePlan is a prepared UPDATE or DELETE of a table with delete bitmaps. A query finds the rows
-// by segment and row number, and computes their replacements. The deletes and the new rows commit
-// atomically.
+// PrepareUpdate prepares UPDATE.
+func PrepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.UpdateStmt) error {
+	sel := &pg.SelectStmt{WithClause: n.WithClause, WhereClause: n.WhereClause, FromClause: n.FromClause}
+	return new(updatePlan).prepare(ctx, env, p, updateClauses{"UPDATE", n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs()})
+}
+
+// updatePlan is a prepared UPDATE or DELETE of a table of any model. It also serves ON CONFLICT DO
+// UPDATE and referential actions. A query finds the rows and computes their replacements. Retiring
+// the old rows and writing the new ones commit atomically.
 type updatePlan struct {
 	verb  string // DELETE or UPDATE
 	table *schema.Table
 	query *stmt.Prepared
-	// rows builds table rows from the query's output: the new rows of an UPDATE, or the old rows of
-	// a DELETE with RETURNING. Otherwise it is nil.
-	rows      *insertPlan
+	// rows builds table rows from the query's output: the new rows of an UPDATE, or the tombstones of
+	// a DELETE. It is nil for a DELETE by position, unless RETURNING needs the old rows.
+	rows       *insertPlan
+	returnOnly bool      // the rows are only for RETURNING, and are not written
+	op         schema.Op // operation of the rows in a temporal table
+	// resumed restores the old values at the end of FOR PORTION OF in a FORWARD table, whose rows
+	// have no end of their own. Otherwise it is nil.
+	resumed   *insertPlan
 	returning *returning
 	set       []string      // the columns that an UPDATE sets
 	extra     *plan.Virtual // an additional relation in scope, such as EXCLUDED, or nil
@@ -53,56 +68,59 @@ type updatePlan struct {
 // maxConflictAttempts bounds the attempts of an autocommit statement that loses write conflicts.
 const maxConflictAttempts = 10
 
-// prepare plans the statement. sel has its WHERE clause and additional tables, and set its
-// assignments.
-func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) (err error) {
-	if err := rejectSnapshotTarget(p.Parsed, r, x.verb); err != nil {
+// prepare plans the statement and sets p.Statement.
+func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) (err error) {
+	x.verb, x.catalogIndex = u.verb, env.Txn.CatalogIndex()
+	need, _ := access.Named(u.verb)
+	if x.table, err = ResolveTarget(ctx, env, p, u.target, need, u.set); err != nil {
 		return err
 	}
-	x.catalogIndex = env.Txn.CatalogIndex()
-	need, _ := access.Named(x.verb)
-	if x.table, err = ResolveTarget(ctx, env, p, r, need, set); err != nil {
+	if err := strategyOf(x.table).checkUpdate(p.Parsed, u); err != nil {
 		return err
 	}
-	sel.FromClause = append(sql.From(r), sel.FromClause...)
-	name := syntax.AliasOrName(r)
-	if x.verb == "UPDATE" || len(returning) > 0 {
-		if err := x.assign(p, name, sel, set); err != nil {
-			return err
+	values, err := x.assign(p.Parsed, u.set)
+	if err != nil {
+		return err
+	}
+	if values == nil && len(u.returning) > 0 {
+		values, x.returnOnly = make([]*pg.Node, len(x.table.Schema.Fields)), true
+	}
+	name, written := syntax.AliasOrName(u.target), u.target
+	var portion *sql.Times
+	if x.table.Temporal() != nil {
+		if portion = p.Parsed.TimesOf(int(u.target.Location)); portion != nil {
+			x.clip(portion.Valid, name, values)
 		}
-		if x.verb == "UPDATE" {
-			if x.rows.rules, err = constraint.RulesWithPolicies(ctx, env, p, x.table, access.Update); err != nil {
-				return err
-			}
-		}
+		written = sql.Table(u.target.Schemaname, u.target.Relname, u.target.Alias.GetAliasname()) // without FOR PORTION OF
 	}
-	if err := x.plan(ctx, env, p, name, sel); err != nil {
+	u.sel.FromClause = append(sql.From(u.target), u.sel.FromClause...)
+	if err := x.plan(ctx, env, p, name, u.sel, values, p.DeclaredTypes); err != nil {
 		return err
 	}
-	p.Statement = x
-	if len(returning) > 0 {
-		x.returning, err = prepareReturning(ctx, env, p, x.table, r, returning)
+	p.ParamTypes, p.Statement = x.query.ParamTypes, x
+	if len(u.returning) > 0 {
+		x.returning, err = prepareReturning(ctx, env, p, x.table, written, u.returning)
+	}
+	if err == nil && portion != nil {
+		err = x.planResumed(ctx, env, p, portion.Valid, name, u.sel)
 	}
 	return err
 }
 
-// assign adds an output to sel for each column: its SET expression or its current value.
-func (x *updatePlan) assign(p *stmt.Prepared, name string, sel *pg.SelectStmt, set []*pg.Node) error {
-	cols := []int{}
-	if len(set) > 0 {
-		var err error
-		if cols, err = syntax.ColumnsOf(p.Parsed, x.table, set); err != nil {
-			return err
-		}
+// assign returns the strategy's tombstone for a DELETE, or its assignments for an UPDATE. It sets
+// x.op or x.set accordingly.
+func (x *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*pg.Node, err error) {
+	if x.verb == "DELETE" {
+		values, x.op, err = strategyOf(x.table).tombstone()
+		return values, err
 	}
-	values := make([]*pg.Node, len(x.table.Schema.Fields))
-	for i, c := range cols {
-		x.set = append(x.set, x.table.Schema.Fields[c].Name)
-		v, err := assigned(set[i].GetResTarget().GetVal())
-		if err != nil {
-			return err
+	if values, err = strategyOf(x.table).assignments(parsed, set); err != nil {
+		return nil, err
+	}
+	for i, v := range values {
+		if v != nil {
+			x.set = append(x.set, x.table.Schema.Fields[i].Name)
 		}
-		values[c] = v
 	}
 	for i := range x.table.Schema.Fields { // generated columns change with their inputs
 		f := &x.table.Schema.Fields[i]
@@ -110,12 +128,15 @@ func (x *updatePlan) assign(p *stmt.Prepared, name string, sel *pg.SelectStmt, s
 			x.set = append(x.set, f.Name)
 		}
 	}
+	return values, nil
+}
+
+func checkAllAssignable(t *schema.Table, values []*pg.Node) error {
 	for i, v := range values {
-		if err := checkAssignable(&x.table.Schema.Fields[i], v); err != nil {
+		if err := checkAssignable(&t.Schema.Fields[i], v); err != nil {
 			return err
 		}
 	}
-	x.rows = selectRow(x.table, name, sel, values)
 	return nil
 }
 
@@ -149,25 +170,35 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 	return row.Args[m.Colno-1], nil
 }
 
-// plan prepends _segment and _row to the outputs of sel, and plans it.
-func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt) error {
-	types := append([]schema.Type(nil), p.DeclaredTypes...)
-	if x.rows != nil {
-		x.rows.placeOutputs(sel, 2, &types)
+// plan adds the outputs to sel and plans it as x.query. values are the result of assign, and given
+// are the known parameter types. With delete bitmaps, the row's position precedes the values, and
+// the keys that foreign keys reference follow them.
+func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) (err error) {
+	var position []*pg.Node
+	if !isVersioned(x.table) {
+		position = selectPosition(name)
 	}
-	x.selectReferencedKeys(env, name, sel)
-	sel.TargetList = append([]*pg.Node{syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row"))}, sel.TargetList...)
-	q, err := planSource(ctx, env, p, sel, types, x.extra, x.rows)
-	if err != nil {
-		return err
+	types := slices.Clone(given)
+	if values != nil {
+		x.rows = selectRow(x.table, name, sel, values)
+		x.rows.placeOutputs(sel, len(position), &types)
 	}
-	x.query, p.ParamTypes = q, q.ParamTypes
-	return nil
+	if x.verb == "UPDATE" {
+		if x.rows.rules, err = constraint.RulesWithPolicies(ctx, env, p, x.table, access.Update); err != nil {
+			return err
+		}
+	}
+	if position != nil {
+		x.selectReferencedKeys(env, name, sel)
+		sel.TargetList = append(position, sel.TargetList...)
+	}
+	x.query, err = planSource(ctx, env, p, sel, types, x.extra, x.rows)
+	return err
 }
 
 // Execute implements stmt.Statement.
 func (x *updatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
-	if err := env.Txn.CheckNoSnapshot(x.verb); err != nil {
+	if err := strategyOf(x.table).checkWritable(env.Txn, x.verb); err != nil {
 		return err
 	}
 	env.BeginWithRunner(ctx, r, p.Text(), false)
@@ -182,22 +213,21 @@ func (x *updatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Executi
 
 func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
 	k := newTableWriter(r.Ctx, env, x.table)
-	defer k.close()
+	a := strategyOf(x.table).newApplier(r, k)
+	defer a.close()
 	if x.returning != nil {
 		k.retained = emptyRows(x.table)
 	}
-	if x.verb == "UPDATE" {
-		k.keys, k.refs = constraint.NewKeyChecker(env, r, x.table, x.set), constraint.NewForeignKeyChecker(env, r, x.table, x.set)
-	}
+	a.begin(x.verb, x.set)
 	frees := x.newFreed(env)
-	deleted, err := x.collect(env, r, k, params, frees)
+	n, err := x.collect(r, a, k, params, frees)
 	if err == nil {
-		err = k.checkKeys(r, deleted)
+		err = a.validate()
 	}
 	if err != nil {
 		return err
 	}
-	changes, err := frees.enforce(env, r, x, deleted, k.keys)
+	changes, err := frees.enforce(env, r, x, k.deleted, k.keys)
 	if err != nil {
 		return err
 	}
@@ -207,51 +237,41 @@ func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Valu
 			return err
 		}
 	}
-	if deleted.N > 0 {
-		if err = k.finishWithDeletes(deleted, x.catalogIndex); err == nil {
+	if x.resumed != nil {
+		if err := x.writeResumed(r, k, params); err != nil {
+			return err
+		}
+	}
+	if n > 0 || k.n > 0 {
+		if err = a.commit(); err == nil {
 			err = frees.runDeferred()
 		}
 	}
-	r.Tag = x.verb + " " + strconv.FormatInt(deleted.N, 10)
+	r.Tag = x.verb + " " + strconv.FormatInt(n, 10)
 	return err
 }
 
-// collect runs the query, writes the new rows to k, and returns the rows to delete.
-func (x *updatePlan) collect(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value, frees *freedKeys) (*txn.RowSet, error) {
-	rows, err := env.Query(r, x.query, params)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	deleted := &txn.RowSet{}
-	for {
-		b, err := rows.Next()
-		if err != nil || b == nil {
-			return deleted, err
-		}
-		if x.except != nil {
-			b = b.Where(func(i int) bool { return !x.except.Has(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
-		}
-		b = env.Txn.View.ClaimRows(x.table, b)
-		if x.over != nil {
-			b = x.over(b)
-		}
-		b = deleted.Add(b)
+// collect runs the query, retires the old rows with a, and writes the new rows to k. It returns the
+// number of affected rows.
+func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, params []column.Value, frees *freedKeys) (n int64, err error) {
+	k.op, k.catalogIndex = x.op, x.catalogIndex
+	err = k.env.ForEachBatch(r, x.query, params[:min(len(params), len(x.query.ParamTypes))], func(b *column.Batch) error {
+		b = a.retire(x, b)
+		n += int64(b.N)
 		frees.add(b)
 		if b.N == 0 || x.rows == nil {
-			continue
+			return nil
 		}
 		out, err := x.rows.buildRows(r.FnCtx, b)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if x.verb == "DELETE" {
+		if x.returnOnly {
 			k.retained.Extend(out)
-			continue
+			return nil
 		}
 		frees.addNew(x.table, out)
-		if err := k.add(out); err != nil {
-			return nil, err
-		}
-	}
+		return k.add(out)
+	})
+	return n, err
 }

@@ -232,12 +232,8 @@ func (env *Env) firstRowOf(r *Execution, q *Prepared) (*column.Batch, error) {
 
 // Evaluate computes expressions of a statement that refer to no rows.
 func (env *Env) Evaluate(ctx context.Context, parsed *sql.Statement, exprs []*pg.Node) ([]column.Value, error) {
-	sel := &pg.SelectStmt{}
-	for _, e := range exprs {
-		sel.TargetList = append(sel.TargetList, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: e}}})
-	}
 	alone := *parsed
-	alone.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	alone.Node = sql.Select{Columns: exprs}.Node()
 	q, err := env.Plan(ctx, &alone, nil, true)
 	if err != nil {
 		return nil, err

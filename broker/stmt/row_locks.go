@@ -126,7 +126,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		more = nil // the planner rejects these forms
 	}
 	next := *parsed
-	next.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
+	next.Node = sql.SelectNode(own)
 	h.parsed = &next
 	if p.Query, err = env.Plan(ctx, h.parsed, p.DeclaredTypes, env.Settings.Parsed().KeepSubqueries); err != nil {
 		if sqlerr.Code(err) == sqlerr.GroupingError && len(more) > 0 {

@@ -97,6 +97,8 @@ func (b *Builder) PrintedStatement(root *pg.Node) (*Statement, error) {
 
 // Select describes a query. Only the clauses that are set appear in it.
 type Select struct {
+	// With lists results of CTE.
+	With []*pg.Node
 	// Columns are expressions, or results of As.
 	Columns []*pg.Node
 	From    []*pg.Node
@@ -113,7 +115,10 @@ type Select struct {
 func (q Select) Node() *pg.Node {
 	sel := &pg.SelectStmt{
 		FromClause: q.From, WhereClause: And(q.Where...), GroupClause: q.GroupBy, HavingClause: q.Having,
-		LimitCount: q.Limit, LimitOption: pg.LimitOption_LIMIT_OPTION_DEFAULT, Op: pg.SetOperation_SETOP_NONE,
+		SortClause: ascending(q.OrderBy), LimitCount: q.Limit, LimitOption: pg.LimitOption_LIMIT_OPTION_DEFAULT, Op: pg.SetOperation_SETOP_NONE,
+	}
+	if q.With != nil {
+		sel.WithClause = &pg.WithClause{Ctes: q.With, Location: noLocation}
 	}
 	if q.Limit != nil {
 		sel.LimitOption = pg.LimitOption_LIMIT_OPTION_COUNT
@@ -124,16 +129,43 @@ func (q Select) Node() *pg.Node {
 		}
 		sel.TargetList = append(sel.TargetList, c)
 	}
-	for _, key := range q.OrderBy {
-		by := &pg.SortBy{Node: key, SortbyDir: pg.SortByDir_SORTBY_DEFAULT, SortbyNulls: pg.SortByNulls_SORTBY_NULLS_DEFAULT, Location: noLocation}
-		sel.SortClause = append(sel.SortClause, &pg.Node{Node: &pg.Node_SortBy{SortBy: by}})
-	}
+	return SelectNode(sel)
+}
+
+// SelectNode wraps a query in a node.
+func SelectNode(sel *pg.SelectStmt) *pg.Node {
 	return &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
 }
 
+func ascending(keys []*pg.Node) (order []*pg.Node) {
+	for _, key := range keys {
+		by := &pg.SortBy{Node: key, SortbyDir: pg.SortByDir_SORTBY_DEFAULT, SortbyNulls: pg.SortByNulls_SORTBY_NULLS_DEFAULT, Location: noLocation}
+		order = append(order, &pg.Node{Node: &pg.Node_SortBy{SortBy: by}})
+	}
+	return order
+}
+
+// CTE returns an item of WITH.
+func CTE(name string, query *pg.Node) *pg.Node {
+	cte := &pg.CommonTableExpr{Ctename: name, Ctequery: query, Ctematerialized: pg.CTEMaterialize_CTEMaterializeDefault, Location: noLocation}
+	return &pg.Node{Node: &pg.Node_CommonTableExpr{CommonTableExpr: cte}}
+}
+
+// Union returns the UNION, or UNION ALL, of queries.
+func Union(all bool, first Select, others ...Select) *pg.Node {
+	sel := first.Node().GetSelectStmt()
+	for _, q := range others {
+		sel = &pg.SelectStmt{Op: pg.SetOperation_SETOP_UNION, All: all, Larg: sel, Rarg: q.Node().GetSelectStmt(), LimitOption: pg.LimitOption_LIMIT_OPTION_DEFAULT}
+	}
+	return SelectNode(sel)
+}
+
 // As returns the query as an item of FROM.
-func (q Select) As(alias string) *pg.Node {
-	return &pg.Node{Node: &pg.Node_RangeSubselect{RangeSubselect: &pg.RangeSubselect{Subquery: q.Node(), Alias: &pg.Alias{Aliasname: alias}}}}
+func (q Select) As(alias string) *pg.Node { return Subquery(q.Node(), alias) }
+
+// Subquery returns any query as an item of FROM.
+func Subquery(query *pg.Node, alias string) *pg.Node {
+	return &pg.Node{Node: &pg.Node_RangeSubselect{RangeSubselect: &pg.RangeSubselect{Subquery: query, Alias: &pg.Alias{Aliasname: alias}}}}
 }
 
 // Exists returns EXISTS of the query.
@@ -173,6 +205,13 @@ func From(tables ...*pg.RangeVar) []*pg.Node {
 func LeftJoin(left *pg.Node, right *pg.RangeVar, condition *pg.Node) []*pg.Node {
 	join := &pg.JoinExpr{Jointype: pg.JoinType_JOIN_LEFT, Larg: left, Rarg: From(right)[0], Quals: condition}
 	return []*pg.Node{{Node: &pg.Node_JoinExpr{JoinExpr: join}}}
+}
+
+// Join is like LeftJoin for an inner join.
+func Join(left *pg.Node, right *pg.RangeVar, condition *pg.Node) []*pg.Node {
+	from := LeftJoin(left, right, condition)
+	from[0].GetJoinExpr().Jointype = pg.JoinType_JOIN_INNER
+	return from
 }
 
 // As returns an output column, or an assignment of UPDATE.
@@ -242,6 +281,13 @@ func Op(a *pg.Node, operator string, b *pg.Node) *pg.Node {
 // Equal returns a = b.
 func Equal(a, b *pg.Node) *pg.Node { return Op(a, "=", b) }
 
+// Distinct returns a IS DISTINCT FROM b.
+func Distinct(a, b *pg.Node) *pg.Node {
+	n := Equal(a, b)
+	n.GetAExpr().Kind = pg.A_Expr_Kind_AEXPR_DISTINCT
+	return n
+}
+
 // NotDistinct returns a IS NOT DISTINCT FROM b.
 func NotDistinct(a, b *pg.Node) *pg.Node {
 	n := Equal(a, b)
@@ -260,7 +306,12 @@ func nullTest(value *pg.Node, kind pg.NullTestType) *pg.Node {
 }
 
 // And returns the conjunction of the conditions that are not nil, or nil if there is none.
-func And(conditions ...*pg.Node) *pg.Node {
+func And(conditions ...*pg.Node) *pg.Node { return connect(pg.BoolExprType_AND_EXPR, conditions) }
+
+// Or is like And for a disjunction.
+func Or(conditions ...*pg.Node) *pg.Node { return connect(pg.BoolExprType_OR_EXPR, conditions) }
+
+func connect(op pg.BoolExprType, conditions []*pg.Node) *pg.Node {
 	conditions = slices.DeleteFunc(slices.Clone(conditions), func(n *pg.Node) bool { return n == nil })
 	switch len(conditions) {
 	case 0:
@@ -268,7 +319,7 @@ func And(conditions ...*pg.Node) *pg.Node {
 	case 1:
 		return conditions[0]
 	}
-	return boolExpr(pg.BoolExprType_AND_EXPR, conditions...)
+	return boolExpr(op, conditions...)
 }
 
 // Not returns NOT condition.
@@ -276,6 +327,24 @@ func Not(condition *pg.Node) *pg.Node { return boolExpr(pg.BoolExprType_NOT_EXPR
 
 func boolExpr(op pg.BoolExprType, args ...*pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: op, Args: args, Location: noLocation}}}
+}
+
+// Case returns a CASE expression. args are pairs of a condition and its result, optionally followed
+// by the result of ELSE.
+func Case(args ...*pg.Node) *pg.Node {
+	c := &pg.CaseExpr{Location: noLocation}
+	for ; len(args) > 1; args = args[2:] {
+		c.Args = append(c.Args, &pg.Node{Node: &pg.Node_CaseWhen{CaseWhen: &pg.CaseWhen{Expr: args[0], Result: args[1], Location: noLocation}}})
+	}
+	if len(args) == 1 {
+		c.Defresult = args[0]
+	}
+	return &pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: c}}
+}
+
+// Array returns ARRAY[elements].
+func Array(elements ...*pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_AArrayExpr{AArrayExpr: &pg.A_ArrayExpr{Elements: elements, Location: noLocation}}}
 }
 
 // Coalesce returns COALESCE of its arguments.
@@ -293,6 +362,15 @@ func minMax(op pg.MinMaxOp, args []*pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_MinMaxExpr{MinMaxExpr: &pg.MinMaxExpr{Op: op, Args: args, Location: noLocation}}}
 }
 
+// TypeName names a built-in type, or an array of it, whatever the search path is.
+func TypeName(name string, array bool) *pg.TypeName {
+	t := &pg.TypeName{Names: nameNodes("pg_catalog", name), Typemod: -1, Location: noLocation}
+	if array {
+		t.ArrayBounds = []*pg.Node{{Node: &pg.Node_Integer{Integer: &pg.Integer{Ival: -1}}}}
+	}
+	return t
+}
+
 // Cast converts a value to a type.
 func Cast(value *pg.Node, to *pg.TypeName) *pg.Node {
 	return &pg.Node{Node: &pg.Node_TypeCast{TypeCast: &pg.TypeCast{Arg: value, TypeName: to, Location: noLocation}}}
@@ -307,6 +385,22 @@ func Call(name string, args ...*pg.Node) *pg.Node {
 func CallNamed(name []string, args ...*pg.Node) *pg.Node {
 	call := &pg.FuncCall{Funcname: nameNodes(name...), Args: args, Funcformat: pg.CoercionForm_COERCE_EXPLICIT_CALL, Location: noLocation}
 	return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: call}}
+}
+
+// defaultFrame is PostgreSQL's FRAMEOPTION_DEFAULTS: RANGE UNBOUNDED PRECEDING.
+const defaultFrame = 0x422
+
+// Over turns call into a window function with the default frame, and returns it.
+func Over(call *pg.Node, partitionBy []*pg.Node, orderBy ...*pg.Node) *pg.Node {
+	call.GetFuncCall().Over = &pg.WindowDef{PartitionClause: partitionBy, OrderClause: ascending(orderBy), FrameOptions: defaultFrame, Location: noLocation}
+	return call
+}
+
+// DistinctSorted adds DISTINCT and ORDER BY its arguments to the call of an aggregate, and returns it.
+func DistinctSorted(call *pg.Node) *pg.Node {
+	f := call.GetFuncCall()
+	f.AggDistinct, f.AggOrder = true, ascending(f.Args)
+	return call
 }
 
 // CountAll returns count(*).

@@ -8,9 +8,10 @@ import (
 //
 //	DIFF(t, VERSION 1, VERSION 2, VALID_TIME FROM a TO b, KEYS WHERE k = 7)
 //
-// The fields are SQL text because they are spliced into another query.
+// The expressions are SQL text, for Builder.Expression to parse into the query that DIFF expands to.
 type Diff struct {
-	From, To string // points in system time
+	From, To         string // points in system time, without VERSION or TAG
+	FromKind, ToKind PointKind
 	// Valid is the kind of the valid-time filter, with bounds ValidFrom and ValidTo. ValidFrom is
 	// "" if there is no filter.
 	Valid              TimeKind
@@ -53,15 +54,17 @@ func diffArgs(s *source, toks []token, i int) (int, error) {
 
 // diffArg parses the n-th argument after the table and returns the next token index.
 func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
-	text := func(from, to int) string { return s.text[toks[from].start:toks[to-1].end] }
 	switch {
 	case n < 2:
-		next, err := s.timePoint(toks, i, &TimePoint{})
+		var point TimePoint
+		next, err := s.timePoint(toks, i, &point)
 		if err != nil || next > end {
 			return i, err
 		}
-		if d.To = text(i, next); n == 0 {
-			d.From, d.To = d.To, ""
+		if p := s.points[len(s.points)-1]; n == 0 {
+			d.From, d.FromKind = s.text[p.start:p.end], point.Kind
+		} else {
+			d.To, d.ToKind = s.text[p.start:p.end], point.Kind
 		}
 		return next, nil
 	case s.is(toks, i, "valid_time"):
@@ -85,7 +88,7 @@ func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 		if next == i+2 {
 			return i, nil
 		}
-		d.Keys = text(i+2, next)
+		d.Keys = s.text[toks[i+2].start:toks[next-1].end]
 		return next, nil
 	}
 	return i, nil

@@ -29,12 +29,7 @@ func CastNode(x *pg.Node, to schema.Type) *pg.Node { return sql.Cast(x, TypeName
 
 // TypeNameOf returns the name of a type in pg_catalog, without modifiers.
 func TypeNameOf(t schema.Type) *pg.TypeName {
-	name := func(s string) *pg.Node { return &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: s}}} }
-	out := &pg.TypeName{Names: []*pg.Node{name("pg_catalog"), name(pgtype.InternalName(t.Base()))}, Typemod: -1, Location: -1}
-	if t.List {
-		out.ArrayBounds = []*pg.Node{{Node: &pg.Node_Integer{Integer: &pg.Integer{Ival: -1}}}}
-	}
-	return out
+	return sql.TypeName(pgtype.InternalName(t.Base()), t.List)
 }
 
 // CopySelect makes a shallow copy of a statement.

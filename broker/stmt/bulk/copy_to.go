@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // PrepareCopyTo prepares COPY TO, for the client or for files.
@@ -86,18 +87,14 @@ func columnsToCopy(ctx context.Context, env *stmt.Env, c *pg.CopyStmt) ([]*pg.No
 
 // selectOf returns a SELECT of some columns of a relation, or SELECT * if there are none.
 func selectOf(r *pg.RangeVar, columns []*pg.Node) *pg.Node {
-	sel := &pg.SelectStmt{FromClause: []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: r}}}}
-	target := func(field *pg.Node) {
-		ref := &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: &pg.ColumnRef{Fields: []*pg.Node{field}, Location: -1}}}
-		sel.TargetList = append(sel.TargetList, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: ref, Location: -1}}})
-	}
+	q := sql.Select{From: sql.From(r)}
 	for _, c := range columns {
-		target(c)
+		q.Columns = append(q.Columns, sql.Column(c.GetString_().GetSval()))
 	}
 	if len(columns) == 0 {
-		target(&pg.Node{Node: &pg.Node_AStar{AStar: &pg.A_Star{}}})
+		q.Columns = []*pg.Node{sql.Star()}
 	}
-	return &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	return q.Node()
 }
 
 // copyToClient is a prepared COPY … TO STDOUT.

@@ -34,7 +34,7 @@ func selectInto(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	syntax.CopySelect(own, sel)
 	own.IntoClause = nil
 	parsed := *p.Parsed
-	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
+	parsed.Node = sql.SelectNode(own)
 	return createFromQuery(ctx, env, r, sel.IntoClause, false, &parsed)
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // insertPlan is a prepared INSERT.
@@ -192,10 +193,8 @@ func (ins *insertPlan) typeTargets(sel *pg.SelectStmt, cols []int, types *[]sche
 		if c := t.GetVal().GetAConst(); c == nil || c.GetSval() == nil && !c.Isnull || to == schema.Text {
 			continue
 		}
-		cast := &pg.TypeCast{Arg: t.Val, TypeName: syntax.TypeNameOf(to), Location: -1}
-		list[i] = &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{
-			Name: t.Name, Location: t.Location, Val: &pg.Node{Node: &pg.Node_TypeCast{TypeCast: cast}},
-		}}}
+		list[i] = sql.As(syntax.CastNode(t.Val, to), t.Name)
+		list[i].GetResTarget().Location = t.Location
 	}
 	sel.TargetList = list
 }

@@ -57,7 +57,8 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 		return err
 	}
 	m, name := &mergePlan{table: t, catalogIndex: known}, syntax.AliasOrName(n.Relation)
-	types, which := slices.Clone(p.DeclaredTypes), &pg.CaseExpr{Location: -1}
+	types := slices.Clone(p.DeclaredTypes)
+	var which []*pg.Node
 	var values [][]*pg.Node
 	for i, w := range n.MergeWhenClauses {
 		c := ofSource(w.GetMergeWhenClause(), n.SourceRelation, t.Schema)
@@ -65,27 +66,24 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 		if err != nil {
 			return err
 		}
-		which.Args = append(which.Args, caseWhen(cond, sql.Int(int64(i+1))))
+		which = append(which, cond, sql.Int(int64(i+1)))
 		list, err := m.clause(ctx, env, p, name, c, &types)
 		if err != nil {
 			return err
 		}
 		values = append(values, list)
 	}
-	clause := &pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: which}}
+	clause := sql.Case(which...)
 	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: append(selectPosition(name), syntax.ResTarget(clause))}
 	if t.Temporal() != nil { // rows of a temporal table are never deleted by position
 		sel.TargetList[0], sel.TargetList[1] = syntax.ResTarget(sql.Int(0)), syntax.ResTarget(sql.Int(0))
 	}
 	for i, list := range values {
 		for _, v := range list {
-			only := &pg.CaseExpr{Args: []*pg.Node{caseWhen(sql.Equal(clause, sql.Int(int64(i+1))), v)}, Location: -1}
-			sel.TargetList = append(sel.TargetList, syntax.ResTarget(&pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: only}}))
+			sel.TargetList = append(sel.TargetList, syntax.ResTarget(sql.Case(sql.Equal(clause, sql.Int(int64(i+1))), v)))
 		}
 	}
-	sel.FromClause = []*pg.Node{{Node: &pg.Node_JoinExpr{JoinExpr: &pg.JoinExpr{
-		Jointype: pg.JoinType_JOIN_LEFT, Larg: n.SourceRelation, Rarg: &pg.Node{Node: &pg.Node_RangeVar{RangeVar: n.Relation}}, Quals: n.JoinCondition,
-	}}}}
+	sel.FromClause = sql.LeftJoin(n.SourceRelation, n.Relation, n.JoinCondition)
 	var targets []*insertPlan
 	for _, c := range m.clauses {
 		targets = append(targets, c.rows)
@@ -139,23 +137,13 @@ func (m *mergePlan) present() string {
 // whenOf returns the condition of a WHEN clause. present references the column from
 // mergePlan.present.
 func whenOf(c *pg.MergeWhenClause, present *pg.Node) (*pg.Node, error) {
-	test := &pg.NullTest{Arg: present, Nulltesttype: pg.NullTestType_IS_NOT_NULL, Location: -1}
 	switch c.MatchKind {
 	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET:
-		test.Nulltesttype = pg.NullTestType_IS_NULL
+		return sql.And(sql.IsNull(present), c.Condition), nil
 	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_SOURCE:
 		return nil, sqlerr.Unsupported("WHEN NOT MATCHED BY SOURCE").WithHint("Use DELETE … WHERE NOT EXISTS instead.")
 	}
-	out := &pg.Node{Node: &pg.Node_NullTest{NullTest: test}}
-	if c.Condition == nil {
-		return out, nil
-	}
-	and := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Args: []*pg.Node{out, c.Condition}, Location: -1}
-	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: and}}, nil
-}
-
-func caseWhen(cond, then *pg.Node) *pg.Node {
-	return &pg.Node{Node: &pg.Node_CaseWhen{CaseWhen: &pg.CaseWhen{Expr: cond, Result: then, Location: -1}}}
+	return sql.And(sql.IsNotNull(present), c.Condition), nil
 }
 
 // clause plans the action of a WHEN clause, and returns the expressions that the query must compute

@@ -45,9 +45,7 @@ func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *s
 	if parsed.Target == of {
 		parsed.Target = from
 	}
-	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{
-		TargetList: exprs, FromClause: []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: from}}},
-	}}}
+	parsed.Node = sql.Select{Columns: exprs, From: sql.From(from)}.Node()
 	names := plan.Overlay{Base: env.PlanCatalog(), Relations: map[string]*plan.Relation{writtenRows: {Virtual: v, OID: table.OID, Of: t}}}
 	q, err := env.PlanIn(ctx, &parsed, p.ParamTypes, env.Settings.Parsed().KeepSubqueries, names)
 	if err != nil {

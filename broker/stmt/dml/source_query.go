@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // planSource plans the query that produces the rows of the statement p. extra is an additional
@@ -17,7 +18,7 @@ import (
 // target may be nil.
 func planSource(ctx context.Context, env *stmt.Env, p *stmt.Prepared, sel *pg.SelectStmt, types []schema.Type, extra *plan.Virtual, targets ...*insertPlan) (*stmt.Prepared, error) {
 	parsed := *p.Parsed
-	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	parsed.Node = sql.SelectNode(sel)
 	names, keep := env.PlanCatalog(), env.Settings.Parsed().KeepSubqueries
 	if extra != nil {
 		names, keep = stmt.WithVirtual(names, extra), true

@@ -1,12 +1,13 @@
 package desugar
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
-	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -37,108 +38,191 @@ func History(t *schema.Table, space, name string, shadowed bool) *sql.Statement 
 	return tree.Statement(q.Node())
 }
 
-// validTimeFilter returns the WHERE clause that restricts DIFF to the requested valid time.
-func validTimeFilter(d *sql.Diff) string {
-	switch {
-	case d.ValidFrom == "":
-		return ""
-	case d.ValidTo == "":
-		return " WHERE r.valid_from <= " + d.ValidFrom + " AND " + d.ValidFrom + " < r.valid_to"
-	case d.Valid == sql.TimeBetween:
-		return " WHERE r.valid_from <= " + d.ValidTo + " AND " + d.ValidFrom + " < r.valid_to"
+// Diff returns the query for DIFF, which compares two states of a table. It splits the valid-time
+// periods at the boundaries of both states, compares each piece, and coalesces adjacent pieces with
+// the same change. expired is true if part of the table's history has expired.
+func Diff(t *schema.Table, space, name string, args *sql.Diff, expired bool) (*sql.Statement, error) {
+	d := &diffBuilder{table: sql.Table(space, name, ""), args: args, expired: expired}
+	var keys, values []*pg.Node
+	for i := range t.Schema.Fields {
+		switch x, name := t.Temporal(), t.Schema.Fields[i].Name; {
+		case x.InKey(name):
+			k := "_k" + strconv.Itoa(len(d.keys)) + "_"
+			d.keys, d.sources = append(d.keys, k), append(d.sources, sql.As(sql.Column(name), k))
+			keys = append(keys, sql.As(sql.Column("r", k), name))
+		case name != x.ValidFrom && name != x.ValidTo:
+			v := "_v" + strconv.Itoa(len(d.values)) + "_"
+			d.values, d.sources = append(d.values, v), append(d.sources, sql.As(sql.Column(name), v))
+			d.names, d.pairs = append(d.names, name), append(d.pairs, "old_"+v, "new_"+v)
+			values = append(values, sql.As(sql.Column("r", "old_"+v), "old_"+name), sql.As(sql.Column("r", "new_"+v), "new_"+name))
+		}
 	}
-	return " WHERE r.valid_from < " + d.ValidTo + " AND " + d.ValidFrom + " < r.valid_to"
+	q := sql.Select{
+		With:    slices.Concat(d.states(), d.pieces(), d.runs(), d.commits()),
+		Columns: slices.Concat(keys, columns("r", "valid_from", "valid_to", "change"), values, columns("r", "changed_columns"), columns("m", "commits")),
+		From:    sql.LeftJoin(fromCTE("r")[0], cteRef("m"), d.sameKey("m", "r", sql.Equal(sql.Column("m", "valid_from"), sql.Column("r", "valid_from")))),
+	}
+	if args.ValidFrom != "" {
+		before := "<"
+		if args.ValidTo == "" || args.Valid == sql.TimeBetween {
+			before = "<="
+		}
+		q.Where = []*pg.Node{
+			sql.Op(sql.Column("r", "valid_from"), before, d.parse(cmp.Or(args.ValidTo, args.ValidFrom))),
+			sql.Op(d.parse(args.ValidFrom), "<", sql.Column("r", "valid_to")),
+		}
+	}
+	return d.tree.Statement(q.Node()), d.err
 }
 
-// DiffText returns the SQL that compares two states of a table. It splits the valid-time periods at
-// the boundaries of both states, compares each piece, and coalesces adjacent pieces with the same
-// change.
-// expired is true if part of the table's history has expired.
-func DiffText(t *schema.Table, from string, d *sql.Diff, expired bool) string {
-	x := t.Temporal()
-	// The table's columns are renamed to _k0_, _v0_ and so on where the table is read, and get their
-	// names back in the result. No name inside the query can therefore collide with one of them.
-	var key, rest, keyNames, restNames, sources []string
-	for i := range t.Schema.Fields {
-		switch name := t.Schema.Fields[i].Name; {
-		case x.InKey(name):
-			key, keyNames = append(key, "_k"+strconv.Itoa(len(key))+"_"), append(keyNames, sqltree.QuoteIdentifier(name))
-			sources = append(sources, sqltree.QuoteIdentifier(name)+" AS "+key[len(key)-1])
-		case name != x.ValidFrom && name != x.ValidTo:
-			rest, restNames = append(rest, "_v"+strconv.Itoa(len(rest))+"_"), append(restNames, name)
-			sources = append(sources, sqltree.QuoteIdentifier(name)+" AS "+rest[len(rest)-1])
+// diffBuilder builds the CTEs of Diff. The table's columns are renamed to _k0_, _v0_ and so on where
+// the table is read, and get their names back in the result. No name inside the query can therefore
+// collide with one of them.
+type diffBuilder struct {
+	tree    sql.Builder
+	table   *pg.RangeVar
+	args    *sql.Diff
+	expired bool
+	err     error // the first error of parse
+
+	sources      []*pg.Node // the outputs that rename the table's columns
+	keys, values []string   // new names of the key columns, and of the others except valid time
+	names        []string   // original names of values
+	pairs        []string   // old_v and new_v for each v in values
+}
+
+func (d *diffBuilder) parse(expression string) *pg.Node {
+	n, err := d.tree.Expression(expression)
+	d.err = cmp.Or(d.err, err)
+	return n
+}
+
+// states returns h, the versions that changed between the two points, and the states a and z at
+// those points.
+func (d *diffBuilder) states() []*pg.Node {
+	read := func(when sql.TimeClause, more ...string) *pg.Node {
+		period := []*pg.Node{sql.As(sql.Column("_valid_from"), "_from_"), sql.As(sql.Column("_valid_to"), "_to_")}
+		q := sql.Select{Columns: slices.Concat(d.sources, period, columns("", more...)), From: sql.From(d.tree.WithTimes(d.table, sql.Times{System: &when}))}
+		if d.args.Keys != "" {
+			q.Where = []*pg.Node{d.parse(d.args.Keys)}
 		}
+		return q.Node()
 	}
-	keys, source, where := strings.Join(key, ", "), strings.Join(sources, ", ")+", ", ""
-	if d.Keys != "" {
-		where = " WHERE (" + d.Keys + ")"
-	}
-	var results []string
-	for i, k := range key {
-		results = append(results, "r."+k+" AS "+keyNames[i])
-	}
-	results = append(results, "r.valid_from, r.valid_to, r.change")
-	for i, v := range rest {
-		results = append(results, "r.old_"+v+" AS "+sqltree.QuoteIdentifier("old_"+restNames[i]), "r.new_"+v+" AS "+sqltree.QuoteIdentifier("new_"+restNames[i]))
-	}
-	each := func(list []string, sep string, f func(string) string) string {
-		out := make([]string, len(list))
-		for i, s := range list {
-			out[i] = f(s)
-		}
-		return strings.Join(out, sep)
-	}
-	same := func(side string) string {
-		return each(key, " AND ", func(k string) string { return side + "." + k + " = c." + k }) + " AND " + side + "._from_ <= c._from_ AND c._from_ < " + side + "._to_"
-	}
-	cols := each(rest, "", func(n string) string { return sqltree.QuoteIdentifier(n) + ", " })
-	changes := " FOR SYSTEM_TIME CHANGES " + d.From + " TO " + d.To
-	if !expired {
-		changes += " WITH CURRENT SCHEMA" // signals that both states are derived from the changes
-	}
-	state := func(at, other, bound string) string {
-		if expired { // a state may be retained without the changes since
-			return "(SELECT " + source + "_valid_from AS _from_, _valid_to AS _to_ FROM " + from + " FOR SYSTEM_TIME AS OF " + at + " UNLIKE " + other + where + ")"
+	state := func(at, other sql.TimePoint, bound string) *pg.Node {
+		if d.expired { // a state may be retained without the changes since
+			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, To: other})
 		}
 		// The changes contain both states where they differ: rows of the old state have no
 		// _sys_from, and rows of the new state have no _sys_to.
-		return "(SELECT " + keys + ", " + cols + "_from_, _to_ FROM h WHERE " + bound + " IS NULL)"
+		return sql.Select{Columns: append(d.key("", d.values...), columns("", "_from_", "_to_")...), From: fromCTE("h"), Where: []*pg.Node{sql.IsNull(sql.Column(bound))}}.Node()
 	}
-	values := each(rest, "", func(n string) string {
-		return ", a." + sqltree.QuoteIdentifier(n) + " AS " + sqltree.QuoteIdentifier("old_"+n) + ", z." + sqltree.QuoteIdentifier(n) + " AS " + sqltree.QuoteIdentifier("new_"+n)
-	})
-	differs := "(a._from_ IS NULL) <> (z._from_ IS NULL)" + each(rest, "", func(n string) string {
-		return " OR a." + sqltree.QuoteIdentifier(n) + " IS DISTINCT FROM z." + sqltree.QuoteIdentifier(n)
-	})
-	outs := each(rest, "", func(n string) string {
-		return ", " + sqltree.QuoteIdentifier("old_"+n) + ", " + sqltree.QuoteIdentifier("new_"+n)
-	})
-	lagged := each(rest, "", func(n string) string {
-		return " AND lag(" + sqltree.QuoteIdentifier("old_"+n) + ") OVER w IS NOT DISTINCT FROM " + sqltree.QuoteIdentifier("old_"+n) + " AND lag(" + sqltree.QuoteIdentifier("new_"+n) + ") OVER w IS NOT DISTINCT FROM " + sqltree.QuoteIdentifier("new_"+n)
-	})
-	changed := each(rest, ", ", func(n string) string {
-		return "CASE WHEN change = 'CHANGED' AND " + sqltree.QuoteIdentifier("old_"+n) + " IS DISTINCT FROM " + sqltree.QuoteIdentifier("new_"+n) + " THEN '" + strings.ReplaceAll(restNames[slices.Index(rest, n)], "'", "''") + "' END"
-	})
-	columns := "NULL::text[]"
-	if len(rest) > 0 {
-		columns = "array_remove(ARRAY[" + changed + "]::text[], NULL)"
-	}
-	of := func(side string) string { return each(key, "", func(k string) string { return side + "." + k + ", " }) }
-	together := func(side string) string {
-		return each(key, "", func(k string) string { return side + "." + k + " = r." + k + " AND " })
-	}
-	return "WITH h AS (SELECT " + source + "_valid_from AS _from_, _valid_to AS _to_, _sys_from, _sys_to FROM " + from + changes + where + ")" +
-		", a AS " + state(d.From, d.To, "_sys_from") + ", z AS " + state(d.To, d.From, "_sys_to") +
-		", cuts AS (SELECT " + keys + ", _from_ FROM a UNION SELECT " + keys + ", _to_ FROM a UNION SELECT " + keys + ", _from_ FROM z UNION SELECT " + keys + ", _to_ FROM z)" +
-		", c AS (SELECT " + keys + ", _from_, lead(_from_) OVER (PARTITION BY " + keys + " ORDER BY _from_) AS _to_ FROM cuts)" +
-		", d AS (SELECT " + of("c") + "c._from_, c._to_, CASE WHEN a._from_ IS NULL THEN 'ADDED' WHEN z._from_ IS NULL THEN 'REMOVED' ELSE 'CHANGED' END AS change" + values +
-		" FROM c LEFT JOIN a ON " + same("a") + " LEFT JOIN z ON " + same("z") + " WHERE c._to_ IS NOT NULL AND (" + differs + "))" +
-		", g AS (SELECT *, CASE WHEN lag(_to_) OVER w = _from_ AND lag(change) OVER w = change" + lagged + " THEN 0 ELSE 1 END AS _begins_ FROM d WINDOW w AS (PARTITION BY " + keys + " ORDER BY _from_))" +
-		", n AS (SELECT *, sum(_begins_) OVER (PARTITION BY " + keys + " ORDER BY _from_) AS _run_ FROM g)" +
-		", r AS (SELECT " + keys + ", min(_from_) AS valid_from, max(_to_) AS valid_to, change" + outs + ", " + columns + " AS changed_columns FROM n GROUP BY " + keys + ", _run_, change" + outs + ")" +
-		// Collect the commits that added or superseded rows in each changed period.
-		", j AS (SELECT " + of("r") + "r.valid_from, h._sys_from, h._sys_to FROM r JOIN h ON " + together("h") + "h._from_ < r.valid_to AND r.valid_from < h._to_)" +
-		", m AS (SELECT " + keys + ", valid_from, array_agg(DISTINCT _commit_ ORDER BY _commit_) AS commits FROM (SELECT " + keys + ", valid_from, _sys_from AS _commit_ FROM j" +
-		" UNION ALL SELECT " + keys + ", valid_from, _sys_to FROM j) AS u WHERE _commit_ IS NOT NULL GROUP BY " + keys + ", valid_from)" +
-		" SELECT " + strings.Join(results, ", ") + ", r.changed_columns, m.commits FROM r LEFT JOIN m ON " + together("m") + "m.valid_from = r.valid_from" + validTimeFilter(d)
+	from, to := sql.TimePoint{Kind: d.args.FromKind, Node: d.parse(d.args.From)}, sql.TimePoint{Kind: d.args.ToKind, Node: d.parse(d.args.To)}
+	// Current signals that both states are derived from the changes.
+	changes := read(sql.TimeClause{Kind: sql.TimeChanges, From: from, To: to, Current: !d.expired}, "_sys_from", "_sys_to")
+	return []*pg.Node{sql.CTE("h", changes), sql.CTE("a", state(from, to, "_sys_from")), sql.CTE("z", state(to, from, "_sys_to"))}
 }
+
+// pieces returns cuts, the period boundaries in both states; c, the pieces between them; and d, the
+// pieces in which the states differ.
+func (d *diffBuilder) pieces() []*pg.Node {
+	bounds := func(state, bound string) sql.Select {
+		return sql.Select{Columns: d.key("", bound), From: fromCTE(state)}
+	}
+	covers := func(state string) *pg.Node {
+		start := sql.Column("c", "_from_")
+		return d.sameKey(state, "c", sql.Op(sql.Column(state, "_from_"), "<=", start), sql.Op(start, "<", sql.Column(state, "_to_")))
+	}
+	added, removed := sql.IsNull(sql.Column("a", "_from_")), sql.IsNull(sql.Column("z", "_from_"))
+	change := sql.Case(added, sql.String("ADDED"), removed, sql.String("REMOVED"), sql.String("CHANGED"))
+	outputs, differs := append(d.key("c", "_from_", "_to_"), sql.As(change, "change")), []*pg.Node{sql.Op(added, "<>", removed)}
+	for _, v := range d.values {
+		a, z := sql.Column("a", v), sql.Column("z", v)
+		outputs, differs = append(outputs, sql.As(a, "old_"+v), sql.As(z, "new_"+v)), append(differs, sql.Distinct(a, z))
+	}
+	return []*pg.Node{
+		sql.CTE("cuts", sql.Union(false, bounds("a", "_from_"), bounds("a", "_to_"), bounds("z", "_from_"), bounds("z", "_to_"))),
+		sql.CTE("c", sql.Select{Columns: append(d.key("", "_from_"), sql.As(d.window("lead", "_from_"), "_to_")), From: fromCTE("cuts")}.Node()),
+		sql.CTE("d", sql.Select{
+			Columns: outputs,
+			From:    sql.LeftJoin(sql.LeftJoin(fromCTE("c")[0], cteRef("a"), covers("a"))[0], cteRef("z"), covers("z")),
+			Where:   []*pg.Node{sql.IsNotNull(sql.Column("c", "_to_")), sql.Or(differs...)},
+		}.Node()),
+	}
+}
+
+// runs coalesces adjacent pieces with the same change: g marks the first piece of each run, n numbers
+// the runs, and r has one row per run.
+func (d *diffBuilder) runs() []*pg.Node {
+	change := sql.Column("change")
+	continues := []*pg.Node{sql.Equal(d.window("lag", "_to_"), sql.Column("_from_")), sql.Equal(d.window("lag", "change"), change)}
+	for _, v := range d.pairs {
+		continues = append(continues, sql.NotDistinct(d.window("lag", v), sql.Column(v)))
+	}
+	var names []*pg.Node
+	for i, v := range d.values {
+		differs := sql.And(sql.Equal(change, sql.String("CHANGED")), sql.Distinct(sql.Column("old_"+v), sql.Column("new_"+v)))
+		names = append(names, sql.Case(differs, sql.String(d.names[i])))
+	}
+	changed := sql.Cast(sql.Null(), sql.TypeName("text", true))
+	if len(names) > 0 {
+		changed = sql.Call("array_remove", sql.Cast(sql.Array(names...), sql.TypeName("text", true)), sql.Null())
+	}
+	outputs := append(d.key(""), sql.As(sql.Call("min", sql.Column("_from_")), "valid_from"), sql.As(sql.Call("max", sql.Column("_to_")), "valid_to"), change)
+	outputs = append(append(outputs, columns("", d.pairs...)...), sql.As(changed, "changed_columns"))
+	return []*pg.Node{
+		sql.CTE("g", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(sql.Case(sql.And(continues...), sql.Int(0), sql.Int(1)), "_begins_")}, From: fromCTE("d")}.Node()),
+		sql.CTE("n", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(d.window("sum", "_begins_"), "_run_")}, From: fromCTE("g")}.Node()),
+		sql.CTE("r", sql.Select{Columns: outputs, From: fromCTE("n"), GroupBy: append(d.key("", "_run_", "change"), columns("", d.pairs...)...)}.Node()),
+	}
+}
+
+// commits returns j, the changed versions that overlap each run, and m, the commits that added or
+// superseded them.
+func (d *diffBuilder) commits() []*pg.Node {
+	overlaps := d.sameKey("h", "r", sql.Op(sql.Column("h", "_from_"), "<", sql.Column("r", "valid_to")), sql.Op(sql.Column("r", "valid_from"), "<", sql.Column("h", "_to_")))
+	added := sql.Select{Columns: append(d.key("", "valid_from"), sql.As(sql.Column("_sys_from"), "_commit_")), From: fromCTE("j")}
+	superseded := sql.Select{Columns: d.key("", "valid_from", "_sys_to"), From: fromCTE("j")}
+	return []*pg.Node{
+		sql.CTE("j", sql.Select{Columns: append(d.key("r", "valid_from"), columns("h", "_sys_from", "_sys_to")...), From: sql.Join(fromCTE("r")[0], cteRef("h"), overlaps)}.Node()),
+		sql.CTE("m", sql.Select{
+			Columns: append(d.key("", "valid_from"), sql.As(sql.DistinctSorted(sql.Call("array_agg", sql.Column("_commit_"))), "commits")),
+			From:    []*pg.Node{sql.Subquery(sql.Union(true, added, superseded), "u")},
+			Where:   []*pg.Node{sql.IsNotNull(sql.Column("_commit_"))},
+			GroupBy: d.key("", "valid_from"),
+		}.Node()),
+	}
+}
+
+// key is like columns, with the key columns first.
+func (d *diffBuilder) key(relation string, more ...string) []*pg.Node {
+	return columns(relation, slices.Concat(d.keys, more)...)
+}
+
+// sameKey returns a join condition on the key of two relations and on more.
+func (d *diffBuilder) sameKey(a, b string, more ...*pg.Node) *pg.Node {
+	var equal []*pg.Node
+	for _, k := range d.keys {
+		equal = append(equal, sql.Equal(sql.Column(a, k), sql.Column(b, k)))
+	}
+	return sql.And(append(equal, more...)...)
+}
+
+// window applies a window function to the pieces of each key, in the order of valid time.
+func (d *diffBuilder) window(function, column string) *pg.Node {
+	return sql.Over(sql.Call(function, sql.Column(column)), d.key(""), sql.Column("_from_"))
+}
+
+// columns returns column references, which are unqualified if relation is empty.
+func columns(relation string, names ...string) (refs []*pg.Node) {
+	for _, name := range names {
+		if relation == "" {
+			refs = append(refs, sql.Column(name))
+		} else {
+			refs = append(refs, sql.Column(relation, name))
+		}
+	}
+	return refs
+}
+
+func cteRef(name string) *pg.RangeVar { return sql.Table("", name, "") }
+func fromCTE(name string) []*pg.Node  { return sql.From(cteRef(name)) }

@@ -72,7 +72,6 @@ func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCal
 	return desugar.History(t, space, name, b.stmt.Shadowed(int(f.Location))), nil
 }
 
-// diffQuery parses the result of DiffText.
 func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
 	d := b.stmt.DiffOf(int(f.Location))
 	if d == nil {
@@ -83,11 +82,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 			return nil, err
 		}
 	}
-	list, err := sql.Parse(desugar.DiffText(t, sqltree.QuoteIdentifier(space)+"."+sqltree.QuoteIdentifier(name), d, b.hasExpiredHistory(t)), false)
-	if err != nil {
-		return nil, err
-	}
-	return &list[0], nil
+	return desugar.Diff(t, space, name, d, b.hasExpiredHistory(t))
 }
 
 // hasExpiredHistory reports whether part of a table's history has expired.

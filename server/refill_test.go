@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -41,6 +42,11 @@ func newReplicatedWrites(t *testing.T, servers int) *replicatedWrites {
 	w.copyRows()
 	w.awaitServing(2)
 	return w
+}
+
+// Ping implements scatter.Servers.
+func (*replicatedWrites) Ping(context.Context, *clusterview.State, string) error {
+	return peers.ErrNoPing
 }
 
 // Server implements scatter.Servers.

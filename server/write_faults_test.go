@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker"
+	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -92,6 +93,9 @@ func (w *writeSteps) Propose(ctx context.Context, cmd *pb.Command) (res *pb.Appl
 	})
 	return res, err
 }
+
+// Ping implements scatter.Servers.
+func (*writeSteps) Ping(context.Context, *clusterview.State, string) error { return peers.ErrNoPing }
 
 // Server implements scatter.Servers.
 func (w *writeSteps) Server(*clusterview.State, string) (scatter.Server, error) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -250,8 +251,12 @@ func (r *remote) DropBlocks(ctx context.Context, ids []string) error {
 }
 
 // Ping checks liveness with an empty Cancel request, which every release supports.
-func (r *remote) Ping(ctx context.Context) error {
-	_, err := r.c.Cancel(ctx, &pb.CancelRequest{})
+func (d *Dialer) Ping(ctx context.Context, st *clusterview.State, instance string) error {
+	srv, err := d.Server(st, instance)
+	if err != nil {
+		return err
+	}
+	_, err = srv.(*remote).c.Cancel(ctx, &pb.CancelRequest{})
 	return err
 }
 
@@ -270,3 +275,6 @@ type Local struct{ S Server }
 
 // Server implements Servers.
 func (l Local) Server(*clusterview.State, string) (Server, error) { return l.S, nil }
+
+// Ping implements Servers.
+func (Local) Ping(context.Context, *clusterview.State, string) error { return peers.ErrNoPing }

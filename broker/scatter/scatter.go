@@ -56,6 +56,8 @@ type Server interface {
 // Servers finds the server of an instance.
 type Servers interface {
 	Server(st *clusterview.State, instance string) (Server, error)
+	// Ping checks that the server is alive. It returns peers.ErrNoPing for a server in this process.
+	Ping(ctx context.Context, st *clusterview.State, instance string) error
 }
 
 // Scatter runs leaves. It is safe for concurrent use.
@@ -117,24 +119,12 @@ func (s *Scatter) Peers() []peers.State {
 	return out
 }
 
-// pinger is implemented by servers of another process.
-type pinger interface {
-	Ping(ctx context.Context) error
-}
-
 func (s *Scatter) ping(ctx context.Context, instance string) error {
 	st := s.view.State()
 	if st.Instances[instance] == nil {
 		return peers.ErrGone
 	}
-	srv, err := s.servers.Server(st, instance)
-	if err != nil {
-		return err
-	}
-	if p, ok := srv.(pinger); ok {
-		return p.Ping(ctx)
-	}
-	return peers.ErrNoPing
+	return s.servers.Ping(ctx, st, instance)
 }
 
 // NewRunner returns the leaf runner for one query.

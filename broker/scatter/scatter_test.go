@@ -102,6 +102,13 @@ func (s servers) Server(_ *clusterview.State, instance string) (Server, error) {
 	return s[instance], nil
 }
 
+func (s servers) Ping(ctx context.Context, st *clusterview.State, instance string) error {
+	if _, err := s.Server(st, instance); err != nil {
+		return err
+	}
+	return s[instance].Ping(ctx)
+}
+
 // rig is a broker's scatter over scripted servers.
 type rig struct {
 	t       *testing.T

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -155,6 +156,9 @@ type node struct {
 func (f fleet) Server(_ *clusterview.State, instance string) (scatter.Server, error) {
 	return f[instance], nil
 }
+
+// Ping implements scatter.Servers.
+func (fleet) Ping(context.Context, *clusterview.State, string) error { return peers.ErrNoPing }
 
 func (f fleet) release() {
 	for _, n := range f {

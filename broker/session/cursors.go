@@ -94,7 +94,7 @@ func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
 
 // StoreResult runs a query to completion and spools its rows.
 func (s *Session) StoreResult(ctx context.Context, p *stmt.Prepared, params []column.Value) (*cursor.StoredResult, error) {
-	if !p.Reads() {
+	if !p.Reads() || p.IsWrite() {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "only the results of read-only queries can be stored")
 	}
 	query, err := s.Execute(ctx, p, params, ExecuteOptions{})

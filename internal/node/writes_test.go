@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -262,4 +263,19 @@ func manyInserts(t *testing.T, n *Node) {
 		})
 	}
 	wg.Wait()
+}
+
+func TestStoredResultRejectsWrites(t *testing.T) {
+	n := sharedNode(t)
+	conn := connect(t, n)
+	script(t, conn, "CREATE TABLE paged (id int)")
+	const body = `{"sql": "WITH i AS (INSERT INTO paged VALUES (1) RETURNING id) SELECT * FROM i", "queryOptions": "dialect=postgres;getCursor=true"}`
+	_, got := ask(t, n, "controller-addr", "POST /sql", func(r *http.Request) {
+		r.SetBasicAuth("admin", testPassword)
+		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
+	})
+	if !strings.Contains(got, "only the results of read-only queries can be stored") {
+		t.Errorf("got %s, want an error", got)
+	}
+	expectAnswer(t, conn, "SELECT count(*) FROM paged", "0")
 }

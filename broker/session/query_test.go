@@ -530,3 +530,12 @@ func TestLookupTableNames(t *testing.T) {
 		}
 	}
 }
+
+func TestInspectionInReadOnlyRequest(t *testing.T) {
+	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{ReadsOnly: true})
+	for text, want := range map[string]string{"SHOW TABLES": "numbers", "DESCRIBE numbers": "bigint", "SHOW CREATE TABLE numbers": "CREATE TABLE"} {
+		if got := mustAsk(t, s, text); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want it to contain %q", text, got, want)
+		}
+	}
+}

@@ -33,9 +33,9 @@ type Kind uint8
 
 // The zero value is KindWrite, so a statement is treated as a write unless it declares otherwise.
 const (
-	KindWrite Kind = iota // DML, COPY FROM, COPY TO files, and commands outside PostgreSQL's grammar
+	KindWrite Kind = iota // DML, COPY FROM, COPY TO files, and most commands outside PostgreSQL's grammar
 	KindDDL
-	KindRead // EXPLAIN and COPY TO STDOUT; the statement inside has its own kind
+	KindRead // SHOW TABLES and the like, EXPLAIN and COPY TO STDOUT; a statement inside has its own kind
 )
 
 // Prepared is a statement that is ready to run. It belongs to one session, and is updated in place

@@ -114,6 +114,6 @@ func Prepare(p *stmt.Prepared, c *sql.Command) bool {
 	if x.columns() == nil {
 		return false
 	}
-	p.Statement, p.Columns = x, x.columns()
+	p.Statement, p.Kind, p.Columns = x, stmt.KindRead, x.columns()
 	return true
 }

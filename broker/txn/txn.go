@@ -41,6 +41,8 @@ type Txn struct {
 	Temps    TempSpace
 	local    localCatalog
 	// WriteIndex is a log index that all reads of the current data-modifying statement have reached.
+	// It is only a lower bound: DML inside EXPLAIN ANALYZE or COPY keeps an older value, which at worst
+	// causes a redundant conflict check.
 	WriteIndex uint64
 	// Locks is nil until the session requests a lock. Expressions can do so from other goroutines.
 	Locks atomic.Pointer[locks.Holder]

@@ -154,6 +154,10 @@ func TestReadCommittedAfterConflict(t *testing.T) {
 		{"INSERT INTO lost VALUES (5, 0)", "UPDATE lost SET id = 5 WHERE id = 4", count, failure},
 		{"UPDATE lost SET v = 1 WHERE id = 1", "UPDATE lost SET v = 2 WHERE id = 2", count, "4"},
 		{"INSERT INTO lost VALUES (6, 0); UPDATE lost SET v = 1 WHERE id = 6", "DELETE FROM lost WHERE id = 3; INSERT INTO lost VALUES (7, 0)", count, "5"},
+		{"EXPLAIN ANALYZE UPDATE lost SET v = 1 WHERE id = 1", "UPDATE lost SET v = 2 WHERE id = 1", count, failure},
+		{"EXPLAIN ANALYZE DELETE FROM lost WHERE id = 1", "UPDATE lost SET v = 2 WHERE id = 2", count, "3"},
+		{"COPY (DELETE FROM lost WHERE id = 1 RETURNING id) TO STDOUT", "UPDATE lost SET v = 2 WHERE id = 1", count, failure},
+		{"COPY (DELETE FROM lost WHERE id = 1 RETURNING id) TO STDOUT", "UPDATE lost SET v = 2 WHERE id = 2", count, "3"},
 		{"SAVEPOINT s; DELETE FROM lost WHERE id = 1; ROLLBACK TO s", "UPDATE lost SET v = 5 WHERE id = 1", count, "4"},
 	} {
 		script(t, a, "BEGIN", c.own)

@@ -23,6 +23,17 @@ func TestInsertUpdateDelete(t *testing.T) {
 	`)
 }
 
+func TestParameterOnlyInReturning(t *testing.T) {
+	testengine.RunScript(t, `
+		create temp table t (k int)
+		insert into t values (1)
+		prepare u as update t set k = $1 returning k + $2
+		execute u (2, 10) => 12
+		prepare d as delete from t returning k + $1
+		execute d (20) => 22
+	`)
+}
+
 func TestOnConflict(t *testing.T) {
 	testengine.RunScript(t, `
 		create temp table t (k int primary key, v int)

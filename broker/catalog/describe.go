@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
@@ -39,7 +40,7 @@ type ColumnSummary struct {
 // ColumnSummaries returns the columns of a user or system relation, or nil for an unknown OID.
 func (c *Catalog) ColumnSummaries(oid uint32) (out []ColumnSummary) {
 	if d := c.defs[oid]; d != nil {
-		for i, col := range d.cols {
+		for i, col := range d.Cols {
 			comment, _ := c.Description(oid, int32(i+1))
 			out = append(out, ColumnSummary{Name: col.Name, Type: columnTypeSQL(&schema.Field{Type: col.Type}), Comment: comment})
 		}
@@ -102,7 +103,7 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 		lines := make([]string, len(options))
 		for i, option := range options {
 			name, value, _ := strings.Cut(option, "=")
-			lines[i] = name + " = '" + strings.ReplaceAll(value, "'", "''") + "'"
+			lines[i] = name + " = " + sqlquote.Literal(value)
 		}
 		b.WriteString(" WITH" + parenthesizedLines(lines))
 	}

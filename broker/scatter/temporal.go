@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/routing"
@@ -53,12 +53,33 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 	return then.Visible(), nil
 }
 
-// atTimes resolves the time clauses of a temporal leaf, and returns other leaves unchanged. If the
-// leaf needs commits that the pinned state lacks, newer is a state that has them.
-func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer *clusterview.State, _ error) {
-	if leaf.Temporal == nil {
-		return leaf, nil, nil
+// routeTemporal resolves the time clauses of a temporal leaf and routes it to a single server.
+func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
+	leaf, newer, err := l.r.atTimes(ctx, l.leaf)
+	if err != nil {
+		return nil, err
 	}
+	l.leaf = leaf
+	var src *tableSource
+	if newer != nil {
+		src = &tableSource{st: newer, router: l.r.s.router, index: newer.Index}
+	} else if src, err = l.r.source(ctx, l.leaf, st); err != nil {
+		return nil, err
+	}
+	l.src = *src
+	if l.leaf, err = l.r.applyHorizon(ctx, l.leaf, src.st); err != nil {
+		return nil, err
+	}
+	route, err := src.router.Route(src.st, l.leaf.ForPruning())
+	if err != nil {
+		return nil, err
+	}
+	return l.onSingleServer(route)
+}
+
+// atTimes resolves the time clauses of a temporal leaf. If the leaf needs commits that the pinned
+// state lacks, newer is a state that has them.
+func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer *clusterview.State, _ error) {
 	m := timeResolver{ctx: ctx, st: r.pinned()}
 	m.now = cmp.Or(r.opt.Present, m.st.Head())
 	snap, err := r.explicitSnapshot(leaf)
@@ -314,7 +335,7 @@ func (m *timeResolver) value(p plan.TimePoint, t schema.Type) (int64, error) {
 }
 
 // tag looks up the tag that p names.
-func (m *timeResolver) tag(p plan.TimePoint) (*api.Tag, error) {
+func (m *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
 	c, ok := p.Expr.(*plan.Const)
 	if !ok || c.Value.Null {
 		return nil, sqlerr.Unsupported("a tag name that varies by row")
@@ -362,7 +383,7 @@ func (l *leafRun) mergeParts(parts []routing.Assignment) (all routing.Assignment
 		}
 	}
 	for _, p := range parts {
-		if !slices.ContainsFunc(segs, func(s *pb.Segment) bool { return !slices.Contains(api.Serving(s), p.Instance) }) {
+		if !slices.ContainsFunc(segs, func(s *pb.Segment) bool { return !slices.Contains(clusterstate.Serving(s), p.Instance) }) {
 			all.Instance = p.Instance
 			return all, true
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/archive"
@@ -27,6 +28,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -82,13 +84,13 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
 		return nil
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	switch {
 	case err != nil:
 	case def.HasKeyConstraints():
 		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: load a staging table, then run INSERT INTO %s SELECT from the staging table", tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
-	case !def.Config.Consumes() || def.Config.Replaces():
+	case def.Source() != schema.SourceStream || def.Model() == schema.ModelUpsert:
 		return apierr.Conflict("cannot load files into table %q: it is an upsert or dedup table, or is written with SQL", lookup.TypedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
 		return apierr.Conflict("table %q consumes a stream: files can be appended but cannot replace rows", lookup.TypedName(tab))
@@ -130,7 +132,8 @@ func (mgr *Manager) Commit(ctx context.Context, l *pb.Load, segments uint64, wai
 // which there must be at least one.
 func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Duration) error {
 	deadline := mgr.Now().Add(wait)
-	for pause := commitPoll; ; pause = min(2*pause, time.Second) {
+	backoff := retry.Backoff{Min: commitPoll, Max: time.Second}
+	for {
 		missing := Unloaded(mgr.Cluster.State(), l, mgr.Liveness.Observe(ctx))
 		if len(missing) == 0 {
 			return nil
@@ -143,7 +146,7 @@ func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Durat
 			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because servers have not loaded some segments yet: %s%s",
 				strings.Join(missing[:min(len(missing), 3)], "; "), more)
 		}
-		if !mgr.Cluster.Sleep(ctx, pause) {
+		if !mgr.Cluster.Sleep(ctx, backoff.Next()) {
 			return api.ErrUnavailable
 		}
 	}

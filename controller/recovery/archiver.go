@@ -16,7 +16,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -25,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -101,7 +102,7 @@ func (arc *Archive) Run(ctx context.Context) {
 // everything that is older than the current state.
 func (a *archiver) runRound(ctx context.Context) error {
 	arc := a.arc
-	wipe := api.RunningWipeJob(arc.Cluster.State().Jobs()).GetNumber()
+	wipe := clusterstate.RunningWipeJob(arc.Cluster.State().Jobs()).GetNumber()
 	wiping := wipe > arc.wipedArchive.Load()
 	if wiping {
 		a.blocks = nil
@@ -197,10 +198,8 @@ func (arc *Archive) ArchiveOnClose() {
 	st, err := a.uploadBlocks(ctx)
 	// A server that is shutting down at the same time serves no blocks, but is about to upload them.
 	for errors.Is(err, errBlockUnavailable) && ctx.Err() == nil {
-		select {
-		case <-time.After(finalArchiveBackoff):
+		if retry.Sleep(ctx, finalArchiveBackoff) {
 			st, err = a.uploadBlocks(ctx)
-		case <-ctx.Done():
 		}
 	}
 	if err == nil {

@@ -3,15 +3,15 @@ package recovery
 import (
 	"bytes"
 	"errors"
-	"hash/crc32"
 	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -39,7 +39,7 @@ func TestReadManifestDetectsLoss(t *testing.T) {
 		t.Errorf("got %v, want %v", err, ErrManifestLost)
 	}
 
-	backup.Crc = crc32.Checksum(raw, castagnoli)
+	backup.Crc = crc32c.Sum(raw)
 	m, err := mgr.ReadManifest(t.Context(), backup)
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestHybridBackupReferencesBothLedgers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for lineage, want := range map[string]bool{"realtime": false, "offline": false, "other": true} {
-		if got := Unreferenced(st)(api.LedgerPrefix + lineage + "/1"); got != want {
+		if got := Unreferenced(st)(clusterstate.LedgerPrefix + lineage + "/1"); got != want {
 			t.Errorf("ledger %s: unreferenced = %t, want %t", lineage, got, want)
 		}
 	}

@@ -9,12 +9,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // ddlChecker validates DDL commands in sequence, applying each to a private copy of the state.
@@ -170,7 +171,7 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 	if len(c.ConfigJson) > 0 {
 		configJSON = c.ConfigJson
 	}
-	def, err := d.mgr.ParseWithSecrets(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -199,15 +200,15 @@ func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definitio
 
 // rename changes the table name in the schema and the config.
 func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) (*pb.Command, error) {
-	schemaJSON, err := schema.RenameSchema(tab.SchemaJson, c.Name)
+	schemaJSON, err := pinotconf.RenameSchema(tab.SchemaJson, c.Name)
 	if err != nil {
 		return nil, err
 	}
-	configJSON, err := schema.RenameTable(tab.ConfigJson, c.Name)
+	configJSON, err := pinotconf.RenameTable(tab.ConfigJson, c.Name)
 	if err != nil {
 		return nil, err
 	}
-	def, err := d.mgr.ParseWithSecrets(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +246,7 @@ func RedactChange(change *pb.Change) *pb.Change {
 		}}}
 	}
 	tab := change.GetTable()
-	shown := api.WithoutSecrets(tab)
+	shown := clusterstate.WithoutSecrets(tab)
 	if shown == tab {
 		return change
 	}

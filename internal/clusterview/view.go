@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // Errors that cause the watch to restart.
@@ -158,25 +160,21 @@ const (
 
 // Run watches c until ctx ends, resuming with backoff after errors.
 func (v *View) Run(ctx context.Context, c api.Controller) {
-	backoff := minBackoff
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
 		var in receiver // a snapshot that was not finished is dropped
 		err := c.Watch(ctx, v.request(), func(ev *pb.WatchEvent) error {
 			if err := v.receive(&in, ev); err != nil {
 				return err
 			}
-			backoff = minBackoff
+			backoff.Reset()
 			return nil
 		})
 		if ctx.Err() != nil {
 			return
 		}
 		v.watchFailed(err)
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
-		}
-		backoff = min(2*backoff, maxBackoff)
+		retry.Sleep(ctx, backoff.Next())
 	}
 }
 
@@ -255,7 +253,7 @@ func (v *View) checkCluster(id string) error {
 // mayJoinRecovered reports whether st is the state of a cluster that has replaced the expected one
 // after a loss of quorum. A view that has shown a state never joins, since it could go back in time.
 func (v *View) mayJoinRecovered(st *State) bool {
-	return !v.State().Synced && slices.Contains(api.Predecessors(st.Settings[api.SettingRecoveredFrom]), v.cluster)
+	return !v.State().Synced && slices.Contains(clusterstate.Predecessors(st.Settings[clusterstate.SettingRecoveredFrom]), v.cluster)
 }
 
 // publish calls onDeleted and then publishes st.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -35,7 +36,13 @@ var rules = []rule{
 	{"internal/timetext", nil},
 	{"internal/json/jsonmatch", []string{"internal/json/jsontext"}},
 	{"internal/schema", []string{"internal/json/jsonmatch", "internal/timetext"}},
+	{"internal/schema/pinotconf", []string{"internal/schema", "internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext"}},
+	{"internal/security/redact", []string{"internal/json/jsontext"}},
 	{"internal/sqlerr", nil},
+	{"internal/crc32c", nil},
+	{"internal/editdist", nil},
+	{"internal/retry", nil},
+	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
 	{"internal/vfs", []string{"internal/invariants"}},
@@ -61,7 +68,7 @@ var rules = []rule{
 	{"internal/security/crypt", []string{"internal/security/keyring", "internal/objstore", "internal/vfs", "segment"}},
 	{"internal/blockarchive", []string{"api/pb", "internal/objstore", "segment"}},
 	{"internal/treemap", nil},
-	{"internal/security/audit", []string{"api/pb", "internal/security/auth", "internal/schema", "internal/resource"}},
+	{"internal/security/audit", []string{"api/pb", "internal/security/auth", "internal/security/redact", "internal/resource"}},
 	{"internal/security/audit/sink", []string{"internal/security/audit", "internal/objstore"}},
 	{"internal/clusterview", []string{"internal/security/access", "internal/security/audit", "internal/treemap", "internal/resource", "api/...", "internal/schema", "internal/security/auth", "segment"}},
 	{"internal/metering", []string{"api/...", "internal/security/access", "internal/resource", "internal/schema"}},
@@ -82,15 +89,16 @@ var rules = []rule{
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// The files of a batch load are in local directories or in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
-	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
-	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/awsconf"}},
+	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/schema/pinotconf", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
+	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/security/redact", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/awsconf"}},
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column"}},
 	{"query/", []string{"query/...", "segment", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
 
-	{"api", []string{"api/...", "internal/schema", "internal/security/auth", "internal/security/certs"}},
-	{"api/rest", []string{"api", "api/pb", "internal/schema", "internal/security/certs", "internal/settings"}},
+	{"api", []string{"api/pb", "internal/security/auth", "internal/security/certs"}},
+	{"api/clusterstate", []string{"api/pb", "internal/schema/...", "internal/security/redact"}},
+	{"api/rest", []string{"api", "api/clusterstate", "api/pb", "internal/schema", "internal/security/certs", "internal/settings"}},
 
 	// Roles never import each other; only server composes segment, ingest and
 	// query.
@@ -100,6 +108,9 @@ var rules = []rule{
 	// Tables in memory for the tests of the broker's packages.
 	{testTables, []string{"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable", "query/...", "internal/..."}},
 }
+
+// universal lists the small libraries that every package may import.
+var universal = []string{"internal/crc32c", "internal/editdist", "internal/retry", "internal/safego", "internal/sqlquote"}
 
 // exempt are trees that compose or test everything.
 var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "docs/", "examples/"}
@@ -200,7 +211,7 @@ func TestBrokerWithoutLeafExecutor(t *testing.T) {
 
 func check(t *testing.T, from, to string, r rule) {
 	t.Helper()
-	if to == "internal/safego" { // every package that starts a goroutine needs it
+	if slices.Contains(universal, to) {
 		return
 	}
 	for prefix, bad := range forbidden {

@@ -12,7 +12,7 @@ import (
 // packages of one layer are independent of each other.
 var layers = map[string][]string{
 	"broker": {
-		"snapshot iceberg locks ddl", "settings routing", "internal/syntax peers", "catalog", "txn", "authz",
+		"snapshot iceberg locks ddl catalog/*", "settings routing", "internal/syntax peers", "catalog", "txn", "authz",
 		"leaf sequence", "stmt scatter", "write",
 		"stmt/constraint stmt/object", "stmt/dml stmt/grant", "stmt/history", "stmt/define",
 		"stmt/bulk stmt/explain stmt/inspect cursor auditlog",
@@ -25,6 +25,7 @@ var layers = map[string][]string{
 		"placement", "status", "tables", "recovery", "loads", "gc", "subtasks auditlog",
 		"httpapi", "httpapi/*", ".",
 	},
+	"query/agg":  {"accum", "approx rank internal/aggtest", "."},
 	"query/exec": {"cache", "pool", "scan", "probe", "filter", "domain", "group", ". internal/testseg"},
 	"query/fn": {
 		". geofn/h3", "textio", "castfn", "cmpfn mathfn", "textfn", "timefn", "arrayfn formatfn",

@@ -1,10 +1,11 @@
 package agg
 
 import (
-	"unsafe"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/agg/approx"
+	"github.com/alluviumdb/alluvium/query/agg/rank"
 )
 
 // The percentiles of a merging t-digest (Dunning and Ertl, 2019), exact at the
@@ -13,11 +14,6 @@ import (
 // (ORDER BY x), and Pinot's PERCENTILETDIGEST(x, p [, compression]), p from 0
 // to 100. The compression, from 20 to 10000 and by default 100, bounds the
 // number of centroids. The digest depends a little on the order of the rows.
-//
-// The state is one bytes column: the header, the uvarint compression, the
-// uvarint numbers of -Infinity, Infinity and NaN, the uvarint number of
-// centroids, and if there are any the least and the greatest value (f64) and
-// per centroid in ascending order its mean (f64) and uvarint number of values.
 var (
 	approxPercentileDef = definition{
 		id:          idApproxPercentile,
@@ -44,11 +40,7 @@ var (
 	}
 )
 
-const (
-	digestCompression    = 100
-	digestMinCompression = 20
-	digestMaxCompression = 10_000
-)
+const digestCompression = 100
 
 // digestParams validates the percentile in [0, limit], the optional compression, and the DESC flag
 // of a WITHIN GROUP call.
@@ -66,7 +58,7 @@ func digestParams(s *Spec, params []column.Value, limit float64) ([]column.Value
 	}
 	size := column.IntValue(schema.Int32, digestCompression)
 	if len(rest) == 2 {
-		if size, err = sizeParam(s, rest[1], "compression", digestMinCompression, digestMaxCompression); err != nil {
+		if size, err = sizeParam(s, rest[1], "compression", approx.MinCompression, approx.MaxCompression); err != nil {
 			return nil, err
 		}
 	}
@@ -77,53 +69,72 @@ func digestParams(s *Spec, params []column.Value, limit float64) ([]column.Value
 	return out, nil
 }
 
-func openDigest(limit float64) func(s *Spec) Accumulator {
-	return func(s *Spec) Accumulator {
-		a := &tdigest{limit: limit}
-		a.sketches = sketches[digest, *digest]{spec: s, size: int(s.Params[1].I), width: int64(unsafe.Sizeof(digest{}))}
-		return a
-	}
-}
-
-// tdigest is a digest per group.
-type tdigest struct {
-	sketches[digest, *digest]
-	limit float64
-}
-
-func (a *tdigest) Update(groups []uint32, n int, args []*column.Vector) error {
-	v := args[0]
-	if v.Const {
-		v = v.Flatten()
-	}
-	nulls := v.HasNulls()
-	for i, x := range v.Float64s[:n] {
-		if nulls && v.IsNull(i) {
-			continue
-		}
-		if g := group(groups, i); !a.st[g].add(x) {
-			a.change(g, func(s *digest) { s.addSlow(x, a.size) })
-		}
-	}
-	return nil
-}
-
-func (a *tdigest) Final(from, to int, dst *column.Vector) error {
-	desc := a.spec.descending()
-	for g := from; g < to; g++ {
-		a.change(uint32(g), func(s *digest) {
-			if s.count() == 0 {
-				dst.AppendNull()
-				return
-			}
-			s.fold(a.size)
-			dst.Append(pickAll(a.spec, contResult(a.spec), ranking{}, func(_ ranking, p float64) column.Value {
-				if p /= a.limit; desc {
+func openDigest(limit float64) func(s *Spec) accum.Accumulator {
+	return func(s *Spec) accum.Accumulator {
+		desc := s.descending()
+		return approx.NewTDigest(s.sketchConfig(1, digestCompression), func(d approx.Quantiler) column.Value {
+			return pickAll(s, contResult(s), rank.Ranking{}, func(_ rank.Ranking, p float64) column.Value {
+				if p /= limit; desc {
 					p = 1 - p
 				}
-				return column.FloatValue(schema.Float64, s.quantile(p))
-			}))
+				return column.FloatValue(schema.Float64, d.Quantile(p))
+			})
 		})
 	}
-	return nil
+}
+
+// Percentiles from a KLL sketch (Karnin, Lang and Liberty, 2016), which returns actual input
+// values. In Pinot's PERCENTILEKLL(x, p [, K]), p is 0 to 100 and K is 8 to 65535. The default K of
+// 200 gives a rank error of 1.65% with 99% confidence. PERCENTILEEST(x, p) returns an integer.
+var (
+	percentileKLLDef = definition{
+		id:         idPercentileKLL,
+		names:      []string{"percentilekll"},
+		bind:       bindFloats,
+		rowArgs:    1,
+		paramTypes: []schema.Type{schema.Float64, schema.Int32},
+		params:     kllParams,
+		result:     fixed(schema.Float64),
+		states:     fixedStates(schema.Bytea),
+		open:       openKLL,
+	}
+	percentileEstDef = definition{
+		id:         idPercentileEst,
+		names:      []string{"percentileest"},
+		bind:       bindFloats,
+		rowArgs:    1,
+		paramTypes: []schema.Type{schema.Float64, schema.Int32},
+		params:     kllParams,
+		result:     fixed(schema.Int64),
+		states:     fixedStates(schema.Bytea),
+		open:       openKLL,
+	}
+)
+
+const (
+	kllK    = 200
+	kllMinK = 8
+	kllMaxK = 65535
+)
+
+// kllParams takes the percentile, then K.
+func kllParams(s *Spec, params []column.Value) ([]column.Value, error) {
+	if len(params) < 1 || len(params) > 2 || params[0].Null {
+		return nil, badParams(s)
+	}
+	p, err := fraction(s, params[0], 100)
+	if err != nil {
+		return nil, err
+	}
+	size := column.IntValue(schema.Int32, kllK)
+	if len(params) == 2 {
+		if size, err = sizeParam(s, params[1], "K", kllMinK, kllMaxK); err != nil {
+			return nil, err
+		}
+	}
+	return []column.Value{p, size}, nil
+}
+
+func openKLL(s *Spec) accum.Accumulator {
+	return approx.NewKLL(s.sketchConfig(1, kllK), s.Params[0].F/100)
 }

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/peer"
@@ -37,7 +39,7 @@ const unknownWatermark = math.MaxUint64
 // called for the successor of a segment that was complete on this server.
 func (c *Consumer) beginRefill(t *clusterview.Table, restored journal.Restored) {
 	s := c.svc
-	if c.seg.Partition == api.WritePartition {
+	if c.seg.Partition == clusterstate.WritePartition {
 		c.refillTo = t.Written()
 		c.h.Refilling.Store(!c.refilled())
 	} else if s.env.EmptyAtStart && s.env.Starting.Load() && s.env.Serves(c.seg) && restored.Shown == 0 {
@@ -118,7 +120,7 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 	dir := s.env.JournalDir(c.seg.TableId, c.seg.Name)
 	tmp := dir + ".peer"
 	err := s.peers.FetchJournal(ctx, c.seg, tmp)
-	if err != nil && !errors.Is(err, peer.ErrNoPeer) && instance.Sleep(ctx, peer.ReplicaLag) { // a journal file can be replaced during the transfer
+	if err != nil && !errors.Is(err, peer.ErrNoPeer) && retry.Sleep(ctx, peer.ReplicaLag) { // a journal file can be replaced during the transfer
 		err = s.peers.FetchJournal(ctx, c.seg, tmp)
 	}
 	if err == nil {

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -39,14 +41,14 @@ var errSessionObsolete = errors.New("the table's ingestion settings changed")
 // Run feeds the table whenever this server is its feeder. It returns when the table's context
 // is canceled.
 func (fd *Feed) Run() {
-	var wait instance.Backoff
+	var wait retry.Backoff
 	for fd.Ctx.Err() == nil {
 		def := fd.Def()
 		feeds, paused := fd.isFeeder()
 		if !feeds || paused {
 			fd.status.setInactive(fd, paused && feeds)
 			fd.recheckStream(def)
-			instance.Sleep(fd.Ctx, fd.svc.ElectionInterval)
+			retry.Sleep(fd.Ctx, fd.svc.ElectionInterval)
 			continue
 		}
 		begun := time.Now()
@@ -61,7 +63,7 @@ func (fd *Feed) Run() {
 		}
 		fd.status.recordError(err)
 		fd.env.Log.Warn("transactional stream ingestion interrupted", "table", def.Name, "err", err)
-		instance.Sleep(fd.Ctx, wait.Next())
+		retry.Sleep(fd.Ctx, wait.Next())
 	}
 }
 
@@ -124,7 +126,7 @@ func (f *feeder) abortOn(err error) {
 // watch ends the session when the definition or the offsets change, the table is paused, or another
 // server takes over.
 func (f *feeder) watch() error {
-	for instance.Sleep(f.ctx, f.svc.ElectionInterval) {
+	for retry.Sleep(f.ctx, f.svc.ElectionInterval) {
 		if feeds, paused := f.feed.isFeeder(); !feeds || paused || f.feed.Def() != f.table || f.feed.offsetResets() != f.resets {
 			return errSessionObsolete
 		}
@@ -138,7 +140,7 @@ func (fd *Feed) offsetResets() (n uint32) {
 	if t == nil {
 		return 0
 	}
-	for _, p := range t.Partitions[api.WritePartition].GetFed() {
+	for _, p := range t.Partitions[clusterstate.WritePartition].GetFed() {
 		n += p.Moves
 	}
 	return n
@@ -162,7 +164,7 @@ func (f *feeder) discover() error {
 			f.env.Log.Warn("cannot read new stream partitions yet", "table", f.table.Name, "err", err)
 		}
 		f.feed.status.setRetention(f.src.RetentionMillis(f.ctx))
-		if !instance.Sleep(f.ctx, f.svc.discoveryInterval) {
+		if !retry.Sleep(f.ctx, f.svc.discoveryInterval) {
 			return nil
 		}
 	}
@@ -202,7 +204,7 @@ func (f *feeder) expiredPartitions(parts []ingest.Partition) (out []ingest.Parti
 	if t == nil || len(parts) == 0 {
 		return nil
 	}
-	for _, at := range t.Partitions[api.WritePartition].GetFed() {
+	for _, at := range t.Partitions[clusterstate.WritePartition].GetFed() {
 		if !at.Done && !slices.ContainsFunc(parts, func(p ingest.Partition) bool { return p.ID == at.Partition }) {
 			out = append(out, ingest.Partition{ID: at.Partition, Name: strconv.Itoa(int(at.Partition)), Stream: at.Stream, Closed: true})
 		}
@@ -225,7 +227,7 @@ func committedPosition(t *clusterview.Table, partition uint32) *pb.FedPartition 
 	if t == nil {
 		return nil
 	}
-	for _, p := range t.Partitions[api.WritePartition].GetFed() {
+	for _, p := range t.Partitions[clusterstate.WritePartition].GetFed() {
 		if p.Partition == partition {
 			return p
 		}
@@ -249,7 +251,7 @@ func (f *feeder) register(parts []ingest.Partition) error {
 	if err != nil {
 		return err
 	}
-	if t := f.env.View.State().Tables[f.table.ID]; t != nil && len(t.Partitions[api.WritePartition].GetFed()) > 0 {
+	if t := f.env.View.State().Tables[f.table.ID]; t != nil && len(t.Partitions[clusterstate.WritePartition].GetFed()) > 0 {
 		start = ingest.Start{Kind: ingest.StartEarliest}
 	}
 	w := &pb.TableWrites{TableId: f.table.ID}
@@ -277,7 +279,7 @@ func (f *feeder) register(parts []ingest.Partition) error {
 // propose commits c, retrying while the controllers are unavailable. Retries are safe because the
 // log accepts each offset range only once.
 func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
-	var wait instance.Backoff
+	var wait retry.Backoff
 	for {
 		ctx, cancel := context.WithTimeout(f.ctx, instance.ProposeTimeout)
 		res, err := f.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}})
@@ -290,7 +292,7 @@ func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 			return 0, fmt.Errorf("commit: %w", err)
 		}
 		f.env.Metrics.StepErrors.WithLabelValues(metrics.StepCommit).Inc()
-		if !instance.Sleep(f.ctx, wait.Next()) {
+		if !retry.Sleep(f.ctx, wait.Next()) {
 			return 0, f.ctx.Err()
 		}
 	}

@@ -25,10 +25,10 @@ func PermanentTableRef(raw, alias string) *pg.RangeVar {
 }
 
 // CastNode converts an expression to a type.
-func CastNode(x *pg.Node, to schema.Type) *pg.Node { return sql.Cast(x, TypeNameOf(to)) }
+func CastNode(x *pg.Node, to schema.Type) *pg.Node { return sql.Cast(x, typeNameOf(to)) }
 
-// TypeNameOf returns the name of a type in pg_catalog, without modifiers.
-func TypeNameOf(t schema.Type) *pg.TypeName {
+// typeNameOf returns the name of a type in pg_catalog, without modifiers.
+func typeNameOf(t schema.Type) *pg.TypeName {
 	return sql.TypeName(pgtype.InternalName(t.Base()), t.List)
 }
 

@@ -20,7 +20,9 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/security/privacy"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
@@ -97,7 +99,7 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 	if err := c.Do(cmd.Context(), "GET", "/tableConfigs/"+url.PathEscape(name), nil, &docs); err != nil {
 		return nil, err
 	}
-	s, _, err := schema.ParsePinotSchema(docs.Schema)
+	s, _, err := pinotconf.ParsePinotSchema(docs.Schema)
 	if err != nil {
 		return nil, fmt.Errorf("invalid schema of table %q: %w", name, err)
 	}
@@ -105,7 +107,7 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 		if len(doc) == 0 || string(doc) == "null" {
 			continue
 		}
-		cfg, _, typ, _, err := schema.ParsePinotTable(doc)
+		cfg, _, typ, _, err := pinotconf.ParsePinotTable(doc)
 		if err != nil {
 			return nil, fmt.Errorf("invalid config of table %q: %w", name, err)
 		}
@@ -144,8 +146,8 @@ func (t *target) buildPredicates(values map[string]string, used map[string]bool)
 		for _, form := range slices.Compact([]string{textio.FormatValue(&fn.Context{}, value), textio.FormatValue(&fn.Context{}, stored)}) {
 			forms, hashes = append(forms, cli.QuoteLiteral(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
 		}
-		conditions = append(conditions, cli.QuoteIdentifier(f.Name)+" IN ("+strings.Join(forms, ", ")+")")
-		asText, among := "CAST("+cli.QuoteIdentifier(f.Name)+" AS text)", " IN ("+strings.Join(hashes, ", ")+")"
+		conditions = append(conditions, sqlquote.Ident(f.Name)+" IN ("+strings.Join(forms, ", ")+")")
+		asText, among := "CAST("+sqlquote.Ident(f.Name)+" AS text)", " IN ("+strings.Join(hashes, ", ")+")"
 		ofQuery = append(ofQuery, "sha256(toUtf8("+asText+"))"+among)
 		ofJob = append(ofJob, "encode(sha256(convert_to("+asText+", 'UTF8')), 'hex')"+among)
 		t.digests[f.Name] = privacy.Digest(stored)
@@ -174,7 +176,7 @@ func (t *target) storedValue(name string, value column.Value) (column.Value, err
 
 // from returns the table's FROM clause, which covers the entire history of a temporal table.
 func (t *target) from() string {
-	if t.def.Config.Temporal != nil {
+	if t.def.Model() == schema.ModelTemporal {
 		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
 	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows { // the backing table of a materialized view is queried by the view's name
@@ -185,9 +187,9 @@ func (t *target) from() string {
 
 func sqlName(name string) string {
 	if space, own := schema.SplitSchema(name); space != "" {
-		return cli.QuoteIdentifier(space) + "." + cli.QuoteIdentifier(own)
+		return sqlquote.Ident(space) + "." + sqlquote.Ident(own)
 	}
-	return cli.QuoteIdentifier(name)
+	return sqlquote.Ident(name)
 }
 
 // withNullHandling makes a Pinot query see NULLs instead of default values, which might equal the

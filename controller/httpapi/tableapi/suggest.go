@@ -13,10 +13,11 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
@@ -82,8 +83,8 @@ func (h *Handlers) suggestStream(r *http.Request) (any, error) {
 	if err := dashboard.Decode(body, &of); err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}
-	config := api.StreamTable(of.Table, of.StreamConfigs)
-	if _, _, _, _, err := schema.ParsePinotTable(config); err != nil {
+	config := clusterstate.StreamTable(of.Table, of.StreamConfigs)
+	if _, _, _, _, err := pinotconf.ParsePinotTable(config); err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}
 	res, err := h.Tables.ProbeStream(r.Context(), config, sampledRecords)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -13,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func (h *Handlers) taskRoutes() []httpapi.Route {
@@ -112,14 +114,14 @@ func (h *Handlers) taskScope(r *http.Request, kind, table string, settings map[s
 		if s.Table, err = h.Resolve.Table(r); err != nil {
 			return nil, nil, err
 		}
-		if s.Def, err = api.DecodeTable(s.Table); err != nil {
+		if s.Def, err = clusterstate.DecodeTable(s.Table); err != nil {
 			return nil, nil, err
 		}
 		for k, v := range s.Def.Config.Tasks[kind] {
 			s.Settings[k] = v
 		}
 	}
-	if err := schema.CheckTask(kind, settings); err != nil {
+	if err := pinotconf.CheckTask(kind, settings); err != nil {
 		return nil, nil, apierr.Invalid("%v", err)
 	}
 	for k, v := range settings {

@@ -1,0 +1,44 @@
+package clusterstate
+
+import (
+	"iter"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Job kinds that instances other than the leader act on.
+const (
+	// JobPurge removes rows from a table's segments.
+	JobPurge = "purge"
+	// JobWipe erases the remains of purged rows from files shared by all tables. Each server and
+	// controller wipes its own files and reports completion in its heartbeat.
+	JobWipe = "wipe"
+)
+
+// RunningWipeJob returns the newest running wipe job, which subsumes older ones, or nil.
+func RunningWipeJob(jobs iter.Seq[*pb.Job]) (newest *pb.Job) {
+	for j := range jobs {
+		if j.Kind == JobWipe && j.Status == pb.JobStatus_JOB_RUNNING && j.Number > newest.GetNumber() {
+			newest = j
+		}
+	}
+	return newest
+}
+
+// BlockID returns the ID of a writer's nth block. It embeds the table ID, which block files do not
+// otherwise record.
+func BlockID(writer string, n uint64, table uint32) string {
+	return writer + "-" + strconv.FormatUint(n, 36) + "#" + strconv.FormatUint(uint64(table), 10)
+}
+
+// TableOfBlock returns the table ID in a block ID, or 0 for blocks of older releases.
+func TableOfBlock(id string) uint32 {
+	_, text, _ := strings.Cut(id, "#")
+	table, err := strconv.ParseUint(text, 10, 32)
+	if err != nil {
+		return 0
+	}
+	return uint32(table)
+}

@@ -1,7 +1,5 @@
 package catalog
 
-import _ "embed"
-
 // Fixed OIDs of schemas and built-in objects.
 const (
 	oidPgCatalog         = 11

@@ -4,6 +4,7 @@
 package vtable
 
 import (
+	_ "embed"
 	"fmt"
 	"slices"
 	"strings"

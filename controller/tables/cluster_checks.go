@@ -38,7 +38,7 @@ func (mgr *Manager) CheckPlacement(ctx context.Context, typ schema.TableType, cf
 // checkTiers rejects tiers on temporal tables. The parser accepts them, because earlier releases
 // ignored them and those configs must stay readable.
 func checkTiers(cfg *schema.TableConfig) error {
-	if cfg.Temporal != nil && len(cfg.Placement.Tiers) > 0 {
+	if cfg.Model() == schema.ModelTemporal && len(cfg.Placement.Tiers) > 0 {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers")
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/file/filemem"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -183,7 +184,13 @@ func TestPinotChunksAreCharged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.memory.peaks[inputMemory] = unleasedBytes // The sample is too small to need a lease otherwise.
+	// The sample is too small to need a lease otherwise.
+	if err := r.memory.Reserve(filemem.Input, filemem.UnleasedBytes-r.memory.Bytes()); err != nil {
+		t.Fatal(err)
+	}
+	if !poolIsFree(opt.pool) {
+		t.Fatal("the reader has a lease before it reads a chunk")
+	}
 	if _, err := r.Next(t.Context()); err != nil || poolIsFree(opt.pool) {
 		t.Errorf("the chunks are not charged to the pool; error: %v", err)
 	}

@@ -40,6 +40,7 @@ var rules = []rule{
 	{"internal/security/redact", []string{"internal/json/jsontext"}},
 	{"internal/sqlerr", nil},
 	{"internal/crc32c", nil},
+	{"internal/editdist", nil},
 	{"internal/retry", nil},
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
@@ -83,13 +84,19 @@ var rules = []rule{
 	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
 
 	{"internal/hive", nil},
+	{"internal/csvtext", nil},
+	{"ingest/avroschema", []string{"ingest", "internal/schema"}},
+	{"ingest/decode/jsonscan", nil},
+	{"ingest/file/fileerr", nil},
+	{"ingest/file/filemem", []string{"ingest/file/fileerr", "internal/resource"}},
+	{"ingest/file/parquetfmt", []string{"ingest", "ingest/decode", "ingest/file/fileerr", "ingest/file/filemem", "internal/schema", "internal/column"}},
 	{"ingest/kpl", nil},
 	{"ingest/pinotseg", nil},
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// The files of a batch load are in local directories or in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
-	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/schema/pinotconf", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
-	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/security/redact", "internal/column", "internal/json/jsonb", "internal/timetext", "internal/awsconf"}},
+	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/schema/pinotconf", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
+	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/security/redact", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/awsconf"}},
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column"}},
@@ -109,7 +116,7 @@ var rules = []rule{
 }
 
 // universal lists the small libraries that every package may import.
-var universal = []string{"internal/crc32c", "internal/retry", "internal/safego", "internal/sqlquote"}
+var universal = []string{"internal/crc32c", "internal/editdist", "internal/retry", "internal/safego", "internal/sqlquote"}
 
 // exempt are trees that compose or test everything.
 var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "docs/", "examples/"}

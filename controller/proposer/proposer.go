@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/raft"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/security/certs"
@@ -89,7 +89,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 		ctx, cancel = context.WithTimeout(ctx, proposeTimeout)
 		defer cancel()
 	}
-	if cmd.Key == "" && !idempotent[state.Kind(cmd)] && cmd.GetCommitWrites().GetWriter() == "" {
+	if cmd.Key == "" && !idempotent[cmdversion.Kind(cmd)] && cmd.GetCommitWrites().GetWriter() == "" {
 		cmd.Key = NewKey()
 	}
 	cmd.Proposer = p.ID
@@ -145,7 +145,7 @@ func (p *Proposer) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 	}
 	if !p.Node.IsLeader() && cmd.GetPutInstance() == nil && p.hasUnregisteredVoter() {
 		// The registration may be committed but not applied here yet. Without it the voter would
-		// count as a controller of the first release.
+		// count as a controller of the previous release.
 		if err := p.CatchUp(ctx); err != nil {
 			return nil, err
 		}

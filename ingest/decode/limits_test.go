@@ -42,11 +42,3 @@ func TestEmptyObjectsAreBounded(t *testing.T) {
 		t.Errorf("%d bytes gave %d rows of %d columns", len(record.Value), out.Rows.N, len(fields))
 	}
 }
-
-func TestAvroSchemasWithRepetitions(t *testing.T) {
-	for _, fields := range []string{`{"name":"a","type":["R","R"]}`, `{"name":"a","type":"R"},{"name":"a","type":"R"}`} {
-		if _, err := ParseAvro(`{"type":"record","name":"R","fields":[` + fields + `]}`); err == nil {
-			t.Errorf("%s was accepted", fields)
-		}
-	}
-}

@@ -1,0 +1,359 @@
+// Package segindex stores the segments of the cluster state, with the indexes and totals that let
+// placement and watches avoid scanning all segments.
+package segindex
+
+import (
+	"cmp"
+	"encoding/binary"
+	"iter"
+	"slices"
+	"strings"
+	"unsafe"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/internal/treemap"
+)
+
+// Map indexes segments by position, name and server.
+//
+// Beyond MaxUnpacked, committed segments are stored serialized, which halves their memory
+// and leaves the garbage collector little to scan. Each lookup of such a segment decodes a new
+// message.
+type Map struct {
+	byKey  treemap.Map[segmentKey, entry]
+	byName treemap.Map[sortedmap.Key, position]
+	// held indexes positions by assigned or serving server. numbers interns server IDs and is local
+	// to this process.
+	held    treemap.Map[holderKey, struct{}]
+	numbers treemap.Map[sortedmap.Key, uint32]
+	// pending indexes the non-durable segments, and retired the retired ones.
+	pending, retired treemap.Map[segmentKey, struct{}]
+	// loading is set between Load and FinishLoad.
+	loading *segmentLoad
+}
+
+// MaxUnpacked is how many segments are kept as messages. Tests lower it.
+var MaxUnpacked = 50_000
+
+// position orders segments.
+type position struct {
+	table, partition uint32
+	sequence         uint64
+}
+
+func (p position) compare(o position) int {
+	return cmp.Or(cmp.Compare(p.table, o.table), cmp.Compare(p.partition, o.partition), cmp.Compare(p.sequence, o.sequence))
+}
+
+func positionOf(s *pb.Segment) position { return position{s.TableId, s.Partition, s.Sequence} }
+
+// segmentKey identifies a segment. Several segments may share a position.
+type segmentKey struct {
+	position
+	name string
+}
+
+// Compare implements treemap.Key.
+func (p segmentKey) Compare(o segmentKey) int {
+	return cmp.Or(p.compare(o.position), strings.Compare(p.name, o.name))
+}
+
+type holderKey struct {
+	server uint32
+	position
+}
+
+// Compare implements treemap.Key.
+func (h holderKey) Compare(o holderKey) int {
+	return cmp.Or(cmp.Compare(h.server, o.server), h.compare(o.position))
+}
+
+// entry stores a segment either as a message or packed.
+type entry struct {
+	msg    *pb.Segment
+	packed string
+}
+
+// Placeholders for redundant values in packed segments.
+const (
+	sameAsReplicas = "="
+	ownName        = "\x00"
+)
+
+// pack encodes a segment: the length of the message, the message, the statistics.
+func pack(seg *pb.Segment) string {
+	c := proto.CloneOf(seg)
+	c.Name, c.ColumnStats = "", nil
+	c.Uri = strings.Replace(c.Uri, seg.Name, ownName, 1)
+	if len(c.Serving) > 0 && slices.Equal(c.Serving, c.Replicas) {
+		c.Serving = []string{sameAsReplicas}
+	}
+	opt := proto.MarshalOptions{}
+	size := opt.Size(c)
+	out := make([]byte, 0, binary.MaxVarintLen32+size+len(seg.ColumnStats))
+	out, err := opt.MarshalAppend(binary.AppendUvarint(out, uint64(size)), c)
+	if err != nil {
+		panic(err) // it came out of an encoded command
+	}
+	return string(append(out, seg.ColumnStats...))
+}
+
+// open returns the message of an entry.
+func (e entry) open(name string) *pb.Segment {
+	if e.msg != nil {
+		return e.msg
+	}
+	raw := unsafe.Slice(unsafe.StringData(e.packed), len(e.packed)) // read only
+	size, n := binary.Uvarint(raw)
+	seg := &pb.Segment{}
+	if err := proto.Unmarshal(raw[n:n+int(size)], seg); err != nil {
+		panic(err) // pack wrote it
+	}
+	seg.Name = name
+	seg.Uri = strings.Replace(seg.Uri, ownName, name, 1)
+	if stats := raw[n+int(size):]; len(stats) > 0 {
+		seg.ColumnStats = stats
+	}
+	if len(seg.Serving) == 1 && seg.Serving[0] == sameAsReplicas {
+		seg.Serving = seg.Replicas
+	}
+	return seg
+}
+
+// Len returns the number of segments.
+func (m *Map) Len() int { return m.byName.Len() }
+
+// Get returns the segment with that name, or nil.
+func (m *Map) Get(name string) *pb.Segment {
+	at, ok := m.byName.Get(sortedmap.Key(name))
+	if !ok {
+		return nil
+	}
+	e, _ := m.byKey.Get(segmentKey{at, name})
+	return e.open(name)
+}
+
+// from iterates over the segments from first while more returns true.
+func (m *Map) from(first position, more func(position) bool) iter.Seq[*pb.Segment] {
+	return func(yield func(*pb.Segment) bool) {
+		for p, e := range m.byKey.From(segmentKey{position: first}) {
+			if !more(p.position) || !yield(e.open(p.name)) {
+				return
+			}
+		}
+	}
+}
+
+// Set adds or replaces a segment.
+func (m *Map) Set(seg *pb.Segment) {
+	old := m.Get(seg.Name)
+	if old != nil && positionOf(old) != positionOf(seg) {
+		m.remove(old)
+		old = nil
+	}
+	at := segmentKey{positionOf(seg), seg.Name}
+	e := m.entryOf(seg, m.Len())
+	if old == nil {
+		at.name = strings.Clone(seg.Name) // do not retain the message's memory
+		m.byName = m.byName.Set(sortedmap.Key(at.name), at.position)
+	}
+	m.byKey = m.byKey.Set(at, e)
+	m.pending = mark(m.pending, at, IsPending(seg))
+	m.retired = mark(m.retired, at, seg.RetiredMicros != 0)
+	if old == nil || !sameHolders(old, seg) {
+		m.unindexHolders(old, seg)
+		for _, id := range holders(seg) {
+			m.held = m.held.Set(holderKey{m.number(id), at.position}, struct{}{})
+		}
+	}
+}
+
+// entryOf returns the entry for seg, given the number of segments already stored.
+func (m *Map) entryOf(seg *pb.Segment, others int) entry {
+	if others >= MaxUnpacked && seg.Status >= pb.SegmentStatus_SEGMENT_COMMITTED {
+		return entry{packed: pack(seg)}
+	}
+	return entry{msg: seg}
+}
+
+// mark adds at to the set or removes it.
+func mark(set treemap.Map[segmentKey, struct{}], at segmentKey, in bool) treemap.Map[segmentKey, struct{}] {
+	switch _, is := set.Get(at); {
+	case is == in:
+		return set
+	case in:
+		return set.Set(at, struct{}{})
+	}
+	return set.Delete(at)
+}
+
+// Delete removes the segment with the name of seg.
+func (m *Map) Delete(seg *pb.Segment) {
+	if old := m.Get(seg.Name); old != nil {
+		m.remove(old)
+	}
+}
+
+func (m *Map) remove(old *pb.Segment) {
+	m.byName = m.byName.Delete(sortedmap.Key(old.Name))
+	m.byKey = m.byKey.Delete(segmentKey{positionOf(old), old.Name})
+	m.pending = m.pending.Delete(segmentKey{positionOf(old), old.Name})
+	m.retired = m.retired.Delete(segmentKey{positionOf(old), old.Name})
+	m.unindexHolders(old, nil)
+}
+
+// IsPending reports whether a segment is not in the deep store yet.
+func IsPending(seg *pb.Segment) bool { return seg.Status != pb.SegmentStatus_SEGMENT_DURABLE }
+
+func holders(seg *pb.Segment) []string {
+	out := slices.Clone(seg.GetReplicas())
+	for _, id := range seg.GetServing() {
+		if !slices.Contains(out, id) {
+			out = append(out, id)
+		}
+	}
+	return out
+}
+
+func sameHolders(a, b *pb.Segment) bool {
+	return slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.Serving, b.Serving)
+}
+
+// unindexHolders removes the held entries of servers that no longer have any segment at old's
+// position.
+func (m *Map) unindexHolders(old, now *pb.Segment) {
+	for _, id := range holders(old) {
+		if slices.Contains(holders(now), id) {
+			continue
+		}
+		at, still := positionOf(old), false
+		for other := range m.from(at, func(s position) bool { return s == at }) {
+			still = still || other.Name != old.Name && slices.Contains(holders(other), id)
+		}
+		if !still {
+			m.held = m.held.Delete(holderKey{m.number(id), at})
+		}
+	}
+}
+
+// number returns the number of a server.
+func (m *Map) number(id string) uint32 {
+	n, ok := m.numbers.Get(sortedmap.Key(id))
+	if !ok {
+		n = uint32(m.numbers.Len())
+		m.numbers = m.numbers.Set(sortedmap.Key(strings.Clone(id)), n)
+	}
+	return n
+}
+
+// Of iterates over the segments that a server is assigned or serves.
+func (m *Map) Of(id string) iter.Seq[*pb.Segment] {
+	return func(yield func(*pb.Segment) bool) {
+		n, ok := m.numbers.Get(sortedmap.Key(id))
+		if !ok {
+			return
+		}
+		for h := range m.held.From(holderKey{server: n}) {
+			if h.server != n {
+				return
+			}
+			for seg := range m.from(h.position, func(s position) bool { return s == h.position }) {
+				if slices.Contains(holders(seg), id) && !yield(seg) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Holds reports whether an instance is assigned seg or serves it.
+func Holds(seg *pb.Segment, id string) bool {
+	return slices.Contains(seg.GetReplicas(), id) || slices.Contains(seg.GetServing(), id)
+}
+
+// All iterates over all segments by table, partition and sequence.
+func (m *Map) All() iter.Seq[*pb.Segment] {
+	return m.from(position{}, func(position) bool { return true })
+}
+
+// Table iterates over a table's segments by partition and sequence.
+func (m *Map) Table(tableID uint32) iter.Seq[*pb.Segment] {
+	return m.from(position{table: tableID}, func(at position) bool { return at.table == tableID })
+}
+
+// Partition iterates over a partition's segments by sequence.
+func (m *Map) Partition(tableID, partition uint32) iter.Seq[*pb.Segment] {
+	return m.from(position{table: tableID, partition: partition}, func(at position) bool { return at.table == tableID && at.partition == partition })
+}
+
+// Retired iterates over the replaced, truncated and deleted segments that are retained for
+// snapshots.
+func (m *Map) Retired() iter.Seq[*pb.Segment] { return m.resolve(m.retired) }
+
+func (m *Map) resolve(set treemap.Map[segmentKey, struct{}]) iter.Seq[*pb.Segment] {
+	return func(yield func(*pb.Segment) bool) {
+		for p := range set.All() {
+			if !yield(m.Get(p.name)) {
+				return
+			}
+		}
+	}
+}
+
+// ChangedSegments yields the old and new version, nil if absent, of each segment that changed since
+// before. Its cost depends on the size of the change, not of the state.
+func (m *Map) ChangedSegments(before *Map) iter.Seq2[*pb.Segment, *pb.Segment] {
+	return func(yield func(old, now *pb.Segment) bool) {
+		for p, c := range treemap.Diff(before.byKey, m.byKey) {
+			var old, now *pb.Segment
+			if c.Had {
+				old = c.Old.open(p.name)
+			}
+			if c.Has {
+				now = c.New.open(p.name)
+			}
+			if !yield(old, now) {
+				return
+			}
+		}
+	}
+}
+
+// ChangedTables returns the sorted IDs of the tables with ChangedSegments.
+func (m *Map) ChangedTables(before *Map) (ids []uint32) {
+	for p := range treemap.Diff(before.byKey, m.byKey) {
+		if len(ids) == 0 || ids[len(ids)-1] != p.table {
+			ids = append(ids, p.table)
+		}
+	}
+	return ids
+}
+
+// Consumes reports whether a server holds a segment of the partition of seg that is
+// not in the deep store yet.
+func (m *Map) Consumes(server string, seg *pb.Segment) bool {
+	for p := range m.pending.From(segmentKey{position: position{table: seg.TableId, partition: seg.Partition}}) {
+		if p.table != seg.TableId || p.partition != seg.Partition {
+			return false
+		}
+		if Holds(m.Get(p.name), server) {
+			return true
+		}
+	}
+	return false
+}
+
+// At iterates over the segments at one sequence number of a partition.
+func (m *Map) At(tableID, partition uint32, sequence uint64) iter.Seq[*pb.Segment] {
+	at := position{tableID, partition, sequence}
+	return m.from(at, func(o position) bool { return o == at })
+}
+
+// Pending iterates over the segments that are not in the deep store yet, in the order of All.
+func (m *Map) Pending() iter.Seq[*pb.Segment] { return m.resolve(m.pending) }
+
+// Compare orders segments by table, partition and sequence.
+func Compare(a, b *pb.Segment) int { return positionOf(a).compare(positionOf(b)) }

@@ -1,0 +1,216 @@
+// Package avroschema parses Avro writer schemas into the type graph that the stream decoder and the
+// file reader follow. It checks only what safe decoding needs, because a reader cannot correct the
+// schema of data that is already written. For example, it ignores field defaults.
+package avroschema
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+// Kind is the base type of an Avro value.
+type Kind uint8
+
+// The Avro base types.
+const (
+	Null Kind = iota
+	Bool
+	Int
+	Long
+	Float
+	Double
+	Bytes
+	String
+	Record
+	Enum
+	Array
+	Map
+	Union
+	Fixed
+)
+
+var primitives = map[string]Kind{
+	"null": Null, "boolean": Bool, "int": Int, "long": Long, "float": Float,
+	"double": Double, "bytes": Bytes, "string": String,
+}
+
+// Type is a type of an Avro schema. Types with a name may refer to
+// themselves.
+type Type struct {
+	Kind             Kind
+	Fields           []Field // records
+	Items            *Type   // arrays, maps
+	Options          []*Type // unions
+	Logical          string
+	Scale, Precision int      // decimals
+	ConnectName      string   // the name of the Kafka Connect logical type
+	Symbols          []string // enums
+	Size             int      // fixed
+}
+
+// Field is a field of a record.
+type Field struct {
+	Name string
+	Type *Type
+}
+
+// parser reads a schema; names holds the types that were given names.
+type parser struct{ names map[string]*Type }
+
+// Limits on the nesting depth of schemas and values, and on the size of a fixed type.
+const (
+	MaxDepth      = 128
+	maxFixedBytes = 64 << 20
+)
+
+// maxSchemaBytes bounds the text of a schema, whose parsed form is many times larger.
+const maxSchemaBytes = 8 << 20
+
+// Parse parses the schemas in order and returns the last. Each may refer to named types of
+// earlier ones.
+func Parse(texts ...string) (t *Type, err error) {
+	p := parser{names: map[string]*Type{}}
+	for _, text := range texts {
+		if len(text) > maxSchemaBytes {
+			return nil, fmt.Errorf("schema is larger than %d MiB", maxSchemaBytes>>20)
+		}
+		var doc any
+		if err := json.Unmarshal([]byte(text), &doc); err != nil {
+			return nil, fmt.Errorf("schema: %w", err)
+		}
+		if t, err = p.parse(doc, "", 0); err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+// connectTypes maps Debezium's type names to Avro logical types.
+var connectTypes = map[string]string{
+	"io.debezium.time.Date": "date", "io.debezium.time.Time": "time-millis", "io.debezium.time.MicroTime": "time-micros",
+	"io.debezium.time.Timestamp": "local-timestamp-millis", "io.debezium.time.MicroTimestamp": "local-timestamp-micros",
+	"io.debezium.time.NanoTimestamp": "local-timestamp-nanos",
+}
+
+func (p *parser) parse(doc any, space string, depth int) (*Type, error) {
+	if depth > MaxDepth {
+		return nil, fmt.Errorf("schema is nested too deeply")
+	}
+	switch d := doc.(type) {
+	case string:
+		if k, ok := primitives[d]; ok {
+			return &Type{Kind: k}, nil
+		}
+		for _, name := range []string{space + "." + d, d} {
+			if t := p.names[name]; t != nil {
+				return t, nil
+			}
+		}
+		return nil, fmt.Errorf("schema: unknown type %q", d)
+	case []any:
+		t, seen := &Type{Kind: Union}, map[*Type]bool{}
+		for _, o := range d {
+			option, err := p.parse(o, space, depth+1)
+			if err != nil {
+				return nil, err
+			}
+			// The specification forbids this, and each repetition would multiply a decoder's plan.
+			if seen[option] {
+				return nil, fmt.Errorf("schema: a union contains %v twice", o)
+			}
+			t.Options, seen[option] = append(t.Options, option), true
+		}
+		return t, nil
+	case map[string]any:
+		return p.object(d, space, depth)
+	}
+	return nil, fmt.Errorf("schema: %v is not a valid type", doc)
+}
+
+func (p *parser) object(d map[string]any, space string, depth int) (*Type, error) {
+	kind, ok := d["type"].(string)
+	if !ok {
+		return p.parse(d["type"], space, depth+1)
+	}
+	if s, ok := d["namespace"].(string); ok {
+		space = s
+	}
+	t := &Type{}
+	t.ConnectName, _ = d["connect.name"].(string)
+	if t.Logical, _ = d["logicalType"].(string); t.Logical == "" {
+		t.Logical = connectTypes[t.ConnectName]
+	}
+	t.Scale, t.Precision = intOf(d["scale"]), intOf(d["precision"])
+	if name, ok := d["name"].(string); ok {
+		if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
+			space, name = name[:dot], name[dot+1:]
+		}
+		// Arrays and maps are not named types. Code that walks a type relies on every cycle
+		// passing through a record.
+		if kind != "array" && kind != "map" {
+			p.names[name] = t
+			p.names[space+"."+name] = t
+		}
+	}
+	var err error
+	switch kind {
+	case "record", "error":
+		t.Kind = Record
+		return t, p.record(t, d, space, depth)
+	case "enum":
+		t.Kind = Enum
+		symbols, _ := d["symbols"].([]any)
+		for _, s := range symbols {
+			t.Symbols = append(t.Symbols, fmt.Sprint(s))
+		}
+	case "array":
+		t.Kind = Array
+		t.Items, err = p.parse(d["items"], space, depth+1)
+	case "map":
+		t.Kind = Map
+		t.Items, err = p.parse(d["values"], space, depth+1)
+	case "fixed":
+		t.Kind, t.Size = Fixed, intOf(d["size"])
+		if t.Size < 0 || t.Size > maxFixedBytes {
+			return nil, fmt.Errorf("schema: invalid fixed size of %d bytes", t.Size)
+		}
+	default:
+		k, ok := primitives[kind]
+		if !ok {
+			return p.parse(kind, space, depth+1)
+		}
+		t.Kind = k
+	}
+	return t, err
+}
+
+func intOf(v any) int {
+	f, ok := v.(float64)
+	if !ok || f != float64(int32(f)) {
+		return 0
+	}
+	return int(f)
+}
+
+func (p *parser) record(t *Type, d map[string]any, space string, depth int) error {
+	fields, _ := d["fields"].([]any)
+	seen := map[string]bool{}
+	for _, f := range fields {
+		m, _ := f.(map[string]any)
+		name, ok := m["name"].(string)
+		if !ok {
+			return fmt.Errorf("schema: a field has no name")
+		}
+		if seen[name] {
+			return fmt.Errorf("schema: a record has two fields named %q", name)
+		}
+		seen[name] = true
+		typ, err := p.parse(m["type"], space, depth+1)
+		if err != nil {
+			return err
+		}
+		t.Fields = append(t.Fields, Field{name, typ})
+	}
+	return nil
+}

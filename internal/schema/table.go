@@ -136,12 +136,6 @@ type TableConfig struct {
 	Raw   json.RawMessage
 }
 
-// Consumes reports whether the table's partitions consume a stream directly. Temporal and writable
-// tables instead ingest their stream through transactions.
-func (c *TableConfig) Consumes() bool {
-	return c.Stream != nil && c.Temporal == nil && !c.Stream.Writable
-}
-
 // DefaultTenant is the tenant of tables and instances that name none.
 const DefaultTenant = "DefaultTenant"
 

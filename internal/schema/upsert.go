@@ -36,9 +36,6 @@ type DedupConfig struct {
 	TTL  float64 `json:",omitempty"`
 }
 
-// Replaces reports whether upsert or dedup is resolved on read, as for stream tables.
-func (c *TableConfig) Replaces() bool { return (c.Upsert != nil || c.Dedup != nil) && !c.UniqueKey }
-
 // Overwrites reports whether a ModelKeyed table has an upsert or dedup config, so that an INSERT of an
 // existing key updates or skips the row instead of failing.
 func (c *TableConfig) Overwrites() bool { return (c.Upsert != nil || c.Dedup != nil) && c.UniqueKey }

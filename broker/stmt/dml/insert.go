@@ -60,7 +60,7 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	if err := checkPut(p.Parsed, t, n); err != nil {
 		return err
 	}
-	if isVersioned(t) {
+	if t.Model().Versioned() {
 		if err := ins.resolveConflictAction(p.Parsed, n); err != nil {
 			return err
 		}

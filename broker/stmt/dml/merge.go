@@ -75,7 +75,7 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	}
 	clause := sql.Case(which...)
 	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: append(selectPosition(name), syntax.ResTarget(clause))}
-	if t.Temporal() != nil { // rows of a temporal table are never deleted by position
+	if t.Model() == schema.ModelTemporal { // rows of a temporal table are never deleted by position
 		sel.TargetList[0], sel.TargetList[1] = syntax.ResTarget(sql.Int(0)), syntax.ResTarget(sql.Int(0))
 	}
 	for i, list := range values {
@@ -128,7 +128,7 @@ func aliasOf(n *pg.Node) string {
 
 // present returns a target column that is NULL exactly for unmatched source rows.
 func (m *mergePlan) present() string {
-	if m.table.Temporal() != nil {
+	if m.table.Model() == schema.ModelTemporal {
 		return "_valid_from"
 	}
 	return "_row"

@@ -56,7 +56,7 @@ const (
 // plain INSERT fails on overlaps only in a temporal table.
 func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.InsertStmt) error {
 	c, t := n.OnConflictClause, ins.table
-	if c == nil && !parsed.IsPut() && t.Temporal() != nil {
+	if c == nil && !parsed.IsPut() && t.Model() == schema.ModelTemporal {
 		ins.action = rejectOverlaps
 		return nil
 	}
@@ -70,7 +70,7 @@ func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.Insert
 		return sqlerr.New(sqlerr.SyntaxError, "PUT INTO does not accept ON CONFLICT").At(int(c.Location)).
 			WithDetail("PUT INTO always replaces the existing values for the given key and valid time.")
 	}
-	if named := c.Infer.GetIndexElems(); c.Infer != nil && (t.Temporal() != nil || c.Infer.Conname != schema.PrimaryKeyName(t.Name)) {
+	if named := c.Infer.GetIndexElems(); c.Infer != nil && (t.Model() == schema.ModelTemporal || c.Infer.Conname != schema.PrimaryKeyName(t.Name)) {
 		var key []string
 		for _, e := range named {
 			if i, err := t.Schema.Lookup(e.GetIndexElem().GetName(), false); err == nil && i >= 0 {

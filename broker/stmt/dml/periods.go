@@ -26,7 +26,7 @@ import (
 
 // checkPut rejects PUT INTO for tables that keep no history.
 func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
-	if t.Temporal() == nil && parsed.IsPut() {
+	if t.Model() != schema.ModelTemporal && parsed.IsPut() {
 		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table", catalog.BaseName(t.Name)).At(int(n.Relation.Location)).WithHint("Use INSERT instead.")
 	}
 	return nil

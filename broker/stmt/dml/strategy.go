@@ -63,15 +63,11 @@ type conflictHandler interface {
 }
 
 func strategyOf(t *schema.Table) strategy {
-	switch {
-	case t.Temporal() != nil:
+	switch t.Model() {
+	case schema.ModelTemporal:
 		return temporalStrategy{versionedStrategy{t}}
-	case t.Config.Replaces():
+	case schema.ModelUpsert:
 		return upsertStrategy{versionedStrategy{t}}
 	}
 	return bitmapStrategy{t}
 }
-
-// isVersioned reports whether SQL modifies a table by appending row versions instead of using
-// delete bitmaps. That is true of temporal tables and of upsert tables with a stream.
-func isVersioned(t *schema.Table) bool { return t.Temporal() != nil || t.Config.Replaces() }

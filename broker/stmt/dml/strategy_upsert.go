@@ -72,7 +72,7 @@ func (s upsertStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
 // nullOmittedColumns replaces the defaults of omitted columns with NULL in a partial upsert stream
 // table, so that the stored values remain.
 func (ins *insertPlan) nullOmittedColumns() {
-	if c := ins.table.Config; !c.Replaces() || c.Upsert == nil || !c.Upsert.Partial {
+	if c := ins.table.Config; c.Model() != schema.ModelUpsert || c.Upsert == nil || !c.Upsert.Partial {
 		return
 	}
 	for i, how := range ins.table.MergedBy() {
@@ -87,7 +87,7 @@ func (ins *insertPlan) nullOmittedColumns() {
 
 // checkMerge rejects MERGE into a partial upsert stream table.
 func checkMerge(t *schema.Table) error {
-	if t.Config.Replaces() && t.Config.Upsert.Partial {
+	if t.Model() == schema.ModelUpsert && t.Config.Upsert.Partial {
 		return sqlerr.Unsupported("MERGE into a partial upsert stream table").WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
 	}
 	return nil

@@ -277,13 +277,13 @@ func (k *tableWriter) finish() error {
 // ownCommit reports whether the rows must bypass group commit and the write buffer, because a
 // temporal commit has one author and one base.
 func (k *tableWriter) ownCommit() bool {
-	return k.hasBase || k.table.Temporal() != nil && !k.env.Txn.DefersCommit()
+	return k.hasBase || k.table.Model() == schema.ModelTemporal && !k.env.Txn.DefersCommit()
 }
 
 // setBase makes a commit to a temporal table conflict with any commit after the one that the
 // statement is about to read.
 func (k *tableWriter) setBase() {
-	k.hasBase, k.base = k.table.Temporal() != nil, k.env.Txn.BaseCommit()
+	k.hasBase, k.base = k.table.Model() == schema.ModelTemporal, k.env.Txn.BaseCommit()
 }
 
 // collectKeys makes k collect the unique and foreign keys of its rows for checkKeys. If set is not

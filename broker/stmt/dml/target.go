@@ -53,7 +53,7 @@ func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.R
 	if err := AuthorizeWrite(env, p, rel, need, columns); err != nil {
 		return nil, err
 	}
-	if rel.Offline != nil || rel.Table.Config.Consumes() {
+	if rel.Offline != nil || rel.Table.Source() == schema.SourceStream {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it ingests from a stream", r.Relname).At(loc).WithHint("%s", streamHint(rel.Table))
 	}
 	return rel.Table, nil
@@ -106,7 +106,7 @@ func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need ac
 // supportsRowSecurity reports whether a statement modifies only rows that its own query finds, and
 // that policies have therefore filtered.
 func supportsRowSecurity(parsed *sql.Statement, t *schema.Table) bool {
-	if isVersioned(t) || t.Config.Overwrites() {
+	if t.Model().Versioned() || t.Config.Overwrites() {
 		return false
 	}
 	switch n := parsed.Node.Node.(type) {

@@ -87,7 +87,7 @@ func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepare
 	}
 	name, written := syntax.AliasOrName(u.target), u.target
 	var portion *sql.Times
-	if x.table.Temporal() != nil {
+	if x.table.Model() == schema.ModelTemporal {
 		if portion = p.Parsed.TimesOf(int(u.target.Location)); portion != nil {
 			x.clip(portion.Valid, name, values)
 		}
@@ -175,7 +175,7 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 // the keys that foreign keys reference follow them.
 func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) (err error) {
 	var position []*pg.Node
-	if !isVersioned(x.table) {
+	if !x.table.Model().Versioned() {
 		position = selectPosition(name)
 	}
 	types := slices.Clone(given)

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-//go:generate protoc --go_out=. --go_opt=module=github.com/alluviumdb/alluvium/api --go-grpc_out=. --go-grpc_opt=module=github.com/alluviumdb/alluvium/api pb/cluster.proto pb/server.proto
+//go:generate protoc --go_out=. --go_opt=module=github.com/alluviumdb/alluvium/api --go-grpc_out=. --go-grpc_opt=module=github.com/alluviumdb/alluvium/api pb/build.proto pb/cluster.proto pb/server.proto
 
 // ProtocolVersion is the version of the messages between roles. A receiver
 // rejects a request of a newer version than its own.

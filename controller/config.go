@@ -132,8 +132,8 @@ type Config struct {
 	// ReadsOnly reports whether a statement is read-only and can be retried on another broker. If
 	// it is nil, no statement is.
 	ReadsOnly func(sql string) bool
-	// BuildFile builds segments from files. It returns their names and warnings about unused
-	// columns. If it is nil, file loads are rejected.
+	// BuildFile has a server build segments from files. It returns their names and warnings about
+	// unused columns. If it is nil, file loads are rejected.
 	BuildFile func(ctx context.Context, l *loads.FileLoad) (names, unused []string, err error)
 	// FindPartitions returns the partitions of a segment's values by column ID. If it is nil,
 	// loaded segments get no partition pruning.

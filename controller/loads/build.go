@@ -3,7 +3,9 @@ package loads
 import (
 	"context"
 	"errors"
+	"iter"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"slices"
@@ -13,14 +15,17 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 // FileLoad is a request to build segments from files.
 type FileLoad struct {
-	Table *schema.Table
-	Load  string // included in segment names
-	Dir   string // temporary directory for the output
+	Table *pb.Table
+	// Servers returns the servers that may build the segments, in order of preference.
+	Servers func(context.Context) []*pb.Instance
+	Load    string // included in segment names
+	Dir     string // temporary directory for the output
 	// SegmentFormat is the format version that all instances can read.
 	SegmentFormat uint32
 	Path          string // a local path or an s3:// address
@@ -66,7 +71,7 @@ func (l *FileLoad) SetOptions(values map[string]string) error {
 	return nil
 }
 
-// BuildAndCommit builds the segments of an open load and commits it.
+// BuildAndCommit has a server build the segments of an open load, and commits the load.
 func (mgr *Manager) BuildAndCommit(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (_ *pb.Load, names, unused []string, err error) {
 	if names, unused, err = mgr.stageBuilt(ctx, tab, l, load); err != nil {
 		mgr.Abort(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
@@ -79,13 +84,34 @@ func (mgr *Manager) BuildAndCommit(ctx context.Context, tab *pb.Table, l *pb.Loa
 	return l, names, unused, err
 }
 
-// stageBuilt builds segments and stages them in an open load.
+// buildServers returns the live servers that may host a table, so that its rows and its load stay
+// within its tenants. The order is random, to spread concurrent builds.
+func buildServers(instances iter.Seq[*pb.Instance], observed map[string]members.Observation, rules *assign.Rules) (servers []*pb.Instance) {
+	for in := range instances {
+		hosts := slices.ContainsFunc(rules.Classes, func(c assign.Class) bool { return api.HasTag(in, c.Tag) })
+		if hosts && in.Role == pb.Role_ROLE_SERVER && observed[in.Id].Alive {
+			servers = append(servers, in)
+		}
+	}
+	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
+	return servers
+}
+
+// stageBuilt has a server build segments, and stages them in an open load.
 func (mgr *Manager) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (names, unused []string, err error) {
 	if load.Dir, err = os.MkdirTemp(mgr.UploadDir, "build-*"); err != nil {
 		return nil, nil, err
 	}
 	defer os.RemoveAll(load.Dir)
 	load.Load, load.SegmentFormat = strconv.FormatUint(l.Id, 10), api.SegmentFormat(mgr.Cluster.State().Instances())
+	rules, err := assign.RulesOf(tab)
+	if err != nil {
+		return nil, nil, err
+	}
+	load.Table = tab
+	load.Servers = func(ctx context.Context) []*pb.Instance {
+		return buildServers(mgr.Cluster.State().Instances(), mgr.Liveness.Observe(ctx), rules)
+	}
 	load.Emit = func(ctx context.Context, name, path string, crc uint32) error {
 		defer os.Remove(path)
 		f, err := mgr.TempFS.Open(path)

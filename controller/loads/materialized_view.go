@@ -28,7 +28,7 @@ import (
 
 // A Pinot materialized view is an OFFLINE table with a query in its config. The leader runs the
 // query on a broker and loads the result like a file, replacing all rows. SQL materialized views
-// are separate, and brokers refresh them.
+// are separate, and brokers refresh them; controller/DESIGN.md gives the reasons.
 
 // loadView refreshes a view unless its sources are unchanged. It returns nil if it began no load.
 func (mgr *Manager) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
@@ -59,7 +59,7 @@ func (mgr *Manager) loadView(ctx context.Context, tab *pb.Table, def *schema.Tab
 	if err != nil {
 		return nil, err
 	}
-	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Table: def, Path: path, Format: "json"})
+	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Path: path, Format: "json"})
 }
 
 // sourceMarks fingerprints a view's inputs in the form of pb.Load.Files. It returns nil if the

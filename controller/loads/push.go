@@ -120,9 +120,6 @@ func (mgr *Manager) pushPinotArchive(ctx context.Context, p *Push, f *Upload) (t
 	}
 	// Omit the modification time so that the output is deterministic.
 	load := &FileLoad{Name: name, Files: []BatchFile{{Path: f.Path, Format: "pinot", Bytes: f.Size}}}
-	if load.Table, err = api.DecodeTable(tab); err != nil {
-		return nil, "", err
-	}
 	var unused []string
 	if l := mgr.Cluster.State().AnnouncedBy(tab.Id, name); l != nil && !IsPush(l) { // endReplaceSegments commits it
 		_, unused, err = mgr.stageBuilt(ctx, tab, l, load)

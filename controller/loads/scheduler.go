@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/lookup"
@@ -103,6 +104,10 @@ func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
+	// Do not wait for the next scheduled run if the servers are restarting or not yet upgraded.
+	if retry := mgr.Now().Add(batchPeriod); errors.Is(err, api.ErrUnavailable) && retry.Before(b.next) {
+		b.next = retry
+	}
 	if b.lastError = err.Error(); b.lastError == before {
 		return
 	}
@@ -152,7 +157,7 @@ func (mgr *Manager) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Ta
 	if err != nil {
 		return nil, err
 	}
-	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Table: def, Files: files})
+	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Files: files})
 }
 
 func (mgr *Manager) buildOrAbort(ctx context.Context, tab *pb.Table, l *pb.Load, what *FileLoad) error {

@@ -27,7 +27,7 @@ func openBlob(ctx context.Context, in Input, opt Options) (blob, error) {
 	if opt.Fetch != nil {
 		return fetchedBlob{in, opt.Fetch}, nil
 	}
-	if strings.HasPrefix(in.Path, "s3://") && opt.Stores != nil {
+	if opt.Stores != nil && (opt.Stores.remote != nil || strings.HasPrefix(in.Path, "s3://")) {
 		return opt.Stores.blob(ctx, in)
 	}
 	if strings.HasPrefix(in.Path, "s3://") {

@@ -22,7 +22,8 @@ const (
 // Stores shares S3 clients between inputs and prefetches small objects concurrently to hide their
 // latency. It is safe for concurrent use.
 type Stores struct {
-	opt objstore.Options
+	opt    objstore.Options
+	remote RangeOpener // if set, replaces the S3 clients and the local file system
 
 	mu         sync.Mutex
 	open       map[string]objstore.Store
@@ -126,15 +127,11 @@ func (s *Stores) readAhead(ctx context.Context, next <-chan *fetch) {
 }
 
 func (s *Stores) read(ctx context.Context, in Input) ([]byte, error) {
-	base, key, err := splitURI(in.Path)
+	b, err := s.openDirect(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	st, err := s.store(ctx, base)
-	if err != nil {
-		return nil, err
-	}
-	r, err := st.Get(ctx, key)
+	r, err := b.Stream(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -162,6 +159,14 @@ func (s *Stores) blob(ctx context.Context, in Input) (blob, error) {
 			return memoryBlob(f.data), nil
 		}
 		// The prefetch may only have been canceled, so read directly. A real error will recur.
+	}
+	return s.openDirect(ctx, in)
+}
+
+// openDirect opens an input without using prefetched bytes. The blob need not be closed.
+func (s *Stores) openDirect(ctx context.Context, in Input) (blob, error) {
+	if s.remote != nil {
+		return remoteBlob{in.Path, s.remote}, nil
 	}
 	base, key, err := splitURI(in.Path)
 	if err != nil {

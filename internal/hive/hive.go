@@ -4,6 +4,7 @@
 package hive
 
 import (
+	"bytes"
 	"net/url"
 	"path"
 	"slices"
@@ -19,6 +20,21 @@ const nullValue = "__HIVE_DEFAULT_PARTITION__"
 type Partition struct {
 	Key   string
 	Value []byte // nil for NULL
+}
+
+// GobEncode implements gob.GobEncoder. The default encoding would turn an empty value into NULL.
+func (p Partition) GobEncode() ([]byte, error) {
+	if p.Value == nil {
+		return []byte(escape(p.Key)), nil
+	}
+	return append([]byte(escape(p.Key)+"="), p.Value...), nil
+}
+
+// GobDecode implements gob.GobDecoder.
+func (p *Partition) GobDecode(data []byte) error {
+	key, value, _ := bytes.Cut(data, []byte("="))
+	p.Key, p.Value = unescape(string(key)), bytes.Clone(value)
+	return nil
 }
 
 // DirName returns the name of the directory for a column and its value.

@@ -22,7 +22,7 @@ var mayMakeFiles = map[string]string{
 
 func TestFilesGoThroughTheSeam(t *testing.T) {
 	root := os.DirFS("../..")
-	for _, tree := range []string{"broker", "controller", "ingest", "query", "segment", "server"} {
+	for _, tree := range []string{"broker", "controller", "ingest", "internal/remotebuild", "query", "segment", "server"} {
 		err := fs.WalkDir(root, tree, func(name string, d fs.DirEntry, err error) error {
 			switch {
 			case err != nil:

@@ -70,6 +70,7 @@ var rules = []rule{
 	{"internal/clusterview", []string{"internal/security/access", "internal/security/audit", "internal/treemap", "internal/resource", "api/...", "internal/schema", "internal/security/auth", "segment"}},
 	{"internal/metering", []string{"api/...", "internal/security/access", "internal/resource", "internal/schema"}},
 	{"internal/demo", []string{"internal/...", "examples/...", "ingest/kpl", "ingest/kinesis/kinesisfake"}},
+	{"internal/remotebuild", []string{"api", "api/pb", "ingest/file", "internal/vfs"}},
 	{"internal/settings", nil},
 	{"internal/pages", nil},
 	{"internal/test/sqllogic", nil},
@@ -201,6 +202,16 @@ func TestBrokerWithoutLeafExecutor(t *testing.T) {
 	for path := range seen {
 		if matchesAny(strings.TrimPrefix(path, module), []string{"query/exec"}) {
 			t.Errorf("the broker pulls in %s", path)
+		}
+	}
+}
+
+// TestControllerWithoutSegmentBuilder covers indirect dependencies. TestServersBuildFileLoads in
+// internal/node checks that no callback gives a controller the builder either.
+func TestControllerWithoutSegmentBuilder(t *testing.T) {
+	for _, root := range []string{"controller", "internal/remotebuild"} {
+		if seen := dependencies(t, root); !seen[module+"api"] || seen[module+"segment/build"] {
+			t.Errorf("%s must depend on api, and not on segment/build", root)
 		}
 	}
 }

@@ -5,35 +5,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
-	"sync"
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
-	"github.com/alluviumdb/alluvium/server/load"
 )
 
-// buildFile builds segments from input files on behalf of the controller, which does not import the
-// file readers or the segment builder. It returns the segment names, and messages about unknown
-// columns and rejected rows.
+// buildFile lists the input files of a controller's load and has a server build their segments. It
+// returns the segment names, and messages about unknown columns and rejected rows.
 func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused []string, err error) {
-	var mu sync.Mutex
-	opt := file.Options{S3: n.s3Options(), FS: n.temp, TempDir: l.Dir, Null: l.Null, Header: l.Header, Unused: func(what string) {
-		mu.Lock()
-		defer mu.Unlock()
-		if !slices.Contains(unused, what) {
-			unused = append(unused, what)
-		}
-	}}
+	opt := file.Options{S3: n.s3Options(), FS: n.temp, Null: l.Null, Header: l.Header}
 	if opt.Format, err = file.ParseFormat(l.Format); err != nil {
 		return nil, nil, err
 	}
@@ -50,13 +42,25 @@ func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused 
 	if err != nil {
 		return nil, nil, err
 	}
-	if l.Name != "" {
-		n.namedBuildMu.Lock()
-		defer n.namedBuildMu.Unlock()
+	job := remotebuild.Job{Inputs: inputs, Load: l.Load, Name: l.Name, Format: l.SegmentFormat, Delimiter: opt.Delimiter, Null: opt.Null, Header: opt.Header}
+	env := remotebuild.Env{Stores: opt.Stores, FS: n.temp, Dir: l.Dir, Emit: l.Emit}
+	var res remotebuild.Result
+	if n.standalone {
+		res, err = n.builder.Run(ctx, l.Table, job, env)
+	} else {
+		res, err = n.buildClient.Build(ctx, l.Servers, l.Table, job, env)
 	}
-	sum, err := load.Build(ctx, load.Options{Table: l.Table, Dir: l.Dir, FS: n.temp, Load: l.Load, Name: l.Name, Format: l.SegmentFormat, Workers: 1, File: opt}, inputs,
-		func(ctx context.Context, b load.Built) error { return l.Emit(ctx, b.Name, b.Path, b.CRC) })
-	return sum.Names, append(unused, sum.Rejected.Messages()...), err
+	return res.Segments, res.Warnings, err
+}
+
+// newBuildService returns the service through which a server builds segments for controllers. It
+// removes the files of builds that a crash interrupted.
+func (n *Node) newBuildService() (*remotebuild.Service, error) {
+	s := &remotebuild.Service{
+		Run: n.builder.Run, Dir: filepath.Join(n.cfg.DataDir, "builds"), FS: n.temp,
+		DialOptions: api.DialOptions(n.cfg.Secret, api.WithDialer(n.dialer())),
+	}
+	return s, os.RemoveAll(s.Dir)
 }
 
 // findPartitions computes the partitions in a segment file on behalf of the controller, which reads

@@ -25,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
@@ -32,6 +33,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/simd"
 	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/server/load"
 )
 
 // Config holds the settings of all roles, mostly from command-line flags. Each role ignores the
@@ -154,9 +156,10 @@ type Node struct {
 	tls       *certs.TLS
 	providers auth.Providers
 	logins    *prometheus.CounterVec
-	// namedBuildMu serializes builds of explicitly named segments, which cannot be split and may
-	// need much memory.
-	namedBuildMu sync.Mutex
+	// builder belongs to the server role. A dedicated controller reaches the builders of servers
+	// through buildClient.
+	builder     load.JobRunner
+	buildClient *remotebuild.Client
 
 	mu      sync.Mutex
 	closers []func(context.Context) // run in reverse order

@@ -20,10 +20,12 @@ import (
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/query/match"
@@ -88,6 +90,9 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		raftAddr = n.advertise(raftL)
 	}
 	meter := metering.New(time.Now)
+	n.buildClient = &remotebuild.Client{
+		Addr: n.advertise(grpcL), DialOptions: api.DialOptions(n.cfg.Secret, api.WithDialer(n.dialer())), Wait: loads.DefaultCommitWait,
+	}
 	c, err := controller.New(controller.Config{
 		ID: inst.Id, DataDir: controllerDir(n.cfg.DataDir),
 		HTTPListener: httpL, GRPCListener: grpcL, RaftListener: n.tls.Roles(raftL), Dial: n.dialer(),
@@ -112,7 +117,10 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	n.addHealth("controller", c.Health)
 	n.configureAuth(c.Gate(), func(name string) *pb.User { return c.State().User(name) }, c.Propose)
 	n.serveHTTP(httpL, "controller", c)
-	n.serveGRPC(grpcL, false, c.RegisterGRPC, grpc.ChainUnaryInterceptor(rejectOtherClusters(n.clusterID)))
+	n.serveGRPC(grpcL, false, func(g *grpc.Server) {
+		c.RegisterGRPC(g)
+		pb.RegisterBuildInputsServer(g, n.buildClient)
+	}, grpc.ChainUnaryInterceptor(rejectOtherClusters(n.clusterID)))
 	return c, nil
 }
 
@@ -291,6 +299,10 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	n.onClose(func(context.Context) { deep.Close() })
 	inst := n.instance(pb.Role_ROLE_SERVER, "Server", grpcL)
 	inst.GrpcAddr, inst.HttpAddr = n.advertise(grpcL), n.advertise(httpL)
+	builds, err := n.newBuildService()
+	if err != nil {
+		return nil, err
+	}
 	spill, err := n.openSpill(grpcL.Addr())
 	if err != nil {
 		return nil, err
@@ -320,7 +332,10 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	n.configureAuth(s.Gate(), s.View().Role, ctl.Propose)
 	n.auditLogins(inst.Id, s.Gate(), s.View(), ctl)
 	n.serveHTTP(httpL, "server", s)
-	n.serveGRPC(grpcL, true, func(g *grpc.Server) { s.RegisterGRPC(g) })
+	n.serveGRPC(grpcL, true, func(g *grpc.Server) {
+		s.RegisterGRPC(g)
+		pb.RegisterSegmentBuilderServer(g, builds)
+	})
 	n.onClose(s.Leave) // before its listeners close
 	return s, nil
 }

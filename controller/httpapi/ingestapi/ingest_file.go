@@ -22,7 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
-// ingestRoutes returns the routes that build segments on the controller. Large loads should use
+// ingestRoutes returns the routes that load files through the controller. Large loads should use
 // alluvium ingest.
 func (h *Handlers) ingestRoutes() []httpapi.Route {
 	common := [][2]string{{"tableNameWithType", "an OFFLINE table"},
@@ -44,9 +44,6 @@ func (h *Handlers) fileLoadOf(r *http.Request) (*pb.Table, *loads.FileLoad, erro
 		return nil, nil, err
 	}
 	load := &loads.FileLoad{}
-	if load.Table, err = api.DecodeTable(tab); err != nil {
-		return nil, nil, err
-	}
 	options := map[string]string{}
 	if text := q.Get("batchConfigMapStr"); text != "" {
 		if err := json.Unmarshal([]byte(text), &options); err != nil {

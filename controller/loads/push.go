@@ -12,9 +12,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
-
 	"github.com/cespare/xxhash/v2"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -121,9 +119,6 @@ func (mgr *Manager) pushPinotArchive(ctx context.Context, p *Push, f *Upload) (t
 	}
 	// Omit the modification time so that the output is deterministic.
 	load := &FileLoad{Name: name, Files: []BatchFile{{Path: f.Path, Format: "pinot", Bytes: f.Size}}}
-	if load.Table, err = clusterstate.DecodeTable(tab); err != nil {
-		return nil, "", err
-	}
 	var unused []string
 	if l := mgr.Cluster.State().AnnouncedBy(tab.Id, name); l != nil && !IsPush(l) { // endReplaceSegments commits it
 		_, unused, err = mgr.stageBuilt(ctx, tab, l, load)

@@ -126,3 +126,16 @@ func testLogicalTablesHaveOwners(t *testing.T) {
 		t.Errorf("it reads as %q", owner)
 	}
 }
+
+func TestApplyRespectsLogicalTables(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := regions(t)
+		n.ask(t, []requestCase{{"POST", "/logicalTables", logicalConfig("us_OFFLINE", "eu_OFFLINE"), 200, ""}})
+		us := string(n.State().TableByName("us").ConfigJson)
+		n.apply(t, "prune=true&dryRun=true", 409, us)
+		n.apply(t, "prune=true", 409, us)
+		if got := actionsOf(n.apply(t, "prune=true", 200, logicalSchema("other"))); got != "create other" {
+			t.Errorf("pruning schemas: %s", got)
+		}
+	})
+}

@@ -279,7 +279,7 @@ func (mgr *Manager) CreateAll(ctx context.Context, list []*Definition) error {
 
 // DeleteTable drops a table and its data. A non-empty typ selects one table of a hybrid pair.
 func (mgr *Manager) DeleteTable(ctx context.Context, name, typ string) error {
-	if err := checkNotInLogical(mgr.Cluster.State(), name, typ); err != nil {
+	if err := CheckNotInLogical(mgr.Cluster.State(), name, typ); err != nil {
 		return err
 	}
 	if typ != "" && len(mgr.Cluster.State().TablesNamed(name)) == 1 {

@@ -277,8 +277,8 @@ func inOldOrder(s *schema.Schema, old *LogicalTable) (*schema.Schema, error) {
 	return out, nil
 }
 
-// checkNotInLogical rejects deleting a table that a logical table uses.
-func checkNotInLogical(st *state.State, name, typ string) error {
+// CheckNotInLogical rejects deleting a table that a logical table uses.
+func CheckNotInLogical(st *state.State, name, typ string) error {
 	for _, t := range LogicalTables(st) {
 		for _, tab := range st.TablesNamed(name) {
 			if _, has := t.Config.Tables[lookup.TypedName(tab)]; has && (typ == "" || typ == tab.Type) {

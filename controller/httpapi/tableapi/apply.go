@@ -339,13 +339,17 @@ func (p *applyPlan) setting(name string, doc rest.ApplyDocument) {
 }
 
 // prune plans the deletion of objects that no document defines. Only the kinds that appear in the
-// documents are pruned, so a directory of settings deletes no tables.
-func (p *applyPlan) prune(d *documentSet) {
+// documents are pruned, so a directory of settings deletes no tables. Documents cannot define
+// logical tables, so their schemas stay, and pruning one of their physical tables is an error.
+func (p *applyPlan) prune(d *documentSet) error {
 	st := p.h.Cluster.State()
 	if d.any.tables {
 		for tab := range st.Tables() {
 			if _, kept := d.tables[lookup.TypedName(tab)]; kept {
 				continue
+			}
+			if err := tables.CheckNotInLogical(st, tab.Name, tab.Type); err != nil {
+				return err
 			}
 			drop := &pb.DeleteTable{Name: tab.Name}
 			if st.OtherHalf(tab) != nil {
@@ -357,10 +361,10 @@ func (p *applyPlan) prune(d *documentSet) {
 		}
 	}
 	if d.any.schemas {
-		tables := d.tableNames()
+		names := d.tableNames()
 		for s := range st.Schemas() {
 			_, kept := d.schemas[s.Name]
-			if kept || slices.Contains(tables, s.Name) || !d.any.tables && st.TableByName(s.Name) != nil {
+			if kept || slices.Contains(names, s.Name) || !d.any.tables && st.TableByName(s.Name) != nil || tables.FindLogical(st, s.Name) != nil {
 				continue
 			}
 			p.add(rest.AppliedThing{Kind: "schema", Name: s.Name, Action: applyDelete},
@@ -375,6 +379,7 @@ func (p *applyPlan) prune(d *documentSet) {
 			}
 		}
 	}
+	return nil
 }
 
 // commit applies the plan atomically, and then the role changes in a second log entry.
@@ -408,7 +413,9 @@ func (h *Handlers) postApply(r *http.Request) (any, error) {
 		return nil, api.Errorf(http.StatusBadRequest, "nothing was changed: %s", apierr.OneLine(err))
 	}
 	if flags[1] {
-		p.prune(d)
+		if err := p.prune(d); err != nil {
+			return nil, err
+		}
 	}
 	if !flags[0] {
 		if err := p.commit(r.Context()); err != nil {

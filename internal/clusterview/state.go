@@ -274,7 +274,8 @@ func (b *builder) change(c *pb.Change) {
 			b.Gaps = append(b.Gaps, e.Gap)
 		} else {
 			b.Gaps = slices.DeleteFunc(b.Gaps, func(g *pb.Gap) bool {
-				return g.TableId == e.Gap.TableId && (e.Gap.Partition == g.Partition && string(g.FromOffset) == string(e.Gap.FromOffset))
+				return g.TableId == e.Gap.TableId && g.Partition == e.Gap.Partition && g.Generation == e.Gap.Generation &&
+					string(g.FromOffset) == string(e.Gap.FromOffset) && string(g.ToOffset) == string(e.Gap.ToOffset)
 			})
 		}
 	}

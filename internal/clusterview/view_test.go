@@ -303,3 +303,14 @@ func TestTablesOfOtherBrokers(t *testing.T) {
 		}
 	})
 }
+
+// A recreated stream reuses offsets, so gaps of different generations can start at the same one.
+func TestGapDeletionMatchesGeneration(t *testing.T) {
+	gap := func(generation uint32, deleted bool) *pb.Change {
+		return &pb.Change{Deleted: deleted, Entity: &pb.Change_Gap{Gap: &pb.Gap{TableId: 1, Generation: generation, FromOffset: []byte("a")}}}
+	}
+	st := newState().apply(step(1, gap(0, false), gap(1, false), gap(1, true)))
+	if len(st.Gaps) != 1 || st.Gaps[0].Generation != 0 {
+		t.Errorf("got gaps %v, want that of generation 0", st.Gaps)
+	}
+}

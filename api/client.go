@@ -45,7 +45,7 @@ type Client struct {
 	addrs   []string
 	conns   []*grpc.ClientConn
 	current atomic.Uint32 // index modulo len(conns)
-	working atomic.Uint32 // the value of current for the last call that succeeded
+	working atomic.Uint32 // the highest value of current at which a call has succeeded
 }
 
 var (
@@ -125,6 +125,13 @@ func (c *Client) pick() (pb.ControllerClient, uint32) {
 // failOver switches to the next controller unless another call already has.
 func (c *Client) failOver(from uint32) { c.current.CompareAndSwap(from, from+1) }
 
+// markWorking raises working to n. A late response from an earlier controller must not lower it.
+func (c *Client) markWorking(n uint32) {
+	for old := c.working.Load(); old < n; old = c.working.Load() {
+		c.working.CompareAndSwap(old, n)
+	}
+}
+
 // failedOverFrom reports whether calls have failed over since pick returned n, and have succeeded at
 // another controller.
 func (c *Client) failedOverFrom(n uint32) bool {
@@ -148,7 +155,7 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller")
 		}
 		if err == nil {
-			c.working.Store(n)
+			c.markWorking(n)
 		}
 		if err == nil || !retryable(ctx, err) {
 			return res, err

@@ -67,3 +67,26 @@ func TestWatchFollowsFailover(t *testing.T) {
 		}
 	}
 }
+
+// succeed makes a call that runs during and then returns an empty response of type R.
+func succeed[R any](t *testing.T, c *Client, during func()) {
+	t.Helper()
+	_, err := call(t.Context(), c, func(context.Context, pb.ControllerClient) (*R, error) {
+		during()
+		return new(R), nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestLateResponseDoesNotUndoFailover(t *testing.T) {
+	c := &Client{conns: make([]*grpc.ClientConn, 3)}
+	succeed[pb.StatusResponse](t, c, func() {
+		c.failOver(0)
+		succeed[pb.StatusResponse](t, c, func() {})
+	})
+	if !c.failedOverFrom(0) {
+		t.Error("the watch would stay at the first controller")
+	}
+}

@@ -132,6 +132,15 @@ func (c *Client) markWorking(n uint32) {
 	}
 }
 
+// servedLocally reports whether even a controller that is cut off from the leader can send res.
+func servedLocally(res any) bool {
+	switch res.(type) {
+	case *pb.CommitRecords, *pb.UsageRows:
+		return true
+	}
+	return false
+}
+
 // failedOverFrom reports whether calls have failed over since pick returned n, and have succeeded at
 // another controller.
 func (c *Client) failedOverFrom(n uint32) bool {
@@ -154,7 +163,7 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 			c.failOver(n) // spare the next call this timeout
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller")
 		}
-		if err == nil {
+		if err == nil && !servedLocally(res) {
 			c.markWorking(n)
 		}
 		if err == nil || !retryable(ctx, err) {
@@ -343,7 +352,9 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		if err := f(ev); err != nil {
 			return err
 		}
-		// A controller that is cut off from the leader still sends keepalives, but no changes.
+		// A controller that is cut off from the leader still sends keepalives, but no changes. A
+		// healthy watch moves too: only the controller that answered LatestIndex knows that the
+		// caller awaits that index, and sends it without delay.
 		if !ev.Snapshot && c.failedOverFrom(n) {
 			return Errorf(http.StatusServiceUnavailable, "requests have failed over to another controller")
 		}

@@ -90,3 +90,13 @@ func TestLateResponseDoesNotUndoFailover(t *testing.T) {
 		t.Error("the watch would stay at the first controller")
 	}
 }
+
+func TestLocalReadsDoNotMoveWatch(t *testing.T) {
+	c := &Client{conns: make([]*grpc.ClientConn, 3)}
+	c.failOver(0)
+	succeed[pb.CommitRecords](t, c, func() {})
+	succeed[pb.UsageRows](t, c, func() {})
+	if c.failedOverFrom(0) {
+		t.Error("the watch would move to a controller that may be isolated")
+	}
+}

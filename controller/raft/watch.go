@@ -23,6 +23,8 @@ const (
 	progressPeriod = 250 * time.Millisecond
 	// keepalivePeriod is the interval between events on an idle watch.
 	keepalivePeriod = time.Second
+	// withinMillis is the longest interval between events that watchers are told to expect.
+	withinMillis = uint32((keepalivePeriod + progressPeriod) / time.Millisecond)
 )
 
 // watcher is the state of one call to Watch.
@@ -87,7 +89,7 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 		w.at, w.sent = st.Index, st.Index
 		return changed, sendSnapshot(st, w.of, w.send)
 	case first && len(news) == 0: // confirm that the watch has resumed
-		if err := w.send(&pb.WatchEvent{Index: w.at, ClusterId: st.ClusterID}); err != nil {
+		if err := w.send(&pb.WatchEvent{Index: w.at, ClusterId: st.ClusterID, WithinMillis: withinMillis}); err != nil {
 			return nil, err
 		}
 	}
@@ -152,7 +154,7 @@ func (w *watcher) sendEvent(changes []*pb.Change) error {
 	}
 	w.sent, w.last = w.at, time.Now()
 	return w.send(&pb.WatchEvent{
-		Index: w.at, Changes: changes, ClusterId: w.n.State().ClusterID, WithinMillis: uint32((keepalivePeriod + progressPeriod).Milliseconds()),
+		Index: w.at, Changes: changes, ClusterId: w.n.State().ClusterID, WithinMillis: withinMillis,
 	})
 }
 
@@ -194,6 +196,6 @@ func sendSnapshot(st *state.State, of state.Interest, send func(*pb.WatchEvent) 
 	if err != nil {
 		return err
 	}
-	ev.SnapshotEnd = true
+	ev.SnapshotEnd, ev.WithinMillis = true, withinMillis
 	return send(ev)
 }

@@ -1,0 +1,26 @@
+package raft
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// Without WithinMillis, a client cannot detect a controller that falls silent after its first event.
+func TestFirstWatchEventHasDeadline(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := open(t, Config{ID: "a"})
+		lead(t, n)
+		set(t, n, "a")
+		for _, from := range []uint64{0, n.State().Index} {
+			var got *pb.WatchEvent
+			err := n.Watch(t.Context(), from, state.Interest{}, func(ev *pb.WatchEvent) error { got = ev; return errors.New("stop") })
+			if got.GetWithinMillis() == 0 {
+				t.Errorf("from index %d: got %v, %v", from, got, err)
+			}
+		}
+	})
+}

@@ -158,8 +158,9 @@ func (w *watcher) sendEvent(changes []*pb.Change) error {
 	})
 }
 
-// watchCatchUp is how long a watcher that is ahead of this node waits before it is rejected.
-const watchCatchUp = 5 * time.Second
+// watchCatchUp is how long a watcher that is ahead of this node waits before it is rejected. The
+// watcher gets no changes meanwhile, so it must try another controller before its queries time out.
+const watchCatchUp = time.Second
 
 // watchFrom returns the index at which to start. If the watcher is ahead, a follower waits to catch
 // up. A leader that has applied all commits concludes that the index is from another cluster, and

@@ -3,7 +3,9 @@ package raft
 import (
 	"errors"
 	"testing"
+	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -21,6 +23,18 @@ func TestFirstWatchEventHasDeadline(t *testing.T) {
 			if got.GetWithinMillis() == 0 {
 				t.Errorf("from index %d: got %v, %v", from, got, err)
 			}
+		}
+	})
+}
+
+// A query waits three seconds for its server's view, in which the watch must reach another controller.
+func TestLaggingFollowerRejectsWatchPromptly(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := open(t, Config{ID: "a"}) // not elected yet
+		began := time.Now()
+		_, err := n.watchFrom(t.Context(), 1000)
+		if waited := time.Since(began); !errors.Is(err, api.ErrUnavailable) || waited > time.Second {
+			t.Errorf("got %v after %v", err, waited)
 		}
 	})
 }

@@ -30,6 +30,9 @@ func (s *Service) Freshness(segs []segment.Segment) int64 {
 	return oldest
 }
 
+// watchMoveTime is how long the watch may be down while it moves to another controller.
+const watchMoveTime = 2 * time.Second
+
 // ExpectsWrites reports whether a query should keep waiting for the committed rows of a table up to
 // seq. It should not if this server has lost contact with the controllers, or if this replica is
 // not making progress and another one serves the rows.
@@ -38,7 +41,7 @@ func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 	seg := t.WriteSegment()
 	alone := seg == nil || !s.env.ServedByPeer(seg)
 	if t.Written() < seq {
-		return alone && s.env.View.Stale() == 0
+		return alone && s.env.View.Stale() < watchMoveTime
 	}
 	if alone {
 		return true

@@ -65,9 +65,9 @@ type tableState struct {
 	checked, short bool
 	health         uint64 // server signature at that check
 	tried          time.Time
-	// balancedFor is the value of Balancer.servers at the last placement check.
-	balancedFor uint64
-	aged        time.Time
+	// balanced is true if placement has been checked since the servers last changed.
+	balanced bool
+	aged     time.Time
 }
 
 // NewBalancer returns an empty Balancer.
@@ -243,6 +243,9 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cm
 func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Time) []*pb.Command {
 	if sig := c.Signature(false); sig != k.servers {
 		k.servers, k.changed = sig, now
+		for _, w := range k.tables {
+			w.balanced = false
+		}
 	}
 	if now.Sub(k.changed) < k.limits.Delay || c.HasSuspectServers() {
 		return nil
@@ -264,14 +267,14 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 			continue
 		}
 		aged := w.rules.DependsOnAge() && now.Sub(w.aged) >= agePeriod
-		if w.balancedFor == k.servers && !aged {
+		if w.balanced && !aged {
 			continue
 		}
 		if cmd := repartition(c, tab, w.rules); cmd != nil {
 			out = append(out, cmd)
 			continue // plan after the new instance partitions are applied
 		}
-		w.balancedFor, w.aged = k.servers, now
+		w.balanced, w.aged = true, now
 		if on := w.rules.Rebalance; on == "off" || on == "" && !k.limits.Auto {
 			continue
 		}

@@ -51,3 +51,33 @@ func TestRepairAfterBriefOutage(t *testing.T) {
 		t.Errorf("two segments have %d replicas in total, want 4", total)
 	}
 }
+
+// newSim returns a cluster of reliable servers without tables.
+func newSim(t *testing.T, servers int) *sim {
+	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
+		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}}
+	for range servers {
+		s.join()
+	}
+	for _, server := range s.servers {
+		server.breaks = false
+	}
+	return s
+}
+
+// A lost server gets segments again even if it returns before the rebalance delay has passed.
+func TestRebalanceAfterQuickReturn(t *testing.T) {
+	s := newSim(t, 2)
+	s.createTable("t", 1, 4)
+	s.quiesce(100)
+	s.servers["s2"].up, s.servers["s2"].since = false, s.now.Add(-simLease)
+	s.step()
+	if n := s.st.Held(0, "s2").Consuming; n != 0 {
+		t.Fatalf("the lost server has %d segments", n)
+	}
+	s.servers["s2"].up = true
+	s.quiesce(100)
+	if n := s.st.Held(0, "s2").Consuming; n != 2 {
+		t.Errorf("the server has %d of 4 segments after its return", n)
+	}
+}

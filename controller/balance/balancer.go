@@ -83,7 +83,7 @@ func (k *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now tim
 	k.prune(st)
 	var out []*pb.Command
 	out = append(out, assignments("moved", k.finishMoves(st, c, now))...)
-	out = append(out, k.repair(st, c, now)...)
+	out = append(out, k.repair(st, c, now, segmentsPerPass)...)
 	out = append(out, k.autoRebalance(st, c, now)...)
 	for in := range st.Instances() {
 		if in.Removed && st.Held(0, in.Id) == (state.Held{}) && h.Alive != nil && !h.Alive(in.Id) {
@@ -189,8 +189,9 @@ func partsSum(tab *pb.Table) int {
 	return int(h.Sum32())
 }
 
-// repair adds replicas to under-replicated segments.
-func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds []*pb.Command) {
+// repair adds replicas to under-replicated segments. It starts no further table once it has
+// examined more than budget segments.
+func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, budget int) (cmds []*pb.Command) {
 	var out []*pb.Assignment
 	health, gone, bare := c.Signature(true), c.LostServers(), map[uint32]bool{}
 	for seg := range st.Unsettled() {
@@ -215,7 +216,10 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cm
 			unseen = append(unseen, tab)
 		}
 	}
-	budget := segmentsPerPass
+	// Least recently checked first, so that a flapping server cannot starve the last tables.
+	byLastCheck := func(a, b *pb.Table) int { return k.tables[a.Id].tried.Compare(k.tables[b.Id].tried) }
+	slices.SortStableFunc(urgent, byLastCheck)
+	slices.SortStableFunc(unseen, byLastCheck)
 	for n, tab := range append(urgent, unseen...) {
 		if budget < 0 {
 			break

@@ -81,3 +81,18 @@ func TestRebalanceAfterQuickReturn(t *testing.T) {
 		t.Errorf("the server has %d of 4 segments after its return", n)
 	}
 }
+
+// A flapping server must not make every pass spend its budget on the same table.
+func TestRecheckReachesEveryTable(t *testing.T) {
+	s := newSim(t, 2)
+	s.createTable("large", 1, 3)
+	s.createTable("small", 1, 1)
+	for pass := range 2 {
+		s.now = s.now.Add(tick)
+		health := assign.Health{Alive: func(id string) bool { return id == "s1" || pass == 0 }}
+		s.k.repair(s.st, assign.Survey(s.st, health), s.now, 2)
+	}
+	if !s.k.tables[s.st.TableByName("small").Id].checked {
+		t.Error("the second table was never checked")
+	}
+}

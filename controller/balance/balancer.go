@@ -82,7 +82,7 @@ func (k *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now tim
 	k.limits = l
 	k.prune(st)
 	var out []*pb.Command
-	out = append(out, assignments("moved", k.finishMoves(st, c, now))...)
+	out = append(out, k.assignments(st, "moved", k.finishMoves(st, c, now))...)
 	out = append(out, k.repair(st, c, now, segmentsPerPass)...)
 	out = append(out, k.autoRebalance(st, c, now)...)
 	for in := range st.Instances() {
@@ -93,13 +93,24 @@ func (k *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now tim
 	return out
 }
 
-// assignments splits list into commands of bounded size.
-func assignments(reason string, list []*pb.Assignment) []*pb.Command {
+// assignments splits list into commands of bounded size, but never within an assign.Unit, whose
+// assignments must be adjacent.
+func (k *Balancer) assignments(st *state.State, reason string, list []*pb.Assignment) []*pb.Command {
 	var out []*pb.Command
-	for part := range slices.Chunk(list, assignmentsPerCommand) {
-		out = append(out, &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: part, Reason: reason}}})
+	for len(list) > 0 {
+		n := min(len(list), assignmentsPerCommand)
+		for n < len(list) && k.sameUnit(st, st.Segment(list[n-1].Segment), st.Segment(list[n].Segment)) {
+			n++
+		}
+		out = append(out, &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: list[:n:n], Reason: reason}}})
+		list = list[n:]
 	}
 	return out
+}
+
+func (k *Balancer) sameUnit(st *state.State, a, b *pb.Segment) bool {
+	r := k.rulesOf(st, a)
+	return r != nil && r.Together && a.TableId == b.TableId && a.Partition == b.Partition
 }
 
 // prune drops the state of deleted tables and finished jobs.
@@ -239,7 +250,7 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 			out = append(out, c.Begin(w.rules, &p.Moves[i])...)
 		}
 	}
-	return append(cmds, assignments("server lost", out)...)
+	return append(cmds, k.assignments(st, "server lost", out)...)
 }
 
 // autoRebalance starts jobs for tables whose segments are misplaced or unbalanced after a change of

@@ -96,3 +96,47 @@ func TestRecheckReachesEveryTable(t *testing.T) {
 		t.Error("the second table was never checked")
 	}
 }
+
+// Each command moves whole partitions of a colocated table, although that exceeds the size limit.
+func TestCommandsKeepUnitsWhole(t *testing.T) {
+	const unit = 3
+	s := newSim(t, 1)
+	s.createTable("t1", 1, assignmentsPerCommand/unit+2)
+	for range unit - 1 {
+		for seg := range s.st.Segments() {
+			s.servers["s1"].copies[seg.Name] = s.now
+		}
+		s.seal(s.st.TableByName("t1"))
+	}
+	s.join()
+	s.servers["s1"].up, s.servers["s1"].since = false, s.now.Add(-2*simLease)
+	var sizes []int
+	for _, cmd := range s.k.Reconcile(s.st, s.health(), simLimits, s.now) {
+		sizes = append(sizes, len(cmd.GetAssignSegments().GetAssignments()))
+	}
+	if len(sizes) != 2 || sizes[0]%unit != 0 || sizes[1] != unit {
+		t.Errorf("got commands of %v assignments, want two with whole units of %d", sizes, unit)
+	}
+}
+
+// A recheck after a health change must not bypass the rebalance delay for replica groups.
+func TestRecheckKeepsReplicaGroups(t *testing.T) {
+	s := newSim(t, 2)
+	s.createTable("t", 2, 2)
+	tab := s.st.TableByName("t")
+	config := append([]byte(`{"instanceAssignmentConfigMap":{"CONSUMING":{"tagPoolConfig":{"tag":"DefaultTenant_REALTIME"},
+		"replicaGroupPartitionConfig":{"replicaGroupBased":true,"numReplicaGroups":2}}},`), tab.ConfigJson[1:]...)
+	s.decide(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: tab.Id, ExpectedVersion: tab.Version, ConfigJson: config}}})
+	s.quiesce(100)
+	before := partsSum(s.st.Table(tab.Id))
+	s.join()
+	s.join()
+	s.step()
+	if partsSum(s.st.Table(tab.Id)) != before {
+		t.Error("the replica groups changed before the delay had passed")
+	}
+	s.quiesce(100)
+	if partsSum(s.st.Table(tab.Id)) == before {
+		t.Error("the replica groups never got the new servers")
+	}
+}

@@ -118,7 +118,7 @@ func (k *Balancer) Step(st *state.State, h assign.Health, l Limits, now time.Tim
 	if next.Done == job.Done && next.Total == job.Total && next.Error == job.Error && string(next.Progress) == string(job.Progress) {
 		next = nil
 	}
-	return assignments("rebalance", started), next
+	return k.assignments(st, "rebalance", started), next
 }
 
 // resume rebuilds a mover from the job's stored progress.

@@ -85,6 +85,22 @@ const segmentOverheadBytes = 1 << 20
 
 func weight(seg *pb.Segment) int64 { return int64(seg.Bytes) + segmentOverheadBytes }
 
+// Assume adjusts the server loads as if seg had finished moving to the given servers. The table of
+// seg must not be planned on c afterwards, which would count the move twice.
+func (c *Cluster) Assume(seg *pb.Segment, to []string) {
+	add := func(ids []string, sign int64) {
+		for _, id := range ids {
+			if i, known := c.index[id]; known && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+				c.servers[i].load.consuming += sign
+			} else if known {
+				c.servers[i].load.bytes += sign * weight(seg)
+			}
+		}
+	}
+	add(seg.Replicas, -1)
+	add(to, 1)
+}
+
 // gone reports whether a server is lost or no longer a member.
 func (c *Cluster) gone(id string) bool {
 	i, known := c.index[id]

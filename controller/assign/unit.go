@@ -78,6 +78,9 @@ func (u *Unit) Key() string {
 	return fmt.Sprintf("%d/%d", u.lead.TableId, u.lead.Partition)
 }
 
+// Segments returns the unit's segments. The caller must not modify the slice.
+func (u *Unit) Segments() []*pb.Segment { return u.all }
+
 // has reports whether a server serves the whole unit.
 func (u *Unit) has(id string) bool {
 	for _, seg := range u.all {

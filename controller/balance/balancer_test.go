@@ -140,3 +140,29 @@ func TestRecheckKeepsReplicaGroups(t *testing.T) {
 		t.Error("the replica groups never got the new servers")
 	}
 }
+
+// Jobs that plan from the same state must not all move their segment to the same empty server.
+func TestConcurrentRebalancesShareTheLoad(t *testing.T) {
+	s := newSim(t, 1)
+	for _, name := range "abcdefgh" {
+		s.createTable(string(name), 1, 1)
+	}
+	s.quiesce(100)
+	s.join()
+	s.servers["s2"].breaks = false
+	for tab := range s.st.Tables() {
+		s.decide(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}})
+	}
+	st := s.st // the leader steps all jobs on one snapshot
+	for job := range st.Jobs() {
+		cmds, _ := s.k.Step(st, s.health(), simLimits, s.now, job)
+		for _, cmd := range cmds {
+			s.decide(cmd)
+		}
+	}
+	s.quiesce(400)
+	// A move takes two assignments.
+	if n := s.st.Held(0, "s2").Consuming; n != 4 || s.moves != 2*4 {
+		t.Errorf("the new server has %d of 8 segments after %d moves", n, s.moves/2)
+	}
+}

@@ -75,6 +75,7 @@ type mover struct {
 type activeMove struct {
 	bytes int64
 	added []string // new servers; nil if a previous leader began the move
+	to    []string // all target servers; nil if a previous leader began the move
 	// timedOut is true if the move was aborted because its new replicas did not serve in time.
 	timedOut bool
 }
@@ -226,7 +227,30 @@ func (k *Balancer) planOf(st *state.State, c *assign.Cluster, now time.Time, job
 	if w == nil {
 		return nil, fmt.Errorf("could not read the table config")
 	}
+	k.assumeOtherMoves(st, c, tab.Id)
 	return c.Table(w.rules, assign.Scope{Even: true, Consuming: !params.KeepConsuming}, now.UnixMicro()), nil
+}
+
+// assumeOtherMoves counts the active and planned moves of other tables' rebalance jobs as done.
+// Otherwise concurrent jobs would all fill the same server, and then all empty it again.
+func (k *Balancer) assumeOtherMoves(st *state.State, c *assign.Cluster, table uint32) {
+	for id, m := range k.movers {
+		if job := st.Job(id); job.GetStatus() != pb.JobStatus_JOB_RUNNING || job.Kind != KindRebalance || job.TableId == table {
+			continue
+		}
+		for name, mv := range m.moving {
+			if seg := st.Segment(name); seg != nil && mv.to != nil {
+				c.Assume(seg, mv.to)
+			}
+		}
+		for _, mv := range m.plan {
+			if lead := st.Segment(mv.Segment.Name); lead != nil {
+				for _, seg := range c.Unit(k.rulesOf(st, lead), lead).Segments() {
+					c.Assume(seg, mv.To)
+				}
+			}
+		}
+	}
 }
 
 func (k *Balancer) planDrain(st *state.State, c *assign.Cluster, now time.Time, instance string) *assign.Plan {
@@ -307,7 +331,7 @@ func (k *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Ass
 		mv.Segment = seg
 		for _, a := range c.Begin(k.rulesOf(st, seg), &mv) {
 			out = append(out, a)
-			m.moving[a.Segment] = activeMove{bytes: int64(st.Segment(a.Segment).Bytes) * int64(len(mv.Added)), added: mv.Added}
+			m.moving[a.Segment] = activeMove{bytes: int64(st.Segment(a.Segment).Bytes) * int64(len(mv.Added)), added: mv.Added, to: mv.To}
 		}
 		bytes += size
 		for _, id := range mv.Added {

@@ -58,6 +58,18 @@ const (
 	clusterSumFile = "CLUSTER.sum"
 )
 
+// refillFile is an empty file that preserves Env.EmptyAtStart across restarts until a startup has
+// finished. By then, the journal of each consumer records its own refill.
+const refillFile = "REFILL"
+
+// removeRefillFile ignores errors: a leftover file only hides empty partitions after the next start,
+// until their consumers reach the end of the stream.
+func (s *Server) removeRefillFile() {
+	if s.env.EmptyAtStart && s.env.FS.Remove(filepath.Join(s.env.DataDir, refillFile)) == nil {
+		_ = s.env.FS.SyncDir(s.env.DataDir)
+	}
+}
+
 // withSum returns the content of clusterSumFile.
 func withSum(cluster string) string {
 	return fmt.Sprintf("%s %08x\n", cluster, crc32.ChecksumIEEE([]byte(cluster)))
@@ -74,6 +86,8 @@ func (s *Server) bindCluster() error {
 	case err != nil:
 		return fmt.Errorf("could not access the data directory: %w", err)
 	}
+	_, err = s.env.FS.Stat(filepath.Join(s.env.DataDir, refillFile))
+	s.env.EmptyAtStart = err == nil
 	s.clusterID = strings.TrimSpace(string(raw))
 	sum, err := vfs.ReadFile(s.env.FS, filepath.Join(s.env.DataDir, clusterSumFile))
 	if noted, _, _ := strings.Cut(string(sum), " "); err == nil && string(sum) == withSum(noted) {
@@ -104,6 +118,10 @@ func (s *Server) persistClusterID(st *clusterview.State) error {
 	if s.clusterID != "" {
 		if err := s.rollBack(st); err != nil {
 			return fmt.Errorf("could not join the recovered cluster: %w", err)
+		}
+	} else if _, consuming := s.pendingAtStartup(st); consuming > 0 {
+		if err := vfs.WriteFile(s.env.FS, filepath.Join(s.env.DataDir, refillFile), nil); err != nil {
+			return err
 		}
 	}
 	if err := s.writeCluster(st.ClusterID); err != nil {

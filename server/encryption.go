@@ -25,7 +25,7 @@ func encryptionRule(dataDir string, view *clusterview.View) crypt.Rule {
 		rel, _ := filepath.Rel(dataDir, name) // on error, the file belongs to no table
 		folder, rest, _ := strings.Cut(filepath.ToSlash(rel), "/")
 		switch strings.TrimSuffix(folder, ".tmp") {
-		case clusterFile, clusterSumFile, dirIDFile:
+		case clusterFile, clusterSumFile, dirIDFile, refillFile:
 			return crypt.Clear, ""
 		}
 		form, ofTable := tableDirs[folder]

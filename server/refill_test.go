@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -338,4 +339,40 @@ func TestMonotonicReadsAcrossSecondRestart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A server that stops after claiming its empty data directory, before any consumer has a journal,
+// still knows that it has lost rows.
+func TestMonotonicReadsAfterRestartBeforeRefill(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 150)
+		c.awaitEvents(150)
+		st := c.srv.View().State()
+		c.srv.Close()
+		mustRemove(t, c.data)
+		c.stream.Fail(errors.New("stream is unreachable"))
+
+		release := c.link.lag.hold(t)
+		c.start()
+		synctest.Wait()
+		if err := c.srv.persistClusterID(st); err != nil { // the first step of the reconcile loop
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Second, release)
+		c.srv.Close()
+
+		c.start()
+		time.Sleep(2 * unavailableGrace)
+		if count, _, err := c.total(); err == nil || c.isReady() {
+			t.Fatalf("count %d of 150, error %v, ready %t", count, err, c.isReady())
+		}
+		c.stream.Fail(nil)
+		c.awaitEvents(150)
+		eventually(t, "startup ends", func() bool { return !c.srv.env.Starting.Load() })
+		c.restart()
+		if c.srv.env.EmptyAtStart {
+			t.Error("the data directory still counts as new")
+		}
+	})
 }

@@ -156,6 +156,7 @@ func (s *Server) finishStartup(st *clusterview.State) {
 	if consuming > 0 && time.Since(c.began) < startGrace {
 		return
 	}
+	s.removeRefillFile()
 	s.env.Starting.Store(false)
 	s.env.RequestHeartbeat()
 	s.env.Log.Info("server ready", "behind", consuming)

@@ -52,7 +52,8 @@ type Env struct {
 	Draining atomic.Bool
 	// RunningLeaves is the number of running leaf fragments, to which segment builds yield.
 	RunningLeaves atomic.Int64
-	// EmptyAtStart is true if the data directory was new when this process started.
+	// EmptyAtStart is true if the data directory was new when this process started, or if an
+	// earlier process stopped before it had begun to refill the directory.
 	EmptyAtStart bool
 	// WaitForSegments is how long a fragment waits for segments or cluster state that its broker
 	// already knows.

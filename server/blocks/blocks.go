@@ -15,7 +15,7 @@
 //
 // A torn record at the end of a file was never acknowledged, and recovery ignores it.
 //
-// Lock order: Store.compacting, then Store.writeMu or Store.reading, then Store.mu.
+// Lock order: Store.compacting, then Store.writeMu, then Store.reading, then Store.mu.
 package blocks
 
 import (
@@ -56,7 +56,7 @@ type Store struct {
 	fs  vfs.FS
 	dir string
 
-	reading    sync.RWMutex // read-locked by Get so that Compact cannot close the file
+	reading    sync.RWMutex // read-locked by Get so that remove cannot close the file
 	compacting sync.Mutex
 
 	mu      sync.Mutex // guards the fields below
@@ -424,7 +424,9 @@ func (s *Store) Len() int {
 
 // remove deletes a file. After a failure, Compact or the next startup finds the file again.
 func (s *Store) remove(f *file) error {
+	s.reading.Lock()
 	f.closing.Do(func() { f.f.Close() })
+	s.reading.Unlock()
 	if err := s.fs.Remove(f.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -67,4 +68,40 @@ func TestAcknowledgedBlocksOutliveACrash(t *testing.T) {
 	if names, err := s.fs.List("blocks"); err != nil || len(names) != 0 || s.Len() != 0 {
 		t.Errorf("%v are left, %v", names, err)
 	}
+}
+
+// hookedFile calls beforeRead before each read.
+type hookedFile struct {
+	vfs.File
+	beforeRead func()
+}
+
+func (f hookedFile) ReadAt(p []byte, at int64) (int, error) {
+	f.beforeRead()
+	return f.File.ReadAt(p, at)
+}
+
+// Drop must not close a file that Get, or Compact through Get, is reading.
+func TestDropWaitsForReaders(t *testing.T) {
+	fs := vfs.NewMem()
+	if err := open(t, fs).Put(Block{"a", time.Now(), []byte("x"), crc32c.Sum([]byte("x"))}); err != nil {
+		t.Fatal(err)
+	}
+	s := open(t, fs.CrashClone()) // the file no longer accepts appends
+	dropped := make(chan struct{}, 1)
+	in := s.byID["a"].in
+	in.f = hookedFile{in.f, func() {
+		go func() { s.Drop("a"); dropped <- struct{}{} }()
+		for len(dropped) == 0 && s.reading.TryRLock() { // until Drop returns or waits for the lock
+			s.reading.RUnlock()
+			runtime.Gosched()
+		}
+		if len(dropped) > 0 {
+			t.Error("Drop closed the file during a read")
+		}
+	}}
+	if _, err := s.Get("a"); err != nil {
+		t.Error(err)
+	}
+	<-dropped
 }

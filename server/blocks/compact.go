@@ -72,8 +72,6 @@ func (s *Store) evacuate(from *file) error {
 			return err
 		}
 	}
-	s.reading.Lock()
-	defer s.reading.Unlock()
 	return s.remove(from)
 }
 

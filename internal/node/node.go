@@ -252,6 +252,7 @@ func (n *Node) listen(name, addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", name, err)
 	}
+	n.onClose(func(context.Context) { l.Close() }) // in case the start fails before a server owns l
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.addrs[name] = l.Addr().String()

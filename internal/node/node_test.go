@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -185,5 +186,23 @@ func TestWithoutPasswordNothingStarts(t *testing.T) {
 	if n, err := StartStandalone(context.Background(), cfg); err == nil {
 		n.Close()
 		t.Error("started without demo and without a password")
+	}
+}
+
+func TestFailedStartClosesListeners(t *testing.T) {
+	n := newNode(Config{BrokerAddr: "127.0.0.1:0", PGAddr: "no port"})
+	var first net.Listener
+	n.cfg.Platform.Listen = func(addr string) (net.Listener, error) {
+		l, err := net.Listen("tcp", addr)
+		if err == nil {
+			first = l
+		}
+		return l, err
+	}
+	if _, err := n.finishStart(n.startBroker(nil, nil)); err == nil {
+		t.Fatal("the broker started")
+	}
+	if first.Close() == nil {
+		t.Error("the HTTP listener was still open")
 	}
 }

@@ -113,3 +113,19 @@ func TestLoadClientRetries(t *testing.T) {
 		t.Errorf("timeout: %v", err)
 	}
 }
+
+func TestCertificateErrorIsPermanent(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, err := http.DefaultClient.Do(req)
+	if err == nil {
+		res.Body.Close()
+	}
+	if err == nil || IsTransient(WithTLSHint(err)) {
+		t.Errorf("got %v, want a permanent error", err)
+	}
+}

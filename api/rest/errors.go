@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,11 +33,14 @@ func NewError(status int, raw []byte) *Error {
 }
 
 // IsTransient reports whether a retry may succeed: err is a transport error or has status 502 or
-// 503.
+// 503. A certificate that fails verification is a permanent error.
 func IsTransient(err error) bool {
 	var httpErr *Error
 	if errors.As(err, &httpErr) {
 		return httpErr.Status == http.StatusServiceUnavailable || httpErr.Status == http.StatusBadGateway
+	}
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		return false
 	}
 	var urlErr *url.Error
 	var netErr net.Error

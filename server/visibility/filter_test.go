@@ -33,7 +33,9 @@ func TestUpsertRowsAtSnapshot(t *testing.T) {
 		t.Errorf("with a lagging index: got %v, want a MissingError", err)
 	}
 	keys.MaxIndexLagRows = 4
-	for seq, want := range map[uint64][]uint32{2: {0, 1}, 3: {1, 2}, 4: {2, 3}} {
+	visible := map[uint64][]uint32{2: {0, 1}, 3: {1, 2}, 4: {2, 3}}
+	for _, seq := range []uint64{2, 3, 4, 3, 2} { // older snapshots both before and after newer ones
+		want := visible[seq]
 		scan, err := scanAt(seq)
 		if err != nil {
 			t.Fatal(err)

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,19 +40,28 @@ func TestAcquireBelowWatermark(t *testing.T) {
 				instancetest.Append(t, live, make([]int64, 150)...)
 				consumers := fakeConsumers{atEnd: func() bool {
 					instancetest.Append(t, live, make([]int64, tc.arriving)...)
+					tc.arriving = 0
 					return tc.atEnd
 				}}
 				s := New(env, set, nil, writelog.NewStore(env, nil), consumers, nil, Config{})
+				began := time.Now()
 				segs, shown, err := s.acquireMonotonic(t.Context(), &plan.Fragment{
 					Leaf:     &plan.Leaf{Table: &schema.Table{ID: instancetest.TableID}},
 					Segments: []string{"s"}, Consuming: []string{"s"}, Seen: []plan.SnapshotMark{{Seq: 170}},
 				})
 				defer segstore.ReleaseAll(segs)
-				var missing *segstore.MissingError
-				if tc.want == 0 && errors.As(err, &missing) {
+				waited := time.Since(began)
+				if tc.want == 0 {
+					var missing *segstore.MissingError
+					if !errors.As(err, &missing) || !slices.Equal(missing.Segments, []string{"s"}) || waited != watermarkWait {
+						t.Errorf("got %v after %v, want segment s to be missing after %v", err, waited, watermarkWait)
+					}
 					return
 				}
-				if err != nil || shown[0].Rows != tc.want {
+				if waited != 0 {
+					t.Errorf("waited %v at the end of the stream", waited)
+				}
+				if err != nil || shown[0].Rows != tc.want || uint64(segs[0].NumDocs()) != tc.want {
 					t.Errorf("got %+v, %v; want %d rows", shown, err, tc.want)
 				}
 			})

@@ -101,15 +101,22 @@ func (c *tiered) object() string {
 // TestTiersMoveUnderQueries moves segments to the deep store and takes them back while queries
 // run, none of which fails.
 func TestTiersMoveUnderQueries(t *testing.T) {
-	t.Parallel() // on the real clock, so that queries race with the server
+	testutil.VirtualTime(t, testTiersMoveUnderQueries)
+}
+
+func testTiersMoveUnderQueries(t *testing.T) {
 	c := newTiered(t)
-	c.putTiers(coldTiers(time.Hour, 2*time.Hour))
+	c.putTiers(coldTiers(coldAge, 3*coldAge))
+	// Slow reads make queries and moves overlap in virtual time.
+	const interval = 50 * time.Millisecond
+	slow := func(context.Context) error { time.Sleep(2 * interval); return nil }
+	c.store.before.Store(&slow)
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop()
 	wg.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		for ; ctx.Err() == nil; time.Sleep(interval) {
 			if n, sum, err := c.total(); err != nil || n != 1000 || sum != 1000*999/2 {
 				t.Errorf("count %d, sum %d, %v", n, sum, err)
 				return
@@ -120,10 +127,10 @@ func TestTiersMoveUnderQueries(t *testing.T) {
 	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil { // must be repaired before the file is deleted
 		t.Fatal(err)
 	}
-	c.putTiers(coldTiers(time.Millisecond, time.Hour))
+	time.Sleep(coldAge)
 	c.awaitTier(true)
 	c.store.classes.Range(func(key, _ any) bool { t.Errorf("%s has a class too early", key); return true })
-	c.putTiers(coldTiers(time.Millisecond, 2*time.Millisecond))
+	time.Sleep(2 * coldAge)
 	eventually(t, "storage classes", func() bool {
 		n := 0
 		c.store.classes.Range(func(_, class any) bool { n += strings.Count(class.(string), "GLACIER_IR"); return true })

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // Conn is a SQL session on one broker. It is not safe for concurrent use.
@@ -25,6 +26,8 @@ type Conn interface {
 type Result struct {
 	Rows     [][]int64
 	Affected int64
+	// Text holds the values of text columns, in row order. They are 0 in Rows.
+	Text []string
 }
 
 // DialFunc opens a network connection, like net.Dialer.DialContext.
@@ -60,7 +63,9 @@ func (c pgConn) Exec(ctx context.Context, sql string) (Result, error) {
 			if value == nil {
 				continue
 			}
-			if row[i], err = strconv.ParseInt(string(value), 10, 64); err != nil {
+			if last.FieldDescriptions[i].DataTypeOID == pgtype.TextOID {
+				out.Text = append(out.Text, string(value))
+			} else if row[i], err = strconv.ParseInt(string(value), 10, 64); err != nil {
 				return Result{}, err
 			}
 		}

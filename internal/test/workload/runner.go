@@ -248,9 +248,11 @@ func (r *Runner) AwaitConvergence(ctx context.Context) error {
 		if err := r.cluster.Ready(ctx); err != nil {
 			return err
 		}
-		rows, err := c.readLinearizable(ctx, "SELECT count(*) FROM system.segments WHERE online_replicas < 2 AND table_name NOT LIKE 'migration%%'")
-		if err == nil && rows[0][0] > 0 {
-			err = fmt.Errorf("%d segments have fewer than two replicas", rows[0][0])
+		res, err := c.execOn(ctx, connKey{broker: c.broker, linearizable: true},
+			`SELECT concat(segment_name, ': ', state, ', ', online_replicas, ' online of ', servers::text)
+			FROM system.segments WHERE online_replicas < 2 AND table_name NOT LIKE 'migration%' ORDER BY 1`)
+		if err == nil && len(res.Rows) > 0 {
+			err = fmt.Errorf("%d segments have fewer than two replicas: %q", len(res.Rows), res.Text)
 		}
 		return err
 	})

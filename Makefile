@@ -24,6 +24,11 @@ export GOEXPERIMENT ?= simd
 export CGO_ENABLED ?= 0
 export GOFLAGS := $(shell $(GO) env GOFLAGS 2> /dev/null) -trimpath
 
+# gRPC's trace pages, which Alluvium does not serve, use html/template. Its reflection forces the
+# linker to keep every exported method, which slows the linking of each test binary. A -tags flag on
+# a command line replaces this one, so scripts repeat the tag.
+GOFLAGS += -tags=grpcnotrace
+
 # These dependencies are expensive to optimize, and neither queries nor ingestion spend time in them:
 # they are linked but unused, parse configuration, or do a little work per network round trip.
 # Releases optimize everything.
@@ -47,7 +52,7 @@ FAST_GC := GOGC=500 GOMEMLIMIT=1500MiB
 # `make lint` runs vet, which on an empty cache would analyze every dependency.
 GO_TEST = $(FAST_GC) $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
-.PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all race lint fuzz-short fuzz bench integration sqllogic \
+.PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all cover race lint fuzz-short fuzz bench integration sqllogic \
 	chaos vulncheck nightly docs reference release-ui release image deploy-check cluster-up cluster-down generate clean
 
 # Part of the standard library compiles while the Go modules and the console's packages download.
@@ -100,6 +105,12 @@ test: ui
 test-all: $(if $(PKGS),ui,ui-test)
 	$(GO_TEST) -timeout 20m $(or $(PKGS),./...)
 
+# Statement coverage of the tests of test-all.
+cover: ui
+	rm -rf dist/cover && mkdir -p dist/cover
+	$(GO_TEST) -count=1 -timeout 30m -coverpkg=./... ./... -args -test.gocoverdir=$(CURDIR)/dist/cover
+	scripts/ci/cover.sh dist/cover
+
 # The race detector, by default on the packages that import a synchronization package. RACEFLAGS=
 # adds the slow tests.
 RACEFLAGS ?= -short
@@ -137,8 +148,8 @@ sqllogic: build
 # for CHAOS_TIME (default: one hour).
 chaos: export CLUSTER_S3 ?= versitygw
 chaos: build
-	$(GO) test -tags integration -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/test/clustertest -long
-	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration -count=1 -timeout 3h -v -run TestChaos ./internal/test/clustertest
+	$(GO) test -tags integration,grpcnotrace -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/test/clustertest -long
+	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration,grpcnotrace -count=1 -timeout 3h -v -run TestChaos ./internal/test/clustertest
 
 vulncheck: build
 	scripts/build/vulncheck.sh

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -41,16 +42,10 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.gc.ArchiveCommits(t.Context(), 4); !errors.Is(err, api.ErrUnavailable) {
-		t.Errorf("beside a server that does not know runs: %v", err)
-	}
-	today := serverInstance("s1", 1)
-	today.FragmentVersion = 8
-	register(t, n, today)
 	if err := n.gc.ArchiveCommits(stopped, 4); err == nil {
 		t.Error("a leader that was stopped has gone on")
 	}
-	if run, _ := n.State().CommitRecords(1); run != nil {
+	if run, _ := n.State().CommitLog().CommitRecords(1); run != nil {
 		t.Fatal("it has a run in the state")
 	}
 	if err := n.gc.ArchiveCommits(t.Context(), 4); err != nil {
@@ -60,12 +55,12 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 	if err := deep.List(t.Context(), "commits/", func(objstore.Info) error { objects++; return nil }); err != nil || objects != 1 {
 		t.Errorf("%d objects: %v", objects, err)
 	}
-	run, _ := n.State().CommitRecords(1)
+	run, _ := n.State().CommitLog().CommitRecords(1)
 	res, err := n.ReadCommits(t.Context(), &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if list, err := api.UnpackCommits(run, res.Data); err != nil || len(list) != 4 || list[3].Number != 4 {
+	if list, err := clusterstate.UnpackCommits(run, res.Data); err != nil || len(list) != 4 || list[3].Number != 4 {
 		t.Errorf("%d commits: %v", len(list), err)
 	}
 	if _, err := n.ReadCommits(t.Context(), &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: 2}); !errors.Is(err, api.ErrUnavailable) {
@@ -83,7 +78,7 @@ func temporalTable(t *testing.T, n *testNode) *pb.Table {
 	}
 	tab := n.State().TableByName("r")
 	if _, err := n.ProposePartitions(t.Context(), &pb.ProposePartitionsRequest{TableId: tab.Id,
-		Partitions: []*pb.Partition{{Id: api.WritePartition, Name: "writes", StartOffset: api.WriteOffset(0), StartOffsetText: "0"}}}); err != nil {
+		Partitions: []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0), StartOffsetText: "0"}}}); err != nil {
 		t.Fatal(err)
 	}
 	return tab

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/auditlog"
 	"github.com/alluviumdb/alluvium/controller/authz"
@@ -33,7 +34,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/recovery"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/subtasks"
 	"github.com/alluviumdb/alluvium/controller/tables"
@@ -114,7 +115,7 @@ func New(cfg Config) (*Controller, error) {
 		c.jobs.Register(kind, c.subtasks.Step)
 	}
 	c.jobs.Register(gc.KindPurge, c.gc.PurgeStep)
-	c.jobs.Register(api.JobWipe, c.gc.WipeStep)
+	c.jobs.Register(clusterstate.JobWipe, c.gc.WipeStep)
 	c.jobs.Register(schema.TaskRetention, c.gc.RetentionStep)
 	c.handler = c.newHandler()
 	return c, nil
@@ -261,7 +262,7 @@ func (c *Controller) self() *pb.Instance {
 		Id: c.cfg.ID, Role: pb.Role_ROLE_CONTROLLER, HttpAddr: c.cfg.AdvertiseHTTP, GrpcAddr: c.cfg.AdvertiseGRPC,
 		RaftAddr: c.cfg.AdvertiseRaft, ProtocolVersion: api.ProtocolVersion, Build: c.cfg.Version,
 		Processor: simd.Processor(), Kernels: simd.Summary(),
-		CommandVersion: state.CommandVersion, ClusterKey: c.cfg.Keys.ClusterKey(),
+		CommandVersion: cmdversion.Newest, ClusterKey: c.cfg.Keys.ClusterKey(),
 	}
 	in.Host, in.Port = lookup.SplitAddr(c.cfg.AdvertiseHTTP)
 	return in

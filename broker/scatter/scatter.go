@@ -33,7 +33,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -56,6 +55,8 @@ type Server interface {
 // Servers finds the server of an instance.
 type Servers interface {
 	Server(st *clusterview.State, instance string) (Server, error)
+	// Ping checks that the server is alive. It returns peers.ErrNoPing for a server in this process.
+	Ping(ctx context.Context, st *clusterview.State, instance string) error
 }
 
 // Scatter runs leaves. It is safe for concurrent use.
@@ -117,24 +118,12 @@ func (s *Scatter) Peers() []peers.State {
 	return out
 }
 
-// pinger is implemented by servers of another process.
-type pinger interface {
-	Ping(ctx context.Context) error
-}
-
 func (s *Scatter) ping(ctx context.Context, instance string) error {
 	st := s.view.State()
 	if st.Instances[instance] == nil {
 		return peers.ErrGone
 	}
-	srv, err := s.servers.Server(st, instance)
-	if err != nil {
-		return err
-	}
-	if p, ok := srv.(pinger); ok {
-		return p.Ping(ctx)
-	}
-	return peers.ErrNoPing
+	return s.servers.Ping(ctx, st, instance)
 }
 
 // NewRunner returns the leaf runner for one query.
@@ -217,18 +206,6 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 		rows += r.s.router.Rows(r.pinned(), half)
 	}
 	return rows
-}
-
-// FragmentVersion implements leaf.Runner.
-func (r *runner) FragmentVersion(tables []uint32) uint32 {
-	version := fragcodec.FragmentVersion
-	for _, instance := range r.s.router.Servers(r.pinned(), tables) {
-		srv, err := r.s.servers.Server(r.pinned(), instance)
-		if old, ok := srv.(*remote); ok && err == nil {
-			version = min(version, fragcodec.CommonFragment(old.inst.FragmentVersion))
-		}
-	}
-	return version
 }
 
 // Statistics implements plan.StatisticsOf from segment metadata.
@@ -317,7 +294,7 @@ func (r *runner) admit(t *schema.Table) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.readNonTemporal = r.readNonTemporal || t.Temporal() == nil
+	r.readNonTemporal = r.readNonTemporal || t.Model() != schema.ModelTemporal
 	if !slices.Contains(r.charged, t.Name) {
 		if err := r.opt.Tab.Admit(metering.TableRefOf(t)); err != nil {
 			return err

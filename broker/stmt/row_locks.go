@@ -8,7 +8,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -110,7 +110,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		}
 		t := lockedTable{Table: table}
 		t.mode, t.policy = lockingOf(own, r)
-		if t.Temporal() != nil { // has no stable row positions
+		if t.Model() == schema.ModelTemporal { // has no stable row positions
 			h.temporal = append(h.temporal, t)
 			continue
 		}
@@ -126,7 +126,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		more = nil // the planner rejects these forms
 	}
 	next := *parsed
-	next.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: own}}
+	next.Node = sql.SelectNode(own)
 	h.parsed = &next
 	if p.Query, err = env.Plan(ctx, h.parsed, p.DeclaredTypes, env.Settings.Parsed().KeepSubqueries); err != nil {
 		if sqlerr.Code(err) == sqlerr.GroupingError && len(more) > 0 {
@@ -203,7 +203,7 @@ func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *s
 	case err != nil || found == nil || found.Virtual != nil:
 	case found.Table == nil || found.View != nil:
 		h.unlockable = "a view"
-	case found.Offline != nil || found.Table.Config.Replaces() || found.Table.Config.Consumes():
+	case found.Offline != nil || found.Table.Model() == schema.ModelUpsert || found.Table.Source() == schema.SourceStream:
 		h.unlockable = "a stream table"
 	default:
 		// A lock makes writers fail, so it takes the UPDATE privilege, as in PostgreSQL.
@@ -248,7 +248,7 @@ func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) erro
 	}
 	var rows []locks.Rows
 	for segment, numbers := range batch[t.ID].BySegment {
-		if !strings.HasPrefix(segment, api.UncommittedSegment("")) { // other sessions cannot see these
+		if !strings.HasPrefix(segment, clusterstate.UncommittedSegment("")) { // other sessions cannot see these
 			rows = append(rows, locks.Rows{Table: t.ID, Segment: segment, Mode: t.mode, Numbers: numbers})
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -18,7 +18,7 @@ import (
 
 // withOp appends the hidden operation column, set to OpPut, to temporal rows that lack it.
 func withOp(t *schema.Table, rows *column.Batch) *column.Batch {
-	if t.Config.Temporal == nil || len(rows.Cols) > len(t.Visible().Schema.Fields) {
+	if t.Model() != schema.ModelTemporal || len(rows.Cols) > len(t.Visible().Schema.Fields) {
 		return rows
 	}
 	op := column.NewConst(column.IntValue(schema.Int32, int64(schema.OpPut)), rows.N)
@@ -76,7 +76,7 @@ func (w *Writer) Horizons(t *schema.Table) (now, due *pb.Horizon) {
 	if known == nil {
 		return nil, nil
 	}
-	return known.Horizon(), api.DueHorizon(t, time.Now(), st)
+	return known.Horizon(), clusterstate.DueHorizon(t, time.Now(), st)
 }
 
 // KnownSince implements txn.HistoryPruner.

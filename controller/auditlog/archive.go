@@ -22,7 +22,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jobs"
-	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -33,8 +32,7 @@ import (
 // Manager archives, reads and forwards the audit log.
 // Set its exported fields before use; options are documented in controller.Config.
 type Manager struct {
-	Cluster  *proposer.Proposer
-	Liveness *members.Tracker
+	Cluster *proposer.Proposer
 
 	Log        *slog.Logger
 	Recorder   *audit.Recorder
@@ -57,8 +55,7 @@ const (
 // Policy returns the audit policy, or nil if auditing is off.
 func Policy(st *state.State) *audit.Policy { return audit.PolicyOf(st.Setting) }
 
-// CheckEnable rejects a command that enables auditing if there is no deep store or a live broker does
-// not support it.
+// CheckEnable rejects a command that enables auditing if there is no deep store.
 func (mgr *Manager) CheckEnable(cmd *pb.Command) error {
 	for _, part := range cmd.GetBatch().GetCommands() {
 		if err := mgr.CheckEnable(part); err != nil {
@@ -70,11 +67,6 @@ func (mgr *Manager) CheckEnable(cmd *pb.Command) error {
 	}
 	if mgr.DeepStore == nil {
 		return errors.New("the audit log requires a deep store: start the controllers with --deep-store")
-	}
-	for in := range mgr.Cluster.State().Instances() {
-		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && mgr.Liveness.Leases.SinceHeartbeat(in.Id) <= mgr.Lease {
-			return fmt.Errorf("%s %s does not support the audit log: upgrade it and retry", in.Id, in.Build)
-		}
 	}
 	return nil
 }
@@ -109,7 +101,7 @@ func (mgr *Manager) Run(ctx context.Context) {
 	senders := auditSenders{}
 	defer senders.stop()
 	for mgr.Cluster.Sleep(ctx, min(jobs.Period, mgr.Lease/4)) {
-		if mgr.Cluster.State().AuditHead() == nil {
+		if mgr.Cluster.State().AuditLog().Head() == nil {
 			continue
 		}
 		mgr.reconcileSenders(ctx, senders)
@@ -159,7 +151,7 @@ var errNoAuditStore = api.Errorf(http.StatusServiceUnavailable, "cannot read the
 // reached.
 func dueBlocks(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.AuditBlock) {
 	size := uint64(0)
-	for b := range st.AuditBlocks(st.AuditHead().GetArchived() + 1) {
+	for b := range st.AuditLog().Blocks(st.AuditLog().Head().GetArchived() + 1) {
 		blocks = append(blocks, b)
 		if size += b.TextBytes; size >= runBytes {
 			return blocks
@@ -191,10 +183,10 @@ func mergeBlocks(blocks []*pb.AuditBlock) (run *pb.AuditBlock, data []byte, err 
 // deletion in the audit log.
 func (mgr *Manager) Expire(ctx context.Context, now time.Time) error {
 	st := mgr.Cluster.State()
-	p, stored := audit.Read(st.Setting), int64(st.AuditHead().GetStoredBytes())
+	p, stored := audit.Read(st.Setting), int64(st.AuditLog().Head().GetStoredBytes())
 	var gone []*pb.AuditBlock
 	why := audit.SettingRetention
-	for b := range st.AuditBlocks(0) {
+	for b := range st.AuditLog().Blocks(0) {
 		old := now.Sub(time.UnixMicro(b.ChainedMicros)) > p.Retention
 		if b.Object == "" || !old && stored <= p.MaxBytes {
 			break
@@ -262,7 +254,7 @@ func (mgr *Manager) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.Audi
 
 // blocksInRange returns the blocks that overlap the requested range, in the requested order.
 func blocksInRange(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
-	for b := range st.AuditBlocks(r.From) {
+	for b := range st.AuditLog().Blocks(r.From) {
 		if b.First > r.To {
 			break
 		}
@@ -303,7 +295,7 @@ func (mgr *Manager) loadBlock(ctx context.Context, b *pb.AuditBlock) (*pb.AuditB
 // number of the first one. It verifies them against the hashes in the state.
 func (mgr *Manager) ReadLines(ctx context.Context, from uint64) (first uint64, lines [][]byte, err error) {
 	size := uint64(0)
-	for b := range mgr.Cluster.State().AuditBlocks(from) {
+	for b := range mgr.Cluster.State().AuditLog().Blocks(from) {
 		if b, err = mgr.loadBlock(ctx, b); err != nil {
 			return 0, nil, err
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/archive"
@@ -83,13 +84,13 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
 		return nil
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	switch {
 	case err != nil:
 	case def.HasKeyConstraints():
 		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: load a staging table, then run INSERT INTO %s SELECT from the staging table", tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
-	case !def.Config.Consumes() || def.Config.Replaces():
+	case def.Source() != schema.SourceStream || def.Model() == schema.ModelUpsert:
 		return apierr.Conflict("cannot load files into table %q: it is an upsert or dedup table, or is written with SQL", lookup.TypedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
 		return apierr.Conflict("table %q consumes a stream: files can be appended but cannot replace rows", lookup.TypedName(tab))

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // Manager assigns segments to servers and moves them.
@@ -110,13 +111,13 @@ func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 	for _, cmd := range cmds {
 		moves := cmd.GetAssignSegments().GetAssignments()
 		if moves != nil {
-			mgr.setReadWatermarks(cmd, moves)
+			mgr.setReadWatermarks(moves)
 		}
 		_, err := mgr.Cluster.Propose(ctx, cmd)
 		var refused *api.Error
 		switch {
 		case errors.As(err, &refused) && refused.Code < http.StatusInternalServerError:
-			mgr.Log.Info("discarded stale segment placement decision", "command", state.Kind(cmd), "err", err)
+			mgr.Log.Info("discarded stale segment placement decision", "command", cmdversion.Kind(cmd), "err", err)
 		case err != nil:
 			mgr.keeper = balance.NewBalancer()
 			return err

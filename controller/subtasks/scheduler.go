@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/gc"
@@ -21,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 )
 
@@ -145,10 +147,10 @@ func (s *Scheduler) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
 		Load: l.Id, Job: job.Id, Kind: job.Kind, Number: l.Unit, Settings: of.Settings, LeaseMillis: tasks.Lease.Milliseconds(),
 	}
 	if tab := st.Table(l.TableId); tab != nil {
-		u.Table, u.Prefix = api.WithoutSecrets(tab), loads.KeyPrefix(tab.Name, l.Id)
+		u.Table, u.Prefix = clusterstate.WithoutSecrets(tab), loads.KeyPrefix(tab.Name, l.Id)
 	}
 	if tab := st.Table(of.Source); tab != nil {
-		u.Source = api.WithoutSecrets(tab)
+		u.Source = clusterstate.WithoutSecrets(tab)
 	}
 	u.Replaces, u.Reads = segmentsNamed(st, l.Replaces), segmentsNamed(st, l.Reads)
 	if len(u.Replaces) < len(l.Replaces) || len(u.Reads) < len(l.Reads) {
@@ -188,7 +190,7 @@ func (s *Scheduler) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*p
 		}
 		l = s.Cluster.State().Load(r.Load)
 	}
-	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !state.JobOpen(s.Cluster.State().JobByNumber(l.Job)) {
+	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !jobstate.JobOpen(s.Cluster.State().JobByNumber(l.Job)) {
 		return &pb.ReportUnitResponse{Lost: true}, nil
 	}
 	s.Leases.Renew(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
@@ -277,7 +279,7 @@ func (s *Scheduler) swap(ctx context.Context, st *state.State, job *pb.Job, l *p
 func (s *Scheduler) AbortAbandoned(ctx context.Context) error {
 	st := s.Cluster.State()
 	for l := range st.Loads() {
-		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || state.JobOpen(st.JobByNumber(l.Job)) {
+		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || jobstate.JobOpen(st.JobByNumber(l.Job)) {
 			continue
 		}
 		if _, err := s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task has finished"}); err != nil {

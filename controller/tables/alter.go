@@ -10,12 +10,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 // ChangeOptions controls how the definition of an existing table changes.
@@ -39,21 +42,16 @@ type ChangeOptions struct {
 
 // CheckConfig rejects config changes that an existing table does not support.
 func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
-	if err := schema.CheckChange(def.Config, next); err != nil {
+	if err := pinotconf.CheckChange(def.Config, next); err != nil {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %v", apierr.OneLine(err))
 	}
 	if err := checkKeyPrivacy(def, next); err != nil {
 		return err
 	}
-	if next.Encryption != def.Config.Encryption {
-		if err := mgr.checkEncryption(next); err != nil {
-			return err
-		}
-	}
 	if err := mgr.checkKeyChange(ctx, def.Config.Encryption, next.Encryption); err != nil {
 		return err
 	}
-	if err := mgr.CheckNewFeatures(ctx, def.Config, next); err != nil {
+	if err := CheckViewAuthor(ctx, def.Config, next); err != nil {
 		return err
 	}
 	if changesPlacement(def.Config, next) {
@@ -69,9 +67,10 @@ func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *sc
 // table. New rows and tombstones would no longer match the stored keys.
 func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 	var key []string
-	if t := def.Config.Temporal; t != nil {
-		key = t.Key
-	} else if def.Config.Replaces() {
+	switch def.Model() {
+	case schema.ModelTemporal:
+		key = def.Temporal().Key
+	case schema.ModelUpsert:
 		key = def.Schema.PrimaryKey
 	}
 	ruleOf := func(cfg *schema.TableConfig, column string) schema.Protection {
@@ -91,7 +90,7 @@ func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 
 // checkSchema rejects schema changes that would require rewriting rows.
 func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
-	old, _, err := schema.ParsePinotSchema(tab.SchemaJson)
+	old, _, err := pinotconf.ParsePinotSchema(tab.SchemaJson)
 	if err != nil {
 		return err
 	}
@@ -116,7 +115,7 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 		if l.proved {
 			f.NotNull = next.Fields[at].NotNull
 		}
-		if err := schema.CheckField(f, &next.Fields[at]); err != nil {
+		if err := pinotconf.CheckField(f, &next.Fields[at]); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 		if err := cfg.CheckComparisonType(name, f.Type, next.Fields[at].Type); err != nil {
@@ -132,17 +131,17 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 			return apierr.Conflict("schema %q: new column %q cannot be notNull, because existing rows have no value for it", next.Name, f.Name)
 		}
 	}
-	if cfg.Temporal != nil {
+	switch cfg.Model() {
+	case schema.ModelTemporal:
 		if err := cfg.Temporal.CheckHistory(old, next, names); err != nil {
 			return api.Errorf(http.StatusUnprocessableEntity, "schema %q: %v", next.Name, err)
 		}
-	}
-	if cfg.Replaces() {
+	case schema.ModelUpsert:
 		if err := schema.CheckKey(old, next, names); err != nil {
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 	}
-	if err := schema.Validate(cfg, next); err != nil {
+	if err := pinotconf.Validate(cfg, next); err != nil {
 		return apierr.Invalid("schema: %v", apierr.OneLine(err))
 	}
 	return nil
@@ -161,7 +160,7 @@ func (mgr *Manager) PutSchema(ctx context.Context, d *Definition, create, drop b
 		if tab.Name != d.Name || old == nil {
 			continue
 		}
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			return err
 		}
@@ -194,7 +193,7 @@ func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definitio
 	if err := sameTable(tab, d); err != nil {
 		return err
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return err
 	}
@@ -233,7 +232,7 @@ func repartitions(old *schema.Table, d *Definition) bool {
 // changesIngestion reports whether next derives different rows from the stream's records. That needs a new
 // schema version, so that all replicas and replays of a segment use the same rules.
 func changesIngestion(def *schema.Table, next *schema.TableConfig) bool {
-	return def.Config.Stream != nil && !def.Config.Ingestion.Equal(&next.Ingestion)
+	return def.Source().HasStream() && !def.Config.Ingestion.Equal(&next.Ingestion)
 }
 
 func sameTable(tab *pb.Table, d *Definition) error {
@@ -249,7 +248,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	if err := sameTable(l.withNewName(tab), d); err != nil {
 		return nil, err
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -262,7 +261,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Description, Name: l.name, Proved: l.proved}
 	cmd.NewIngestion, cmd.Lenient = changesIngestion(l.withNewColumns(def), d.Config), addsContinueOnError(def, d.Config)
 	if other := mgr.Cluster.State().OtherHalf(tab); other != nil && l.Other != nil {
-		half, err := api.DecodeTable(other)
+		half, err := clusterstate.DecodeTable(other)
 		if err != nil {
 			return nil, err
 		}
@@ -274,7 +273,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	} else if !jsondoc.Equal(tab.SchemaJson, d.SchemaJSON) || len(l.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
 		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.LikeSchema = d.SchemaJSON, lookup.ColumnNames(d.Schema), l.Renamed, l.LikeSchema
 	}
-	if shown := api.WithoutSecrets(tab); !jsondoc.Equal(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(api.TableSecrets(tab), d.secrets) {
+	if shown := clusterstate.WithoutSecrets(tab); !jsondoc.Equal(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(clusterstate.TableSecrets(tab), d.secrets) {
 		cmd.ConfigJson, cmd.Secrets = d.ConfigJSON, d.secrets
 	}
 	if err := mgr.planOtherTable(ctx, cmd, tab, d, l); err != nil {
@@ -305,7 +304,7 @@ func (l *ChangeOptions) withNewColumns(def *schema.Table) *schema.Table {
 	return &t
 }
 
-func sameSecrets(a, b schema.Secrets) bool {
+func sameSecrets(a, b redact.Secrets) bool {
 	if len(a) != len(b) {
 		return false
 	}

@@ -3,11 +3,12 @@ package tables
 import (
 	"context"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // MatchingTable returns the table in list with the type of d, or else the first.
@@ -30,7 +31,7 @@ func (mgr *Manager) CheckHybrid(list []*Definition) error {
 	if other == nil {
 		return nil
 	}
-	def, err := api.DecodeTable(other)
+	def, err := clusterstate.DecodeTable(other)
 	if err != nil {
 		return err
 	}
@@ -49,7 +50,7 @@ func checkHybridPair(s *schema.Schema, a, b *schema.TableConfig) error {
 	case tenantOf(a.BrokerTenant) != tenantOf(b.BrokerTenant):
 		return apierr.Invalid("tenants.broker must be the same in the REALTIME and OFFLINE tables of %s, got %s and %s; use PUT /tableConfigs/%s to change both",
 			s.Name, tenantOf(a.BrokerTenant), tenantOf(b.BrokerTenant), s.Name)
-	case a.Colocated() || b.Colocated():
+	case a.Model().Versioned() || b.Model().Versioned():
 		return apierr.Invalid("upsertConfig and dedupConfig: %s cannot be a hybrid table, because rows cannot replace each other across the REALTIME and OFFLINE tables", s.Name)
 	case a.Temporal != nil || b.Temporal != nil:
 		return apierr.Invalid("temporalConfig: %s cannot be both temporal and hybrid", s.Name)
@@ -78,23 +79,23 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 	if next == nil {
 		config, err := other.ConfigJson, error(nil)
 		for now, old := range l.Renamed {
-			if config, err = schema.RenameInConfig(config, old, now, mgr.RenameColumns); err != nil {
+			if config, err = pinotconf.RenameInConfig(config, old, now, mgr.RenameColumns); err != nil {
 				return err
 			}
 		}
 		if l.name != "" {
-			if config, err = schema.RenameTable(config, l.name); err != nil {
+			if config, err = pinotconf.RenameTable(config, l.name); err != nil {
 				return err
 			}
 		}
-		if next, err = mgr.ParseWithSecrets(api.TableSecrets(other), config, d.SchemaJSON); err != nil {
+		if next, err = mgr.ParseWithSecrets(clusterstate.TableSecrets(other), config, d.SchemaJSON); err != nil {
 			return err
 		}
 	}
 	if err := checkHybridPair(d.Schema, d.Config, next.Config); err != nil {
 		return err
 	}
-	def, err := api.DecodeTable(other)
+	def, err := clusterstate.DecodeTable(other)
 	if err != nil {
 		return err
 	}
@@ -102,7 +103,7 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 		return err
 	}
 	half := &pb.OtherHalf{ExpectedVersion: other.Version}
-	if !jsondoc.Equal(api.WithoutSecrets(other).ConfigJson, next.ConfigJSON) || !sameSecrets(api.TableSecrets(other), next.secrets) {
+	if !jsondoc.Equal(clusterstate.WithoutSecrets(other).ConfigJson, next.ConfigJSON) || !sameSecrets(clusterstate.TableSecrets(other), next.secrets) {
 		half.ConfigJson, half.Secrets = next.ConfigJSON, next.secrets
 	}
 	if half.ConfigJson != nil || cmd.SchemaJson != nil {

@@ -13,9 +13,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -107,7 +110,7 @@ func (s *sim) fail(format string, args ...any) {
 // apply applies a command and decodes its response into out.
 func (s *sim) apply(cmd *pb.Command, out proto.Message) error {
 	cmd.TimeMicros = s.now.UnixMicro()
-	state.SetVersion(cmd, state.CommandVersion)
+	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := s.st.Apply(s.st.Index+1, cmd)
 	s.st = next
 	if err := res.Err(); err != nil || out == nil {
@@ -118,7 +121,7 @@ func (s *sim) apply(cmd *pb.Command, out proto.Message) error {
 
 func (s *sim) must(cmd *pb.Command) {
 	if err := s.apply(cmd, nil); err != nil {
-		s.fail("%s: %v", state.Kind(cmd), err)
+		s.fail("%s: %v", cmdversion.Kind(cmd), err)
 	}
 }
 
@@ -192,7 +195,7 @@ func (s *sim) leader() {
 		}
 	}
 	for l := range s.st.Loads() {
-		switch over := !state.JobOpen(s.st.JobByNumber(l.Job)); {
+		switch over := !jobstate.JobOpen(s.st.JobByNumber(l.Job)); {
 		case l.Status == pb.LoadStatus_LOAD_OPEN && over:
 			s.must(&pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: l.Id, Reason: "its task is over"}}})
 		case l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied:
@@ -297,7 +300,7 @@ func (s *sim) merged(l *pb.Load) *pb.Segment {
 			out.Partition, out.Sequence, out.FirstSeq, out.StartOffset, out.SchemaVersion = seg.Partition, seg.Sequence, seg.FirstSeq, seg.StartOffset, seg.SchemaVersion
 			out.CreatedMicros = seg.CreatedMicros
 		}
-		out.LastSequence, out.EndOffset, out.EndedMicros = api.LastSequence(seg), seg.EndOffset, seg.EndedMicros
+		out.LastSequence, out.EndOffset, out.EndedMicros = clusterstate.LastSequence(seg), seg.EndOffset, seg.EndedMicros
 		out.Rows, out.Records, out.RowSum, out.Bytes = out.Rows+seg.Rows, out.Records+seg.Records, out.RowSum+seg.RowSum, out.Bytes+seg.Bytes
 	}
 	return out
@@ -331,7 +334,7 @@ func (s *sim) event() {
 
 func (s *sim) steer(to pb.JobStatus) {
 	for job := range s.st.Jobs() {
-		if state.JobOpen(job) {
+		if jobstate.JobOpen(job) {
 			s.say("%s becomes %v", job.Id, to)
 			s.must(&pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: job.Id, Status: to}}})
 			return
@@ -343,7 +346,7 @@ func (s *sim) steer(to pb.JobStatus) {
 func (s *sim) expire() {
 	partition := uint32(s.rnd.IntN(partitions))
 	for seg := range s.st.PartitionSegments(s.table, partition) {
-		if !api.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+		if !clusterstate.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
 		s.say("%s expires", seg.Name)
@@ -358,7 +361,7 @@ func (s *sim) check() {
 	var segs []*pb.Segment
 	rows := map[uint32]int{}
 	for seg := range s.st.TableSegments(s.table) {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			segs = append(segs, seg)
 			rows[seg.Partition] += int(seg.Rows)
 		}
@@ -382,11 +385,11 @@ func (s *sim) atRest() {
 			s.fail("%s never ends: %s", job.Id, job.Progress)
 		}
 	}
-	if slices.ContainsFunc(slices.Collect(s.st.Jobs()), state.JobOpen) {
+	if slices.ContainsFunc(slices.Collect(s.st.Jobs()), jobstate.JobOpen) {
 		return // a paused task keeps what it has made
 	}
 	for seg := range s.st.TableSegments(s.table) {
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			s.fail("%s is left over", seg.Name)
 		}
 	}

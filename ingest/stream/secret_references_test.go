@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 func TestReferences(t *testing.T) {
@@ -61,14 +62,14 @@ func TestReferencesStaySecret(t *testing.T) {
 	if err == nil {
 		src.Close()
 	}
-	if err == nil || strings.Contains(err.Error(), "s3cr3t") || !strings.Contains(err.Error(), schema.HiddenSecret) {
+	if err == nil || strings.Contains(err.Error(), "s3cr3t") || !strings.Contains(err.Error(), redact.HiddenSecret) {
 		t.Errorf("the source's error about the value: %v", err)
 	}
 	if cfg.Properties["security.protocol"] != "${env:KAFKA_PASSWORD}" {
 		t.Error("the config was changed")
 	}
 	inner := errors.New("login with s3cr3t refused")
-	if err := redact(inner, []string{"s3cr3t"}); !errors.Is(err, inner) || strings.Contains(err.Error(), "s3cr3t") {
+	if err := redactError(inner, []string{"s3cr3t"}); !errors.Is(err, inner) || strings.Contains(err.Error(), "s3cr3t") {
 		t.Errorf("redacted: %v", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // packages of one layer are independent of each other.
 var layers = map[string][]string{
 	"broker": {
-		"snapshot iceberg locks ddl", "settings routing", "internal/syntax peers", "catalog", "txn", "authz",
+		"snapshot iceberg locks ddl catalog/*", "settings routing", "internal/syntax peers", "catalog", "txn", "authz",
 		"leaf sequence", "stmt scatter", "write",
 		"stmt/constraint stmt/object", "stmt/dml stmt/grant", "stmt/history", "stmt/define",
 		"stmt/bulk stmt/explain stmt/inspect cursor auditlog",
@@ -20,11 +20,13 @@ var layers = map[string][]string{
 	},
 	"cmd/alluvium": {"cli shell", "sqlcmd", "loadcmd", "*cmd", "."},
 	"controller": {
+		"apierr state/sortedmap state/logentry state/recordio state/cmdversion", "state/*",
 		"state dashboard ui", "raft assign ledger", "balance archive", "scale tasks",
-		"apierr jsondoc", "lookup settings", "proposer", "members authz proposer/proposertest", "proxy jobs",
+		"jsondoc", "lookup settings", "proposer", "members authz proposer/proposertest", "proxy jobs",
 		"placement", "status", "tables", "recovery", "loads", "gc", "subtasks auditlog",
 		"httpapi", "httpapi/*", ".",
 	},
+	"query/agg":  {"accum", "approx rank internal/aggtest", "."},
 	"query/exec": {"cache", "pool", "scan", "probe", "filter", "domain", "group", ". internal/testseg"},
 	"query/fn": {
 		". geofn/h3", "textio", "castfn", "cmpfn mathfn", "textfn", "timefn", "arrayfn formatfn",
@@ -34,6 +36,7 @@ var layers = map[string][]string{
 		"optrule sqltree", "desugar .", "pruning storedexpr logical", "norm", "rls typecheck", "scoping", "temporaljoin",
 		"sqlbind costmodel", "rowexpr rewrite fragcodec", "physical finalize", "distribute planprint", "plantest",
 	},
+	"query/rel": {"flow", "sortop", "."},
 	"server": {
 		"blocks transform expiry export metrics servertest", "load instance", "minion segstore peer",
 		"pkindex writelog instance/instancetest", "streams", "feed visibility", "lifecycle", "consume executor", ".",

@@ -16,21 +16,12 @@ const (
 // oversizedPackages holds the limits of the packages that exceed maxPackageLines. Split a package
 // instead of raising its limit.
 var oversizedPackages = map[string]int{
-	"bench":              7600,
-	"broker/catalog":     6700,
-	"controller/state":   8500,
-	"ingest/decode":      6700,
-	"ingest/file":        8200,
-	"internal/schema":    7800,
-	"query/agg":          8100,
 	"query/plan/sqlbind": 6800,
-	"query/rel":          8500,
 }
 
 // oversizedTypes holds the limits of the types that exceed maxMethods.
 var oversizedTypes = map[string]int{
-	"controller/state.State": 147,
-	"controller/state.tx":    209,
+	"controller/state.tx": 164, // see controller/state/DESIGN.md
 }
 
 func TestPackageAndTypeSizes(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
 // rangeMatcher implements inequality joins. The build side is sorted by one expression, so each
@@ -37,12 +38,12 @@ type limit struct {
 	words []uint64
 }
 
-func (l *limit) eval(q *query, b *column.Batch) error {
+func (l *limit) eval(q *flow.Runtime, b *column.Batch) error {
 	if l == nil {
 		return nil
 	}
 	var err error
-	if l.vec, err = l.prog.Eval(q.ctx, b, nil); err != nil {
+	if l.vec, err = l.prog.Eval(q.Ctx, b, nil); err != nil {
 		return err
 	}
 	l.words, _ = kernel.OrderWords(l.words[:0], l.vec, nil)
@@ -60,11 +61,11 @@ func (b *builder) rangeMatcher(j *joiner) (matcher, error) {
 	p := &rangeMatcher{j: j}
 	main := mainInequality(conds)
 	var err error
-	if p.value, err = b.compile(conds[main].Right); err != nil {
+	if p.value, err = b.Compile(conds[main].Right); err != nil {
 		return nil, err
 	}
 	for _, c := range conds {
-		prog, err := b.compile(c.Left)
+		prog, err := b.Compile(c.Left)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +78,7 @@ func (b *builder) rangeMatcher(j *joiner) (matcher, error) {
 		case same && !atMost && p.lo == nil:
 			p.lo = l
 		case !same && p.other == nil && atMost != (conds[main].Op[0] == '>'):
-			if p.other, err = b.compile(c.Right); err != nil {
+			if p.other, err = b.Compile(c.Right); err != nil {
 				return nil, err
 			}
 			p.least, p.below = l, atMost
@@ -100,7 +101,7 @@ func mainInequality(conds []plan.Inequality) int {
 
 func (p *rangeMatcher) index() error {
 	side, q := p.j.side, p.j.q
-	v, err := p.value.Eval(q.ctx, side.rows, nil)
+	v, err := p.value.Eval(q.Ctx, side.rows, nil)
 	if err != nil {
 		return err
 	}
@@ -111,7 +112,7 @@ func (p *rangeMatcher) index() error {
 	if p.other == nil {
 		return nil
 	}
-	if v, err = p.other.Eval(q.ctx, side.rows, nil); err != nil {
+	if v, err = p.other.Eval(q.Ctx, side.rows, nil); err != nil {
 		return err
 	}
 	if err := side.hold(side.held + int64(v.N)*17); err != nil {

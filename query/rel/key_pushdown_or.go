@@ -47,7 +47,7 @@ func (b *builder) alternatives(or *plan.Or, left, right int) (*disjunctKeys, err
 			if col < 0 || out.col >= 0 && col != out.col {
 				continue
 			}
-			p, err := b.compile(value)
+			p, err := b.Compile(value)
 			if err != nil {
 				return nil, err
 			}
@@ -96,7 +96,7 @@ func (e *disjunctKeys) of(j *joiner) *column.Vector {
 	b.Cols = append(b.Cols, j.side.rows.Cols[:len(j.rightTypes)]...)
 	keys := column.New(j.leftTypes[e.col], n)
 	for k, p := range e.values {
-		v, err := p.Eval(j.q.ctx, b, nil)
+		v, err := p.Eval(j.q.Ctx, b, nil)
 		if err != nil {
 			return nil
 		}

@@ -2,68 +2,35 @@ package rel
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+	"github.com/alluviumdb/alluvium/query/rel/sortop"
 )
 
-// operator executes a plan node. open may be called again to rescan, as subqueries do. next returns
-// a batch that is valid until the next call, or nil at the end.
-type operator interface {
-	open() error
-	next() (*column.Batch, error)
-	close()
-}
-
-// pusher is an operator that can push all its output, which saves a goroutine or a copy compared
-// with next. emit takes ownership of each batch.
-type pusher interface {
-	push(emit func(*column.Batch) error) error
-}
-
-// query is what the operators of one execution share. It is used by one
-// goroutine.
+// query is the state of one execution of a plan. It is used by one goroutine.
 type query struct {
-	ctx  *fn.Context
+	*flow.Runtime
 	stop context.CancelFunc
 	env  Env
-	mem  budget
 	ctes map[*plan.CTE]*cteState
-	// files is the set of open spill files.
-	files map[*rowFile]struct{}
 	// forks are the queries of prefetchers. top is their parent context.
 	forks []*query
 	top   context.Context
 }
 
-// closeFiles removes the files that no operator has closed.
-func (q *query) closeFiles() {
-	for f := range q.files {
-		f.close()
-	}
+// closeAllFiles removes the remaining spill files of the query and its forks.
+func (q *query) closeAllFiles() {
+	q.CloseFiles()
 	for _, f := range q.forks {
-		f.closeFiles()
+		f.closeAllFiles()
 	}
-}
-
-// check returns an error if the query was canceled or timed out.
-func (q *query) check() error {
-	err := q.ctx.Err()
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, context.DeadlineExceeded):
-		return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout: %w", err)
-	}
-	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request: %w", err)
 }
 
 // Run starts a plan, whose parameters are bound.
@@ -77,7 +44,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		own.Context, stop = context.WithCancel(ctx.Context)
 		ctx = &own
 	}
-	q := &query{ctx: ctx, stop: stop, env: env, mem: budget{share: resource.Reservation{Account: ctx.Memory}}, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
+	q := &query{Runtime: flow.NewRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
 	if done := env.OnDone; done != nil {
 		var mu sync.Mutex // operators may end in several goroutines
 		q.env.OnDone = func(n plan.Node, s Stats) {
@@ -88,15 +55,15 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 		env.Leaves.OnBuildSideStats(q.env.OnDone)
 	}
 	b := builder{q: q}
-	op, err := b.build(root)
+	op, err := b.Build(root)
 	if err == nil {
-		err = op.open()
+		err = op.Open()
 	}
 	if err != nil {
 		if op != nil {
-			op.close()
+			op.Close()
 		}
-		q.closeFiles()
+		q.closeAllFiles()
 		if env.Stop == nil {
 			stop()
 		}
@@ -108,7 +75,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 // rows is the result of a plan.
 type rows struct {
 	q    *query
-	op   operator
+	op   flow.Operator
 	cols []plan.OutCol
 	done bool
 }
@@ -117,10 +84,10 @@ func (r *rows) Columns() []plan.OutCol { return r.cols }
 
 func (r *rows) Next() (*column.Batch, error) {
 	for !r.done {
-		if err := r.q.check(); err != nil {
+		if err := r.q.Check(); err != nil {
 			return nil, err
 		}
-		b, err := r.op.next()
+		b, err := r.op.Next()
 		if err != nil || b != nil && b.N > 0 {
 			return b, err
 		}
@@ -132,8 +99,8 @@ func (r *rows) Next() (*column.Batch, error) {
 func (r *rows) Close() {
 	r.done = true
 	r.q.stop()
-	r.op.close()
-	r.q.closeFiles()
+	r.op.Close()
+	r.q.closeAllFiles()
 }
 
 // builder creates operators from plan nodes. sub is the enclosing subquery or lateral input, or nil
@@ -145,23 +112,25 @@ type builder struct {
 	replayed bool
 }
 
+func (b *builder) Runtime() *flow.Runtime { return b.q.Runtime }
+
 func (b *builder) hooks() *hooks {
 	return &hooks{q: b.q, sub: b.sub}
 }
 
-func (b *builder) compile(e plan.Expr) (*eval.Program, error) {
+func (b *builder) Compile(e plan.Expr) (*eval.Program, error) {
 	if e == nil {
 		return nil, nil
 	}
 	return eval.Compile(e, b.hooks())
 }
 
-func (b *builder) compileAll(exprs []plan.Expr) ([]*eval.Program, error) {
+func (b *builder) CompileAll(exprs []plan.Expr) ([]*eval.Program, error) {
 	return eval.CompileAll(exprs, b.hooks())
 }
 
-// build creates the operator for n, instrumented if Env.OnDone is set.
-func (b *builder) build(n plan.Node) (operator, error) {
+// Build creates the operator for n, instrumented if Env.OnDone is set.
+func (b *builder) Build(n plan.Node) (flow.Operator, error) {
 	if b.replays(n) {
 		return b.replay(n)
 	}
@@ -169,10 +138,10 @@ func (b *builder) build(n plan.Node) (operator, error) {
 	if err != nil || b.q.env.OnDone == nil {
 		return op, err
 	}
-	return &instrumentedOperator{operator: op, node: n, q: b.q}, nil
+	return &instrumentedOperator{Operator: op, node: n, q: b.q}, nil
 }
 
-func (b *builder) operator(n plan.Node) (operator, error) {
+func (b *builder) operator(n plan.Node) (flow.Operator, error) {
 	switch n := n.(type) {
 	case *plan.Leaf:
 		l, err := b.leaf(n)
@@ -189,7 +158,7 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 	case *plan.Project:
 		return b.project(n)
 	case *plan.Sort:
-		return b.sort(n)
+		return sortop.NewSort(b, n)
 	case *plan.Limit:
 		return b.limit(n)
 	case *plan.Distinct:
@@ -207,9 +176,9 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 	case *plan.CTEScan:
 		return b.cteScan(n)
 	case *plan.Window:
-		return b.window(n)
+		return sortop.NewWindow(b, n)
 	case *plan.GapFill:
-		return b.gapFill(n)
+		return sortop.NewGapFill(b, n)
 	case *plan.Gather:
 		return b.gather(n)
 	case *plan.Redistribute:
@@ -218,32 +187,9 @@ func (b *builder) operator(n plan.Node) (operator, error) {
 	return nil, fmt.Errorf("rel: unknown node %T", n)
 }
 
-// drain passes all batches of an open operator to emit. If owned is false, emit must copy a batch
-// to retain it.
-func drain(q *query, op operator, emit func(b *column.Batch, owned bool) error) error {
-	if p, ok := op.(pusher); ok {
-		return p.push(func(b *column.Batch) error { return emit(b, true) })
-	}
-	for {
-		if err := q.check(); err != nil {
-			return err
-		}
-		b, err := op.next()
-		if err != nil || b == nil {
-			return err
-		}
-		if b.N == 0 {
-			continue
-		}
-		if err := emit(b, false); err != nil {
-			return err
-		}
-	}
-}
-
 // instrumentedOperator collects statistics for Env.OnDone.
 type instrumentedOperator struct {
-	operator
+	flow.Operator
 	node     plan.Node
 	q        *query
 	held     int64 // bytes in use at open
@@ -251,15 +197,15 @@ type instrumentedOperator struct {
 	reported bool
 }
 
-func (c *instrumentedOperator) open() error {
-	c.held = c.q.mem.used
+func (c *instrumentedOperator) Open() error {
+	c.held = c.q.Mem.Used()
 	defer c.since(time.Now())
-	return c.operator.open()
+	return c.Operator.Open()
 }
 
-func (c *instrumentedOperator) next() (*column.Batch, error) {
+func (c *instrumentedOperator) Next() (*column.Batch, error) {
 	defer c.since(time.Now())
-	b, err := c.operator.next()
+	b, err := c.Operator.Next()
 	if b != nil {
 		c.add(b)
 	}
@@ -273,7 +219,7 @@ func (c *instrumentedOperator) add(b *column.Batch) {
 
 func (c *instrumentedOperator) since(start time.Time) {
 	c.stats.Time += time.Since(start)
-	c.stats.PeakBytes = max(c.stats.PeakBytes, c.q.mem.used-c.held)
+	c.stats.PeakBytes = max(c.stats.PeakBytes, c.q.Mem.Used()-c.held)
 }
 
 // pushGroups implements groupPusher if the operator does.
@@ -282,15 +228,15 @@ func (c *instrumentedOperator) pushGroups(want *plan.GroupPushdown, emit func(b 
 		c.add(b)
 		return emit(b, finished)
 	}
-	if p, ok := c.operator.(groupPusher); ok {
+	if p, ok := c.Operator.(groupPusher); ok {
 		defer c.since(time.Now())
 		return p.pushGroups(want, count)
 	}
-	return drain(c.q, c.operator, func(b *column.Batch, _ bool) error { return count(b, false) })
+	return flow.Drain(c.q.Runtime, c.Operator, func(b *column.Batch, _ bool) error { return count(b, false) })
 }
 
-func (c *instrumentedOperator) close() {
-	c.operator.close()
+func (c *instrumentedOperator) Close() {
+	c.Operator.Close()
 	if !c.reported {
 		c.reported = true
 		c.q.env.OnDone(c.node, c.stats)

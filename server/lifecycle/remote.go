@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -157,7 +157,7 @@ func (s *Service) sweepCache(st *clusterview.State) {
 				continue
 			}
 			// A segment that does not fit on the disk is remote too.
-			if h := s.segments.Get(seg.Name); t.Def == nil || api.IsRemote(t.Def, seg, now) || h == nil || h.RemoteForm() != nil {
+			if h := s.segments.Get(seg.Name); t.Def == nil || clusterstate.IsRemote(t.Def, seg, now) || h == nil || h.RemoteForm() != nil {
 				placed[cacheName(seg)] = true
 			}
 		}
@@ -201,7 +201,7 @@ func (s *Service) remoteTables() []*remoteTable {
 	return out
 }
 
-// RemoteRows returns this server's rows of api.SystemRemoteReads.
+// RemoteRows returns this server's rows of clusterstate.SystemRemoteReads.
 func (s *Service) RemoteRows() *column.Batch {
 	b := instance.NewRows(slices.Concat([]schema.Type{schema.Text}, slices.Repeat([]schema.Type{schema.Int64}, 9), []schema.Type{schema.Text})...)
 	for _, t := range s.remoteTables() {

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -58,7 +57,8 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 		return err
 	}
 	m, name := &mergePlan{table: t, catalogIndex: known}, syntax.AliasOrName(n.Relation)
-	types, which := slices.Clone(p.DeclaredTypes), &pg.CaseExpr{Location: -1}
+	types := slices.Clone(p.DeclaredTypes)
+	var which []*pg.Node
 	var values [][]*pg.Node
 	for i, w := range n.MergeWhenClauses {
 		c := ofSource(w.GetMergeWhenClause(), n.SourceRelation, t.Schema)
@@ -66,29 +66,24 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 		if err != nil {
 			return err
 		}
-		which.Args = append(which.Args, caseWhen(cond, sql.Int(int64(i+1))))
+		which = append(which, cond, sql.Int(int64(i+1)))
 		list, err := m.clause(ctx, env, p, name, c, &types)
 		if err != nil {
 			return err
 		}
 		values = append(values, list)
 	}
-	clause := &pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: which}}
-	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: []*pg.Node{
-		syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row")), syntax.ResTarget(clause),
-	}}
-	if t.Temporal() != nil { // rows of a temporal table are never deleted by position
+	clause := sql.Case(which...)
+	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: append(selectPosition(name), syntax.ResTarget(clause))}
+	if t.Model() == schema.ModelTemporal { // rows of a temporal table are never deleted by position
 		sel.TargetList[0], sel.TargetList[1] = syntax.ResTarget(sql.Int(0)), syntax.ResTarget(sql.Int(0))
 	}
 	for i, list := range values {
 		for _, v := range list {
-			only := &pg.CaseExpr{Args: []*pg.Node{caseWhen(sql.Equal(clause, sql.Int(int64(i+1))), v)}, Location: -1}
-			sel.TargetList = append(sel.TargetList, syntax.ResTarget(&pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: only}}))
+			sel.TargetList = append(sel.TargetList, syntax.ResTarget(sql.Case(sql.Equal(clause, sql.Int(int64(i+1))), v)))
 		}
 	}
-	sel.FromClause = []*pg.Node{{Node: &pg.Node_JoinExpr{JoinExpr: &pg.JoinExpr{
-		Jointype: pg.JoinType_JOIN_LEFT, Larg: n.SourceRelation, Rarg: &pg.Node{Node: &pg.Node_RangeVar{RangeVar: n.Relation}}, Quals: n.JoinCondition,
-	}}}}
+	sel.FromClause = sql.LeftJoin(n.SourceRelation, n.Relation, n.JoinCondition)
 	var targets []*insertPlan
 	for _, c := range m.clauses {
 		targets = append(targets, c.rows)
@@ -133,7 +128,7 @@ func aliasOf(n *pg.Node) string {
 
 // present returns a target column that is NULL exactly for unmatched source rows.
 func (m *mergePlan) present() string {
-	if m.table.Temporal() != nil {
+	if m.table.Model() == schema.ModelTemporal {
 		return "_valid_from"
 	}
 	return "_row"
@@ -142,61 +137,39 @@ func (m *mergePlan) present() string {
 // whenOf returns the condition of a WHEN clause. present references the column from
 // mergePlan.present.
 func whenOf(c *pg.MergeWhenClause, present *pg.Node) (*pg.Node, error) {
-	test := &pg.NullTest{Arg: present, Nulltesttype: pg.NullTestType_IS_NOT_NULL, Location: -1}
 	switch c.MatchKind {
 	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET:
-		test.Nulltesttype = pg.NullTestType_IS_NULL
+		return sql.And(sql.IsNull(present), c.Condition), nil
 	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_SOURCE:
 		return nil, sqlerr.Unsupported("WHEN NOT MATCHED BY SOURCE").WithHint("Use DELETE … WHERE NOT EXISTS instead.")
 	}
-	out := &pg.Node{Node: &pg.Node_NullTest{NullTest: test}}
-	if c.Condition == nil {
-		return out, nil
-	}
-	and := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Args: []*pg.Node{out, c.Condition}, Location: -1}
-	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: and}}, nil
-}
-
-func caseWhen(cond, then *pg.Node) *pg.Node {
-	return &pg.Node{Node: &pg.Node_CaseWhen{CaseWhen: &pg.CaseWhen{Expr: cond, Result: then, Location: -1}}}
+	return sql.And(sql.IsNotNull(present), c.Condition), nil
 }
 
 // clause plans the action of a WHEN clause, and returns the expressions that the query must compute
 // for it.
 func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
 	x, sel := &updatePlan{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
-	var op schema.Op
 	switch c.CommandType {
 	case pg.CmdType_CMD_NOTHING:
 		m.clauses = append(m.clauses, mergeClause{})
 		return nil, nil
-	case pg.CmdType_CMD_DELETE:
-		mark, err := strategyOf(m.table).tombstone()
+	case pg.CmdType_CMD_UPDATE, pg.CmdType_CMD_DELETE:
+		if c.CommandType == pg.CmdType_CMD_DELETE {
+			x.verb = "DELETE"
+		}
+		values, err := x.assign(p.Parsed, c.TargetList)
 		if err != nil {
 			return nil, err
 		}
-		if x.verb = "DELETE"; mark != nil {
-			op = mark.op
-			if err := x.assign(p, name, sel, mark.set); err != nil {
-				return nil, err
-			}
-			break
-		}
-		if err := x.checkMergeable(env); err != nil {
+		if err := cmp.Or(checkAllAssignable(m.table, values), x.checkMergeable(env)); err != nil {
 			return nil, err
 		}
-		m.clauses = append(m.clauses, mergeClause{old: true})
-		return nil, nil
-	case pg.CmdType_CMD_UPDATE:
-		if _, err := strategyOf(m.table).assignments(p.Parsed, c.TargetList); err != nil {
-			return nil, err
+		if values == nil {
+			m.clauses = append(m.clauses, mergeClause{old: true})
+			return nil, nil
 		}
-		if err := x.assign(p, name, sel, c.TargetList); err != nil {
-			return nil, err
-		}
-		if err := x.checkMergeable(env); err != nil {
-			return nil, err
-		}
+		x.rows = selectRow(m.table, name, sel, values)
 	default:
 		cols, err := syntax.ColumnsOf(p.Parsed, m.table, c.TargetList)
 		if err != nil {
@@ -228,7 +201,7 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 		}
 	}
 	x.rows.placeOutputs(sel, first, types)
-	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: x.rows, op: op}
+	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: x.rows, op: x.op}
 	if c.CommandType != pg.CmdType_CMD_DELETE {
 		var err error
 		if x.rows.rules, err = constraint.RulesOf(ctx, env, m.table); err != nil {
@@ -245,30 +218,28 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 
 // Execute implements stmt.Statement.
 func (m *mergePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
-	may, once := env.Txn.CheckNoSnapshot, (*mergePlan).once
-	if isVersioned(m.table) {
-		may, once = env.Txn.CheckNoTimeTravel, (*mergePlan).onceVersioned
-	}
-	if err := may("MERGE"); err != nil {
+	if err := strategyOf(m.table).checkWritable(env.Txn, "MERGE"); err != nil {
 		return err
 	}
 	env.BeginWithRunner(ctx, r, p.Text(), false)
-	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error { return once(w.(*mergePlan), env, r, params) })
+	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error { return w.(*mergePlan).once(env, r, params) })
 }
 
 func (m *mergePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
 	k := newTableWriter(r.Ctx, env, m.table)
-	defer k.close()
-	k.keys, k.refs = constraint.NewKeyChecker(env, r, m.table, nil), constraint.NewForeignKeyChecker(env, r, m.table, nil)
-	deleted, n, err := m.collect(env, r, k, params)
+	k.catalogIndex = m.catalogIndex
+	a := strategyOf(m.table).newApplier(r, k)
+	defer a.close()
+	a.begin("MERGE", nil)
+	n, err := m.collect(env, r, a, params)
 	if err == nil {
-		err = k.checkKeys(r, deleted)
+		err = a.validate()
 	}
 	if err != nil {
 		return err
 	}
 	r.Tag = "MERGE " + strconv.FormatInt(n, 10)
-	return k.finishWithDeletes(deleted, m.catalogIndex)
+	return a.commit()
 }
 
 var errMergedTwice = sqlerr.New(sqlerr.CardinalityViolation, "MERGE command cannot affect row a second time").
@@ -285,45 +256,30 @@ func clausesOf(b *column.Batch) []int {
 	return clause
 }
 
-// collect runs the query and writes the new rows to k. It returns the rows to delete and the number
-// of affected rows.
-func (m *mergePlan) collect(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) (*txn.RowSet, int64, error) {
-	rows, err := env.Query(r, m.query, params)
-	if err != nil {
-		return nil, 0, err
-	}
-	defer rows.Close()
-	deleted, n := &txn.RowSet{}, int64(0)
-	for {
-		b, err := rows.Next()
-		if err != nil || b == nil {
-			return deleted, n, err
-		}
+// collect runs the query, passes the changes to a, and returns the number of affected rows.
+func (m *mergePlan) collect(env *stmt.Env, r *stmt.Execution, a applier, params []column.Value) (n int64, err error) {
+	err = env.ForEachBatch(r, m.query, params, func(b *column.Batch) error {
 		clause := clausesOf(b)
-		for i := range clause {
-			if clause[i] == 0 || !m.clauses[clause[i]-1].old {
-				continue
-			}
-			if !deleted.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
-				return nil, 0, errMergedTwice
-			}
-			deleted.N++
+		if err := a.retireMatched(m, b, clause); err != nil {
+			return err
 		}
-		for c := range m.clauses {
+		for c, action := range m.clauses {
 			of := b.Where(func(i int) bool { return clause[i] == c+1 })
-			if m.clauses[c].old || m.clauses[c].rows != nil {
+			if action.old || action.rows != nil {
 				n += int64(of.N)
 			}
-			if m.clauses[c].rows == nil || of.N == 0 {
+			if action.rows == nil || of.N == 0 {
 				continue
 			}
-			out, err := m.clauses[c].rows.buildRows(r.FnCtx, of)
-			if err == nil {
-				err = k.add(out)
-			}
+			rows, err := action.rows.buildRows(r.FnCtx, of)
 			if err != nil {
-				return nil, 0, err
+				return err
+			}
+			if err := a.writeMerged(action, rows); err != nil {
+				return err
 			}
 		}
-	}
+		return nil
+	})
+	return n, err
 }

@@ -175,8 +175,6 @@ func writtenTable(p *stmt.Prepared) *schema.Table {
 		return w.table
 	case *updatePlan:
 		return w.table
-	case *versionedUpdate:
-		return w.table
 	}
 	return nil
 }
@@ -186,7 +184,7 @@ func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
 	if env.Txn.Temps.Of(t) != nil {
 		return sqlerr.Unsupported("writing to temporary table " + t.Name + " together with other data-modifying statements")
 	}
-	if t.Temporal() != nil && slices.ContainsFunc(c.parts, func(x *ctePart) bool { o := writtenTable(x.Prepared); return o != nil && o.ID == t.ID }) {
+	if t.Model() == schema.ModelTemporal && slices.ContainsFunc(c.parts, func(x *ctePart) bool { o := writtenTable(x.Prepared); return o != nil && o.ID == t.ID }) {
 		return sqlerr.Unsupported("writing twice to temporal table " + catalog.BaseName(t.Name) + " in one statement")
 	}
 	return nil
@@ -283,7 +281,7 @@ func (x *ctePart) run(env *stmt.Env, r *stmt.Execution, params []column.Value) e
 		if err := r.FnCtx.Memory.Reserve(2 * txn.BatchSize(b)); err != nil { // released when the result is closed
 			return err
 		}
-		r.Batches = append(r.Batches, stmt.CopyRows(b))
+		r.Batches = append(r.Batches, b.CloneFlat())
 		return nil
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // planSource plans the query that produces the rows of the statement p. extra is an additional
@@ -17,7 +18,7 @@ import (
 // target may be nil.
 func planSource(ctx context.Context, env *stmt.Env, p *stmt.Prepared, sel *pg.SelectStmt, types []schema.Type, extra *plan.Virtual, targets ...*insertPlan) (*stmt.Prepared, error) {
 	parsed := *p.Parsed
-	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+	parsed.Node = sql.SelectNode(sel)
 	names, keep := env.PlanCatalog(), env.Settings.Parsed().KeepSubqueries
 	if extra != nil {
 		names, keep = stmt.WithVirtual(names, extra), true
@@ -77,4 +78,9 @@ func (ins *insertPlan) sources() []int {
 		return nil
 	}
 	return ins.from
+}
+
+// selectPosition returns the outputs _segment and _row of the table with the given alias.
+func selectPosition(name string) []*pg.Node {
+	return []*pg.Node{syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row"))}
 }

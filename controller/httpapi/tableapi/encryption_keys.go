@@ -7,14 +7,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -49,7 +49,7 @@ type keyInfo struct {
 	Tables  []keyTableInfo `json:"tables"`
 }
 
-// keyTableInfo is an api.KeyUse.
+// keyTableInfo is an clusterstate.KeyUse.
 type keyTableInfo struct {
 	Table    string `json:"table"`
 	Current  bool   `json:"current"`
@@ -65,7 +65,7 @@ func (h *Handlers) getKeys(r *http.Request) (any, error) {
 	st, tables := h.Encryption.Survey(r.Context(), 2*h.KeyCheck)
 	open := map[uint32]string{}
 	for job := range st.Jobs() {
-		if job.Kind == schema.TaskReencrypt && state.JobOpen(job) {
+		if job.Kind == schema.TaskReencrypt && jobstate.JobOpen(job) {
 			open[job.TableId] = job.Id
 		}
 	}
@@ -76,7 +76,7 @@ func (h *Handlers) getKeys(r *http.Request) (any, error) {
 	for id, t := range tables {
 		tab := st.Table(id)
 		for _, u := range t.Uses {
-			uses[u.Key] = append(uses[u.Key], keyTableInfo{Table: lookup.TypedName(tab), Current: u.Current, Locked: tab.Disabled.GetCode() == api.TableLocked,
+			uses[u.Key] = append(uses[u.Key], keyTableInfo{Table: lookup.TypedName(tab), Current: u.Current, Locked: tab.Disabled.GetCode() == clusterstate.TableLocked,
 				Segments: u.Segments, Bytes: u.Bytes, Retired: u.Retired, Task: open[id]})
 		}
 	}
@@ -126,7 +126,7 @@ func (h *Handlers) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
 // beginReencrypt starts re-encryption if it is needed, and describes the outcome.
 func (h *Handlers) beginReencrypt(r *http.Request, id uint32) string {
 	st := h.Cluster.State()
-	def, err := api.DecodeTable(st.Table(id))
+	def, err := clusterstate.DecodeTable(st.Table(id))
 	var job *pb.Job
 	if err == nil {
 		scope := &tasks.Scope{State: st, Now: h.Now(), Table: st.Table(id), Def: def, Settings: def.Config.Tasks[schema.TaskReencrypt], Manual: true}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -17,15 +18,13 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 func (h *Handlers) postWipe(r *http.Request) (any, error) {
-	if err := h.Cluster.RequireErasure("wipes"); err != nil {
-		return nil, err
-	}
-	job, err := h.Jobs.Begin(r.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster", Owner: httpapi.Requester(r)})
+	job, err := h.Jobs.Begin(r.Context(), &pb.Job{Kind: clusterstate.JobWipe, Subject: "cluster", Owner: httpapi.Requester(r)})
 	if err != nil {
 		return nil, err
 	}
@@ -54,11 +53,11 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 	if err := json.Unmarshal(raw, &req); err != nil {
 		return nil, apierr.Invalid("invalid purge request body: %s", jsontext.Explain(err))
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
-	if def.Config.Temporal != nil {
+	if def.Model() == schema.ModelTemporal {
 		return nil, apierr.Invalid("table %q is temporal: use ERASE FROM %s WHERE … to erase rows by key", tab.Name, tab.Name)
 	}
 	if strings.TrimSpace(req.Where) == "" {
@@ -76,7 +75,7 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 		}
 		return h.countMatches(r, tab, req.Where)
 	}
-	if def.Config.Replaces() {
+	if def.Model() == schema.ModelUpsert {
 		if err := h.GC.CheckUpsertPurge(tab, def, req.KeptOut); err != nil {
 			return nil, err
 		}

@@ -1,0 +1,177 @@
+package clusterstate
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/klauspost/compress/zstd"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// ErrCommitRecords is wrapped by errors for records that are corrupt or do not match their run.
+var ErrCommitRecords = errors.New("archived commit records are corrupt")
+
+// maxPackedCommits limits the decompressed size of a run's records, in bytes.
+const maxPackedCommits = 1 << 30
+
+var (
+	commitPacker = sync.OnceValues(func() (*zstd.Encoder, error) {
+		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
+	})
+	commitUnpacker = sync.OnceValues(func() (*zstd.Decoder, error) {
+		return zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxPackedCommits))
+	})
+)
+
+// PackCommits archives a non-empty list of consecutive commits as a run and compressed records.
+// before is the hash of the preceding commit.
+func PackCommits(before []byte, list []*pb.Commit) (*pb.CommitRun, []byte, error) {
+	last := list[len(list)-1]
+	r := &pb.CommitRun{First: list[0].Number, Last: last.Number, LastMicros: last.TimeMicros, LastIndex: last.Index, Hash: last.Hash}
+	packed := &pb.PackedCommits{Before: before}
+	micros, index := int64(0), uint64(0)
+	for _, c := range list {
+		r.Times = binary.AppendUvarint(binary.AppendUvarint(r.Times, uint64(c.TimeMicros-micros)), c.Index-index)
+		micros, index = c.TimeMicros, c.Index
+		for _, t := range c.Tables {
+			addToRun(r, c.Number, t)
+		}
+		if c.Token != "" && !c.Streamed {
+			r.Tokens = append(r.Tokens, &pb.CommitToken{Token: c.Token, Number: c.Number, Content: CommitContent(c.Tables)})
+		}
+		bare := proto.CloneOf(c)
+		bare.Hash = nil
+		packed.Commits = append(packed.Commits, bare)
+	}
+	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(packed)
+	if err != nil {
+		return nil, nil, err
+	}
+	z, err := commitPacker()
+	if err != nil {
+		return nil, nil, err
+	}
+	return r, z.EncodeAll(data, nil), nil
+}
+
+func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
+	at := slices.IndexFunc(r.Tables, func(t *pb.TableRun) bool { return t.TableId == c.TableId })
+	version, first := uint32(0), at < 0
+	if first {
+		at = len(r.Tables)
+		r.Tables = append(r.Tables, &pb.TableRun{TableId: c.TableId, First: number, Last: number, FirstSeq: c.FirstSeq, EndSeq: c.FirstSeq})
+	} else {
+		marks := r.Tables[at].Marks // the first commit has one
+		version = marks[len(marks)-1].SchemaVersion
+	}
+	t := r.Tables[at]
+	t.Commits = binary.AppendUvarint(binary.AppendUvarint(t.Commits, number-t.Last), c.EndSeq-t.EndSeq)
+	if erased := c.Removal.GetErased(); first || erased || c.Rollback > 0 || c.SchemaVersion != version || c.FirstSeq != t.EndSeq {
+		t.Marks = append(t.Marks, &pb.CommitMark{Number: number, FirstSeq: c.FirstSeq, SchemaVersion: c.SchemaVersion, Rollback: c.Rollback, Erased: erased})
+	}
+	t.Last, t.EndSeq = number, c.EndSeq
+}
+
+// UnpackCommits decodes a run's records and verifies their hash chain against the run.
+func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
+	z, err := commitUnpacker()
+	if err != nil {
+		return nil, err
+	}
+	packed := &pb.PackedCommits{}
+	data, err := z.DecodeAll(records, nil)
+	if err == nil {
+		err = proto.Unmarshal(data, packed)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCommitRecords, err)
+	}
+	before := packed.Before
+	for _, c := range packed.Commits {
+		c.Hash = CommitHash(before, c)
+		before = c.Hash
+	}
+	if n := len(packed.Commits); n == 0 || packed.Commits[0].Number != r.GetFirst() || packed.Commits[n-1].Number != r.GetLast() || !bytes.Equal(before, r.GetHash()) {
+		return nil, fmt.Errorf("%w: they do not match commits %d to %d", ErrCommitRecords, r.GetFirst(), r.GetLast())
+	}
+	return packed.Commits, nil
+}
+
+// CommitContent hashes a commit's changes to temporal tables, in order to recognize retries. The
+// same statements with the same rows yield the same blocks and hash.
+func CommitContent(tables []*pb.TableCommit) []byte {
+	tables = slices.Clone(tables)
+	slices.SortStableFunc(tables, func(a, b *pb.TableCommit) int { return cmp.Compare(a.TableId, b.TableId) })
+	var b []byte
+	for _, t := range tables {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.TableId)), t.Rollback)
+		b = binary.AppendUvarint(b, uint64(len(t.Blocks)))
+		for _, x := range t.Blocks {
+			b = append(binary.AppendUvarint(b, uint64(len(x.Digest))), x.Digest...)
+		}
+	}
+	sum := sha256.Sum256(b)
+	return sum[:]
+}
+
+// PastCommit is the number, time (Unix microseconds) and log index of a commit.
+type PastCommit struct {
+	Number uint64
+	Micros int64
+	Index  uint64
+}
+
+// PastCommits iterates over the commits of a run.
+func PastCommits(r *pb.CommitRun) iter.Seq[PastCommit] {
+	return func(yield func(PastCommit) bool) {
+		c, rest := PastCommit{}, r.GetTimes()
+		for c.Number = r.GetFirst(); len(rest) > 0; c.Number++ {
+			c.Micros += int64(next(&rest))
+			c.Index += next(&rest)
+			if !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// PastRows is the range of rows [FirstSeq, EndSeq) that a commit added to a table.
+type PastRows struct{ Number, FirstSeq, EndSeq uint64 }
+
+// PastRowsOf iterates over the commits of a table in a run.
+func PastRowsOf(t *pb.TableRun) iter.Seq[PastRows] {
+	return func(yield func(PastRows) bool) {
+		c, rest, marks := PastRows{Number: t.GetFirst(), EndSeq: t.GetFirstSeq()}, t.GetCommits(), t.GetMarks()
+		for len(rest) > 0 {
+			c.Number += next(&rest)
+			c.FirstSeq = c.EndSeq
+			c.EndSeq += next(&rest)
+			if len(marks) > 0 && marks[0].Number == c.Number {
+				c.FirstSeq, marks = marks[0].FirstSeq, marks[1:]
+			}
+			if !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// next consumes a uvarint from b. On corrupt input it empties b and returns 0.
+func next(b *[]byte) uint64 {
+	x, n := binary.Uvarint(*b)
+	if n <= 0 {
+		*b = nil
+		return 0
+	}
+	*b = (*b)[n:]
+	return x
+}

@@ -1,0 +1,336 @@
+// Package sysinfo defines the cluster metadata and runtime state that the catalog reads: the Source
+// interface, which the broker implements, and the records that it returns.
+package sysinfo
+
+import (
+	"context"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Source supplies the catalog's data. Implementations must be safe for concurrent use and must not
+// modify values after returning them.
+type Source interface {
+	// Tables returns the tables as the broker knows them and a version that
+	// changes whenever they do. Both tables of a hybrid pair are listed.
+	Tables() (tables []*schema.Table, version uint64)
+	// Objects returns the SQL objects other than tables, and the session's temporary tables. The
+	// version from Tables covers both.
+	Objects() ([]*pb.SQLObject, []*plan.Virtual)
+	// Missing is called for an unknown table name. It waits briefly for the broker to catch up with
+	// the controllers. If the table belongs to another tenant, it returns an error that names that
+	// tenant's brokers.
+	Missing(ctx context.Context, name string) error
+	// Broker returns this broker's ID, which labels per-broker rows such as running queries.
+	Broker() string
+	// Database is the name of the database.
+	Database() string
+	// Users lists the roles. The version from Tables covers them.
+	Users() []*pb.User
+	// Instances lists the processes of the cluster.
+	Instances() []Instance
+	// Segments lists the segments with their desired replicas.
+	Segments() []Segment
+	// Keys lists the encryption keys of each table.
+	Keys() []Key
+	// Observe returns the instances' status from their latest heartbeats.
+	Observe(ctx context.Context) Observation
+	// QueryStats lists this broker's statistics per statement fingerprint.
+	QueryStats() []QueryStat
+	// Routes lists the health and latency of each server, as observed by this broker.
+	Routes() []Route
+	// Jobs lists the cluster's long-running work, the newest first.
+	Jobs() []Job
+	// Commits lists the commits of temporal tables, oldest first.
+	Commits(ctx context.Context) ([]Commit, error)
+	// Erasures returns, in ascending order, the ERASE commits on a table that follow commit after.
+	// Table 0 means all tables.
+	Erasures(table uint32, after uint64) []uint64
+	// Lineage lists the origin of the segments of temporal tables.
+	Lineage() []LineageEntry
+	// Usage fetches metered table usage from the controllers.
+	Usage(ctx context.Context) ([]*pb.UsageRow, error)
+	// QuotaStatuses lists the remaining balance of each quota at this broker.
+	QuotaStatuses() []resource.QuotaStatus
+	// Audit asks the controllers for a page of the audit log.
+	Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error)
+	// Gaps lists the ranges of streams that were skipped.
+	Gaps() []Gap
+	// Queries lists the running queries of this broker.
+	Queries() []Query
+	// Sessions lists the sessions of all brokers, including idle ones.
+	Sessions(ctx context.Context) []Session
+	// Rules returns the rules that block statements or assign them to workload classes.
+	Rules() *resource.Rules
+	// Control returns the configuration set by operators.
+	Control() Control
+	// Settings lists the session settings with their defaults.
+	Settings() []Setting
+	// Consumers asks the servers for the state of their consuming partitions.
+	Consumers(ctx context.Context) ([]Consumer, error)
+	// RemoteReads fetches the servers' statistics on deep store reads.
+	RemoteReads(ctx context.Context) []RemoteReads
+	// IngestionErrors fetches rejected records from the servers.
+	IngestionErrors(ctx context.Context) ([]IngestionError, error)
+	// IngestionMismatches lists columns without values and record fields without columns.
+	IngestionMismatches(ctx context.Context) ([]IngestionMismatch, error)
+	// StreamReads fetches the servers' statistics on streams that bill for reads.
+	StreamReads(ctx context.Context) ([]StreamRead, error)
+}
+
+// Instance is a process of the cluster.
+type Instance struct {
+	ID       string // Server_<host>_<port>
+	Role     string // controller, broker, server, minion
+	Host     string
+	Port     int
+	GRPCPort int
+	HTTPPort int
+	Tags     []string
+	Version  string
+	Started  time.Time // zero means unknown
+	// Processor is the CPU model and Kernels the SIMD instruction set in use; "" means unknown.
+	Processor, Kernels string
+}
+
+// QueryStat holds the statistics of one statement fingerprint.
+type QueryStat struct {
+	Shape                       string
+	Calls, Errors, Rows, Values int64
+	Total, Work, P50, P99       time.Duration
+	PeakBytes                   int64
+	First, Last                 time.Time
+}
+
+// Segment is a segment of a table. A zero time means unknown.
+type Segment struct {
+	Table     string // with type: events_REALTIME
+	Name      string
+	Partition int32
+	State     string // CONSUMING, COMMITTED, DURABLE, …; STAGED and RETIRED: queries don't see it
+	Rows      int64  // stored, including deleted rows
+	Deleted   int64  // rows that a DELETE or UPDATE has removed
+	Bytes     int64
+	MinTime   time.Time
+	MaxTime   time.Time
+	Start     string // first offset, as the source prints it
+	End       string // offset after the last, "" while consuming
+	Created   time.Time
+	URI       string
+	// Encryption and KMSKey are the S3 server-side encryption settings from the table config, or
+	// "".
+	Encryption, KMSKey string
+	Warnings           []string // problems with row timestamps
+	Servers            []string // assigned replicas
+	Tier               string   // "" if none
+	Remote             bool     // queries read it from the deep store
+}
+
+// RemoteReads holds one server's statistics, since startup, on the segments of a table that it
+// reads from the deep store.
+type RemoteReads struct {
+	Table, Instance string // Table includes the type suffix
+	Segments, Bytes int64
+	// InMemory and OnDisk are the bytes in the block cache.
+	InMemory, OnDisk   int64
+	Requests, Failures int64
+	// Fetched, FromDisk and FromMemory are the bytes that queries got from each place.
+	Fetched, FromDisk, FromMemory int64
+	Error                         string // last read error
+}
+
+// Visible reports whether queries see the segment.
+func (s *Segment) Visible() bool { return s.State != "STAGED" && s.State != "RETIRED" }
+
+// StreamRead holds one server's read statistics for one stream.
+type StreamRead struct {
+	Instance, Stream, Billing, Consumer, Note string
+	Since                                     time.Time
+	PushedShards, PolledShards                int64
+	Calls, Throttled                          int64
+	PushedBytes, PolledBytes                  int64
+	ShardHours, Dollars                       float64
+}
+
+// Consumer is a partition that a server consumes.
+type Consumer struct {
+	Table     string
+	Partition int32 // -1 for a table whose stream was never read
+	Instance  string
+	Segment   string
+	State     string
+	Offset    string
+	Latest    string
+	LagRows   int64 // -1 means unknown
+	LagMillis int64 // -1 means unknown
+	Rows      int64
+	Error     string
+	Since     time.Time // zero means unknown
+	Heard     time.Time // last response from the stream; zero if unknown
+}
+
+// Gap is a range of a stream that was lost before it was consumed.
+type Gap struct {
+	Table     string
+	Partition int32
+	From, To  string
+	Count     int64 // -1 means unknown
+	At        time.Time
+	Reason    string
+}
+
+// IngestionMismatch is a column of a stream table that has not received a value, or a field of its
+// records that matches no column. Rows counts the rows that all replicas have read since Since.
+type IngestionMismatch struct {
+	Table, Kind, Name string
+	Rows              int64
+	Since             time.Time
+}
+
+// IngestionError is a rejected record.
+type IngestionError struct {
+	Table     string
+	Partition int32
+	Offset    string
+	At        time.Time
+	Reason    string
+	Record    []byte // the beginning of the record
+}
+
+// Query is a running query.
+type Query struct {
+	ID      string
+	PID     int32
+	User    string
+	App     string
+	Client  string
+	Text    string
+	Started time.Time
+}
+
+// Session is a client's session.
+type Session struct {
+	PID    int32
+	User   string
+	App    string
+	Client string
+	// State is active, idle or one of the kinds of idle in transaction.
+	State string
+	// Text is the running or most recent statement, or "" if there has been none.
+	Text                     string
+	Opened, Started, Changed time.Time
+}
+
+// Setting is a session setting.
+type Setting struct {
+	Name    string
+	Default string
+	Unit    string
+	// Type is bool, string, integer, real or enum.
+	Type        string
+	Description string
+	// Context is "user" if a session may change the setting, and "internal" if it is read-only.
+	Context string
+	Enum    []string
+	// Min and Max bound a numeric setting; "" if unbounded.
+	Min, Max string
+	// Base converts a value to the unitless form of pg_settings. It is nil if no conversion is
+	// needed.
+	Base func(shown string) string
+}
+
+// BaseValue returns a value in the form of pg_settings.
+func (s *Setting) BaseValue(shown string) string {
+	if s.Base == nil {
+		return shown
+	}
+	return s.Base(shown)
+}
+
+// Commit is a commit of temporal tables.
+type Commit struct {
+	Number                 uint64
+	At                     time.Time
+	Author, Message, Token string
+	Tables                 []string // excludes dropped tables
+	Rows                   uint64
+	Rollback               uint64 // target commit of a rollback, or 0
+	Hash                   []byte
+	// Removed counts the rows that the commit purged. Erased lists the IDs of the tables that ERASE
+	// removed rows from.
+	Removed uint64
+	Erased  []uint32
+	Horizon uint64 // new oldest retained commit, or 0 if unchanged
+}
+
+// LineageEntry is a row of system.lineage: the origin of a segment or of a temporal table's state.
+type LineageEntry struct {
+	Table, Kind, Name string
+	From, To          uint64 // range of commits covered, or the target of a rollback
+	Rows, Removed     uint64
+	Parts             uint64 // number of source segments; 1 if not merged
+	At                time.Time
+}
+
+// Key describes one table's use of one encryption key.
+type Key struct {
+	// Key is "" for unencrypted segments. Current is true if new segments use the key.
+	Key, Table               string
+	Current                  bool
+	Segments, Bytes, Retired int64
+	// State is IN_USE, RETIRED or, together with Error, the reason why the key has locked the
+	// table. LockedSince is set if any key has locked the table.
+	State, Error string
+	LockedSince  time.Time
+}
+
+// Job is a long-running cluster operation. Times of events that have not happened are zero.
+type Job struct {
+	ID, Kind, Subject string
+	Status            string // RUNNING, PAUSED, DONE, FAILED or CANCELLED
+	Owner             string // "" for the cluster itself
+	Done, Total       int64  // steps
+	Error             string
+	Created, Changed  time.Time
+	Finished          time.Time
+	// Parameters and Progress are JSON specific to Kind, or "".
+	Parameters, Progress string
+}
+
+// Route is a broker's view of one server's health and latency.
+type Route struct {
+	Server string
+	State  string    // GOOD, LEAVING, SLOW, STARTING, SILENT
+	Since  time.Time // last state change, or zero
+	// Running counts requests in flight and Asked completed ones. Failed counts errors, and Outrun
+	// requests that lost to a hedged request.
+	Running, Asked, Failed, Outrun int64
+	// Pace is the latency relative to similar requests; 1 is typical.
+	Pace      float64
+	P50, P99  time.Duration
+	LastError string
+	FailedAt  time.Time
+}
+
+// Control is the configuration set by operators: table versions, paused consumption and cluster
+// settings.
+type Control struct {
+	Versions []TableVersion
+	Paused   map[uint32]string // reason for paused consumption, by table ID
+	// Boundaries maps the names of hybrid tables to their time boundaries, as values of the time
+	// column.
+	Boundaries map[string]string
+	Settings   map[string]string
+}
+
+// TableVersion is an entry in the history of a table's definition.
+type TableVersion struct {
+	Table                  string
+	Version, SchemaVersion uint32
+	At                     time.Time
+	By, Change             string
+}

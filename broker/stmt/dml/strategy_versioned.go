@@ -1,0 +1,126 @@
+package dml
+
+import (
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// versionedStrategy is the common part of the strategies that only append. A query finds the current
+// versions, and a new version or a tombstone is appended for each.
+type versionedStrategy struct{ table *schema.Table }
+
+func (versionedStrategy) checkWritable(tx *txn.Txn, verb string) error {
+	return tx.CheckNoTimeTravel(verb)
+}
+
+// assign stores the expressions of a nonempty SET list in values. check rejects a field that the
+// model cannot update; at is the location of its assignment.
+func (s versionedStrategy) assign(parsed *sql.Statement, set, values []*pg.Node, check func(field, at int) error) ([]*pg.Node, error) {
+	cols, err := syntax.ColumnsOf(parsed, s.table, set)
+	if err != nil {
+		return nil, err
+	}
+	for i, c := range cols {
+		if err := check(c, int(set[i].GetResTarget().GetLocation())); err != nil {
+			return nil, err
+		}
+		if values[c], err = assigned(set[i].GetResTarget().GetVal()); err != nil {
+			return nil, err
+		}
+		if err := checkAssignable(&s.table.Schema.Fields[c], values[c]); err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+func (versionedStrategy) newApplier(r *stmt.Execution, k *tableWriter) applier {
+	return &versionApplier{r: r, k: k}
+}
+
+// versionApplier appends versions, which supersede the old rows without any further step.
+type versionApplier struct {
+	r *stmt.Execution
+	k *tableWriter
+
+	// The remaining fields are nil except in MERGE.
+	deletes  *tableWriter  // rows with OpDelete, because a tableWriter has one operation at a time
+	matched  *periodIndex  // the versions that were updated or deleted
+	inserted *column.Batch // must not overlap the stored versions of a temporal table
+}
+
+// begin makes the commit fail after a concurrent SQL write: to the table if it is temporal, and
+// otherwise to the same keys. The comparison columns resolve conflicts with the stream.
+func (a *versionApplier) begin(verb string, _ []string) {
+	k, t := a.k, a.k.table
+	if k.setBase(); !k.hasBase {
+		k.keysUnchecked = true
+		k.keys = constraint.NewKeyCollector(t, a.r.FnCtx.Memory)
+		k.keys.Written = k.env.Txn.Writer.Written(t.ID)
+		k.keys.AddKey(schema.Unique{Name: schema.PrimaryKeyName(t.Name), Columns: t.Schema.PrimaryKey})
+	}
+	if verb == "MERGE" {
+		a.deletes, a.matched, a.inserted = newTableWriter(k.ctx, k.env, t), newPeriodIndex(t, emptyRows(t)), emptyRows(t)
+		a.deletes.op, a.deletes.hasBase, a.deletes.base = schema.OpDelete, k.hasBase, k.base
+	}
+}
+
+func (*versionApplier) retire(_ *updatePlan, found *column.Batch) *column.Batch { return found }
+func (*versionApplier) retireMatched(*mergePlan, *column.Batch, []int) error    { return nil }
+
+func (a *versionApplier) writeMerged(c mergeClause, rows *column.Batch) (err error) {
+	switch {
+	case !c.old:
+		if rows, err = a.k.applyPrivacy(rows); err != nil { // look up the keys in their stored form
+			return err
+		}
+		a.inserted.Extend(rows)
+	case !a.matched.addAll(a.k.table, rows):
+		return errMergedTwice
+	case c.op == schema.OpDelete:
+		return a.deletes.add(rows)
+	}
+	return a.k.add(rows)
+}
+
+func (a *versionApplier) validate() error {
+	if a.inserted == nil || !a.k.hasBase {
+		return nil
+	}
+	return checkNoOverlap(a.k.env, a.r, a.k.table, a.inserted)
+}
+
+// writers returns the table writers in the order of their rows in the commit.
+func (a *versionApplier) writers() []*tableWriter {
+	if a.deletes == nil {
+		return []*tableWriter{a.k}
+	}
+	return []*tableWriter{a.deletes, a.k}
+}
+
+func (a *versionApplier) commit() error {
+	var changes []txn.Change
+	for _, k := range a.writers() {
+		if err := k.flush(); err != nil {
+			return err
+		}
+		changes = append(changes, k.takeChanges()...)
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return a.k.env.Txn.Apply(a.r.Ctx, changes...)
+}
+
+func (a *versionApplier) close() {
+	for _, k := range a.writers() {
+		k.close()
+	}
+}

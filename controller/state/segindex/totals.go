@@ -1,0 +1,118 @@
+package segindex
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+)
+
+// Totals summarizes the placement of segments. It is derived, and not part of snapshots.
+type Totals struct {
+	held      sortedmap.Map[Held]     // by table ID and instance; table 0 stands for all tables
+	unsettled sortedmap.Map[struct{}] // by segment name
+}
+
+// Held totals the segments assigned to an instance.
+type Held struct {
+	Consuming, Sealed int
+	Bytes             int64
+}
+
+// Held returns an instance's totals for a table, or for all tables if tableID is 0. They are
+// maintained incrementally, so that placement need not scan segments.
+func (t *Totals) Held(tableID uint32, instance string) Held {
+	h, _ := t.held.Get(sortedmap.Key32(tableID) + instance)
+	return h
+}
+
+// Holds iterates over a table's totals per instance, in ID order.
+func (t *Totals) Holds(tableID uint32) iter.Seq2[string, Held] {
+	return func(yield func(string, Held) bool) {
+		key := sortedmap.Key32(tableID)
+		for k, h := range t.held.All(key) {
+			if !yield(k[len(key):], h) {
+				return
+			}
+		}
+	}
+}
+
+// Unsettled iterates over the segments that are moving, have no replica, or are served by only some
+// of their replicas.
+func (t *Totals) Unsettled(segments *Map) iter.Seq[*pb.Segment] {
+	return func(yield func(*pb.Segment) bool) {
+		for name := range t.unsettled.All("") {
+			if seg := segments.Get(name); seg != nil && !yield(seg) {
+				return
+			}
+		}
+	}
+}
+
+// NumUnsettled returns how many Unsettled yields.
+func (t *Totals) NumUnsettled() int { return t.unsettled.Len() }
+
+func isUnsettled(seg *pb.Segment) bool {
+	return seg != nil && (len(seg.Leaving) > 0 || len(seg.Replicas) == 0 || len(seg.Serving) > 0 && len(seg.Serving) < len(seg.Replicas))
+}
+
+// Update accounts for a segment change. Either argument may be nil.
+func (t *Totals) Update(old, next *pb.Segment) {
+	if was, is := isUnsettled(old), isUnsettled(next); is && !was {
+		t.unsettled.Set(next.Name, struct{}{})
+	} else if was && !is {
+		t.unsettled.Delete(old.Name)
+	}
+	if old != nil && next != nil && slices.Equal(old.Replicas, next.Replicas) && weigh(old) == weigh(next) {
+		return
+	}
+	for _, id := range old.GetReplicas() {
+		t.hold(old.TableId, id, weigh(old), -1)
+	}
+	for _, id := range next.GetReplicas() {
+		t.hold(next.TableId, id, weigh(next), 1)
+	}
+}
+
+func weigh(seg *pb.Segment) Held {
+	if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+		return Held{Consuming: 1}
+	}
+	return Held{Sealed: 1, Bytes: int64(seg.Bytes)}
+}
+
+func (h Held) plus(o Held, sign int) Held {
+	return Held{h.Consuming + sign*o.Consuming, h.Sealed + sign*o.Sealed, h.Bytes + int64(sign)*o.Bytes}
+}
+
+func (t *Totals) hold(tableID uint32, instance string, h Held, sign int) {
+	for _, key := range []string{sortedmap.Key32(tableID) + instance, sortedmap.Key32(0) + instance} {
+		old, _ := t.held.Get(key)
+		if next := old.plus(h, sign); next != (Held{}) {
+			t.held.Set(key, next)
+		} else {
+			t.held.Delete(key)
+		}
+	}
+}
+
+// Rebuild fills empty totals from all segments.
+func (t *Totals) Rebuild(segments iter.Seq[*pb.Segment]) {
+	sums := map[string]Held{}
+	for seg := range segments {
+		if isUnsettled(seg) {
+			t.unsettled.Set(seg.Name, struct{}{})
+		}
+		for _, id := range seg.Replicas {
+			for _, table := range []uint32{seg.TableId, 0} {
+				key := sortedmap.Key32(table) + id
+				sums[key] = sums[key].plus(weigh(seg), 1)
+			}
+		}
+	}
+	for key, h := range sums {
+		t.held.Set(key, h)
+	}
+}

@@ -1,0 +1,125 @@
+package flow
+
+import (
+	"encoding/binary"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/batchcodec"
+)
+
+// RowFile is a spill file that is written once and can be read repeatedly. It stores encoded
+// batches, each prefixed with a 4-byte little-endian length.
+type RowFile struct {
+	q    *Runtime
+	file *resource.SpillFile
+	wait *Buffer // rows that are not written yet
+	own  rowReader
+}
+
+// BlockBytes returns the target size of a spilled batch. It shrinks with the memory limit, because
+// every partition has a write buffer.
+func (q *Runtime) BlockBytes() int64 {
+	const most, least = 256 << 10, 4 << 10
+	limit := q.Mem.share.Account.Limit()
+	if limit == 0 {
+		return most
+	}
+	return min(max(limit/256, least), most)
+}
+
+// CanSpill reports whether operators may create spill files.
+func (q *Runtime) CanSpill() bool { return q.spill != nil }
+
+// NewRowFile creates a spill file for an operator. The query closes the file if the operator does
+// not.
+func (q *Runtime) NewRowFile(owner string, types []schema.Type) (*RowFile, error) {
+	f, err := q.spill.Create(owner)
+	if err != nil {
+		return nil, err
+	}
+	r := &RowFile{q: q, file: f, wait: NewBuffer(q, types)}
+	if q.files == nil {
+		q.files = map[*RowFile]struct{}{}
+	}
+	q.files[r] = struct{}{}
+	return r, nil
+}
+
+// Add appends the rows of a batch.
+func (f *RowFile) Add(b *column.Batch) error {
+	if err := f.wait.Add(b); err != nil {
+		return err
+	}
+	if f.wait.Held < f.q.BlockBytes() {
+		return nil
+	}
+	return f.Flush()
+}
+
+// Flush writes buffered rows. It must be called before reading.
+func (f *RowFile) Flush() error {
+	if f.wait.Batch.N == 0 {
+		return nil
+	}
+	data, err := batchcodec.Encode(f.wait.Batch)
+	if err != nil {
+		return err
+	}
+	var size [4]byte
+	binary.LittleEndian.PutUint32(size[:], uint32(len(data)))
+	if _, err := f.file.Write(size[:]); err != nil {
+		return err
+	}
+	_, err = f.file.Write(data)
+	f.wait.Free()
+	return err
+}
+
+// Close removes the file.
+func (f *RowFile) Close() {
+	if f == nil {
+		return
+	}
+	f.file.Close()
+	f.wait.Free()
+	delete(f.q.files, f)
+}
+
+// Open flushes the file and rewinds it for Next.
+func (f *RowFile) Open() error {
+	f.own = rowReader{f: f}
+	return f.Flush()
+}
+
+// Next implements Operator.
+func (f *RowFile) Next() (*column.Batch, error) { return f.own.next() }
+
+// rowReader reads a file from its beginning.
+type rowReader struct {
+	f  *RowFile
+	at int64 // offset of the next batch
+}
+
+func (r *rowReader) next() (*column.Batch, error) {
+	file := r.f.file
+	if r.at >= file.Size() {
+		return nil, nil
+	}
+	var size [4]byte
+	if _, err := file.ReadAt(size[:], r.at); err != nil {
+		return nil, err
+	}
+	n := int64(binary.LittleEndian.Uint32(size[:]))
+	if r.at += 4; r.at+n > file.Size() {
+		return nil, sqlerr.New(sqlerr.DataCorrupted, "unexpected end of temporary file in the middle of a batch")
+	}
+	data := make([]byte, n)
+	if _, err := file.ReadAt(data, r.at); err != nil {
+		return nil, err
+	}
+	r.at += n
+	return batchcodec.Decode(data)
+}

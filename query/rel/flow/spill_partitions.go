@@ -1,0 +1,134 @@
+package flow
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// SpillPartitions hash-partitions rows into temporary files, so that equal keys share a file. A
+// spilling operator processes one partition at a time and repartitions any that is still too large.
+type SpillPartitions struct {
+	q     *Runtime
+	owner string
+	types []schema.Type
+	level int
+	files [PartitionCount]*RowFile
+
+	hashes []uint64
+	pos    [PartitionCount][]uint32
+	g      Gatherer
+}
+
+const (
+	// PartitionCount is the fan-out of one level of partitioning.
+	PartitionCount = 16
+	// MaxSpillLevel limits recursive repartitioning: 16^4 partitions are enough, and no depth can split
+	// a single key.
+	MaxSpillLevel = 4
+)
+
+// NewSpillPartitions returns empty partitions for the operator named owner. level is the
+// repartitioning depth; each level uses a different hash function.
+func (q *Runtime) NewSpillPartitions(owner string, types []schema.Type, level int) *SpillPartitions {
+	return &SpillPartitions{q: q, owner: owner, types: types, level: level}
+}
+
+// Add writes each row of b to its partition. keys holds the key columns of b's rows.
+func (p *SpillPartitions) Add(b *column.Batch, keys []*column.Vector) error {
+	if cap(p.hashes) < b.N {
+		p.hashes = make([]uint64, b.N)
+	}
+	p.hashes = p.hashes[:b.N]
+	clear(p.hashes)
+	for _, v := range keys {
+		kernel.HashRows(p.hashes, v, 0)
+	}
+	for i := range p.pos {
+		p.pos[i] = p.pos[i][:0]
+	}
+	for i, h := range p.hashes {
+		// Rehash, because the partition's hash tables use the original hash.
+		k := kernel.HashWord(h+uint64(p.level)) % PartitionCount
+		p.pos[k] = append(p.pos[k], uint32(i))
+	}
+	width := &column.Batch{N: b.N, Cols: b.Cols[:len(p.types)]}
+	for k, pos := range p.pos {
+		if len(pos) == 0 {
+			continue
+		}
+		if p.files[k] == nil {
+			f, err := p.q.NewRowFile(p.owner, p.types)
+			if err != nil {
+				return err
+			}
+			p.files[k] = f
+		}
+		if err := p.files[k].Add(p.g.Take(width, pos)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AddSelected is Add for the rows at pos.
+func (p *SpillPartitions) AddSelected(b *column.Batch, keys []*column.Vector, pos []uint32) error {
+	switch len(pos) {
+	case 0:
+		return nil
+	case b.N:
+		return p.Add(b, keys)
+	}
+	rows, of := Gatherer{}, Gatherer{}
+	return p.Add(rows.Take(b, pos), of.Take(&column.Batch{N: b.N, Cols: keys}, pos).Cols)
+}
+
+// Flush writes the buffered rows of every partition. p may be nil.
+func (p *SpillPartitions) Flush() error {
+	if p == nil {
+		return nil
+	}
+	for _, f := range p.files {
+		if f == nil {
+			continue
+		}
+		if err := f.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Take returns the next non-empty partition, or nil. The caller closes it.
+func (p *SpillPartitions) Take() Operator {
+	if p == nil {
+		return nil
+	}
+	for i, f := range p.files {
+		if f != nil {
+			return p.Partition(i)
+		}
+	}
+	return nil
+}
+
+// Partition returns part i, which the caller closes.
+func (p *SpillPartitions) Partition(i int) Operator {
+	f := p.files[i]
+	if f == nil {
+		return EmptyOperator{}
+	}
+	p.files[i] = nil
+	return f
+}
+
+// Close removes the partitions that have not been taken. p may be nil.
+func (p *SpillPartitions) Close() {
+	if p == nil {
+		return
+	}
+	for i, f := range p.files {
+		f.Close()
+		p.files[i] = nil
+	}
+}

@@ -1,0 +1,221 @@
+// Package sortop implements the relational operators that sort their input: ORDER BY and top-N,
+// window functions, and gap filling. Package order provides the in-memory sort and package window
+// the functions; this package adds buffering and spilling.
+package sortop
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/reduce"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+)
+
+// sorter implements sort and top-N. Computed keys are buffered as extra trailing columns. Under
+// memory pressure it becomes an external merge sort.
+type sorter struct {
+	q     *flow.Runtime
+	input flow.Operator
+	width int // columns of the input
+	keys  []*eval.Program
+	order []reduce.SortKey
+	limit int64
+	types []schema.Type
+	buf   *flow.Buffer
+	runs  []*flow.RowFile
+	ready bool
+
+	rows   []uint32 // sort permutation of buf, returned up to at; unused after spilling
+	at     int
+	merged *reduce.Runs
+	given  int64 // rows returned from merged
+	held   int64 // bytes reserved for rows
+	g      flow.Gatherer
+}
+
+// NewSort returns a sort operator, or a top-N operator if n has a limit.
+func NewSort(b flow.Builder, n *plan.Sort) (flow.Operator, error) {
+	input, err := b.Build(n.Input)
+	if err != nil {
+		return nil, err
+	}
+	s := &sorter{q: b.Runtime(), input: input, limit: n.Limit, types: flow.TypesOf(n.Input.Columns())}
+	s.width = len(s.types)
+	s.keys, s.order, s.types, err = compileSortKeys(b, n.Keys, s.types)
+	return s, err
+}
+
+// compileSortKeys compiles sort keys; a key that is a column needs no column of its own.
+func compileSortKeys(b flow.Builder, keys []plan.SortKey, types []schema.Type) ([]*eval.Program, []reduce.SortKey, []schema.Type, error) {
+	var progs []*eval.Program
+	var order []reduce.SortKey
+	for _, k := range keys {
+		col := len(types)
+		if ref, ok := k.Expr.(*plan.ColRef); ok {
+			col = ref.Index
+		} else {
+			p, err := b.Compile(k.Expr)
+			if err != nil {
+				return nil, nil, nil, err
+			}
+			progs = append(progs, p)
+			types = append(types, k.Expr.Type())
+		}
+		order = append(order, reduce.SortKey{Col: col, Desc: k.Desc, NullsFirst: k.NullsFirst})
+	}
+	return progs, order, types, nil
+}
+
+func (s *sorter) Open() error {
+	s.release()
+	return s.input.Open()
+}
+
+func (s *sorter) Close() {
+	s.input.Close()
+	s.release()
+}
+
+func (s *sorter) release() {
+	if s.buf != nil {
+		s.buf.Free()
+	}
+	for _, r := range s.runs {
+		r.Close()
+	}
+	s.q.Mem.Release(s.held)
+	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.given = 0, false, nil, nil, 0, nil, 0
+}
+
+func (s *sorter) Next() (*column.Batch, error) {
+	if !s.ready {
+		if err := s.collect(); err != nil {
+			return nil, flow.NameOperator(err, "sort")
+		}
+	}
+	if s.merged != nil {
+		return s.nextMerged()
+	}
+	if s.at == len(s.rows) {
+		return nil, nil
+	}
+	end := min(s.at+flow.BatchRows, len(s.rows))
+	rows := s.rows[s.at:end]
+	s.at = end
+	return s.g.Take(&column.Batch{N: s.buf.Batch.N, Cols: s.buf.Batch.Cols[:s.width]}, rows), nil
+}
+
+func (s *sorter) nextMerged() (*column.Batch, error) {
+	n := int64(flow.BatchRows)
+	if s.limit >= 0 {
+		n = min(n, s.limit-s.given)
+	}
+	if n == 0 {
+		return nil, nil
+	}
+	if err := s.q.Check(); err != nil {
+		return nil, err
+	}
+	b, err := s.merged.Next(int(n))
+	if err != nil || b == nil {
+		return nil, err
+	}
+	s.given += int64(b.N)
+	return &column.Batch{N: b.N, Cols: b.Cols[:s.width]}, nil
+}
+
+func (s *sorter) collect() error {
+	if s.buf == nil {
+		s.buf = flow.NewBuffer(s.q, s.types)
+	}
+	err := flow.Drain(s.q, s.input, func(b *column.Batch, _ bool) error {
+		if err := s.addKeyed(b); err != nil {
+			return err
+		}
+		return s.prune()
+	})
+	if err != nil {
+		return err
+	}
+	return s.finishInput()
+}
+
+// finishInput sorts the buffer, or starts merging the spilled runs.
+func (s *sorter) finishInput() error {
+	s.ready = true
+	if len(s.runs) > 0 {
+		return s.merge()
+	}
+	s.held = reduce.OrderBytes(s.buf.Batch.N)
+	if err := s.q.Mem.Reserve(s.held); err != nil {
+		return err
+	}
+	s.rows = reduce.Order(s.buf.Batch, s.order, s.limit)
+	return nil
+}
+
+func (s *sorter) addKeyed(b *column.Batch) error {
+	vecs, err := flow.EvalAll(s.q.Ctx, s.keys, b)
+	if err != nil {
+		return err
+	}
+	keyed := &column.Batch{N: b.N, Cols: append(b.Cols[:s.width:s.width], vecs...)}
+	if s.buf.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)) {
+		if err := s.writeRun(); err != nil {
+			return err
+		}
+	}
+	return s.buf.Add(keyed)
+}
+
+// prune trims a top-N buffer to N rows once it is much larger than N.
+func (s *sorter) prune() error {
+	if s.limit < 0 || int64(s.buf.Batch.N) < 2*s.limit+4*flow.BatchRows {
+		return nil
+	}
+	if err := s.q.Mem.Check(flow.SortBytes(s.buf.Batch)); err != nil {
+		return err
+	}
+	best := reduce.Sort(s.buf.Batch, s.order, s.limit)
+	s.buf.Free()
+	return s.buf.Add(best)
+}
+
+// writeRun spills the buffer as a sorted run.
+func (s *sorter) writeRun() error {
+	f, err := s.q.NewRowFile("sort", s.types)
+	if err != nil {
+		return err
+	}
+	s.runs = append(s.runs, f)
+	order := reduce.Order(s.buf.Batch, s.order, s.limit)
+	for from := 0; from < len(order); from += flow.BatchRows {
+		if err := s.q.Check(); err != nil {
+			return err
+		}
+		if err := f.Add(s.g.Take(s.buf.Batch, order[from:min(from+flow.BatchRows, len(order))])); err != nil {
+			return err
+		}
+	}
+	s.buf.Drop()
+	return f.Flush()
+}
+
+// merge begins to read the runs.
+func (s *sorter) merge() error {
+	if s.buf.Batch.N > 0 {
+		if err := s.writeRun(); err != nil {
+			return err
+		}
+	}
+	var sources []func() (*column.Batch, error)
+	for _, r := range s.runs {
+		if err := r.Open(); err != nil {
+			return err
+		}
+		sources = append(sources, r.Next)
+	}
+	s.merged = reduce.NewRuns(s.order, sources)
+	return nil
+}

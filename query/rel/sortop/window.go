@@ -1,0 +1,345 @@
+package sortop
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// windows appends one column per window function. It buffers its input and sorts it once per
+// distinct ordering. The output is in the order of the last sort.
+type windows struct {
+	q      *flow.Runtime
+	input  flow.Operator
+	types  []schema.Type
+	sorts  []windowSort
+	rows   flow.BatchAccumulator
+	held   int64 // bytes of the results
+	out    flow.BatchScan
+	ready  bool
+	limits windowLimits
+	// top is set for a per-partition top-N; ranking names its ranking function.
+	top     *plan.WindowTop
+	ranking string
+	spill   windowSpill
+	chain   *windowChain // set when streaming over an external sort
+}
+
+// windowSort groups the calls that share PARTITION BY and ORDER BY.
+type windowSort struct {
+	node  *plan.WindowCall // a representative call
+	keys  []*eval.Program  // partition, then order
+	calls []windowCall
+}
+
+// windowCall is a compiled window function call. number is its index among the results.
+type windowCall struct {
+	node   *plan.WindowCall
+	number int
+	args   []*eval.Program
+	filter *eval.Program
+	frame  windowFrame
+}
+
+// NewWindow returns an operator that appends one column per window function to its input.
+func NewWindow(b flow.Builder, n *plan.Window) (flow.Operator, error) {
+	input, err := b.Build(n.Input)
+	if err != nil {
+		return nil, err
+	}
+	w := &windows{q: b.Runtime(), input: input, types: flow.TypesOf(n.Input.Columns()), limits: windowLimits{b.Runtime()}}
+	w.rows = flow.NewBatchAccumulator(b.Runtime(), w.types)
+	if w.top = n.Top; w.top != nil {
+		w.ranking = n.Calls[w.top.Call].Func
+	}
+	for i := range n.Calls {
+		c, err := compileWindowCall(b, &n.Calls[i], i)
+		if err != nil {
+			return nil, err
+		}
+		s, err := addWindowSort(b, w, c.node)
+		if err != nil {
+			return nil, err
+		}
+		s.calls = append(s.calls, c)
+	}
+	// Sort by longer keys first, which often satisfies the shorter ones too.
+	slices.SortStableFunc(w.sorts, func(a, b windowSort) int { return len(b.keys) - len(a.keys) })
+	w.spill.keys = sharedKeys(w.sorts)
+	return w, nil
+}
+
+// addWindowSort finds or adds the order that a call needs.
+func addWindowSort(b flow.Builder, w *windows, n *plan.WindowCall) (*windowSort, error) {
+	for i := range w.sorts {
+		if w.sorts[i].node.SameOrder(n) {
+			return &w.sorts[i], nil
+		}
+	}
+	s := windowSort{node: n}
+	var err error
+	if s.keys, err = b.CompileAll(n.PartitionBy); err != nil {
+		return nil, err
+	}
+	for _, k := range n.OrderBy {
+		p, err := b.Compile(k.Expr)
+		if err != nil {
+			return nil, err
+		}
+		s.keys = append(s.keys, p)
+	}
+	w.sorts = append(w.sorts, s)
+	return &w.sorts[len(w.sorts)-1], nil
+}
+
+func compileWindowCall(b flow.Builder, n *plan.WindowCall, number int) (windowCall, error) {
+	c := windowCall{node: n, number: number}
+	args := n.Args
+	var err error
+	if n.Agg != nil {
+		args = n.Agg.Args
+		if c.filter, err = b.Compile(n.Agg.Filter); err != nil {
+			return c, err
+		}
+	}
+	if c.args, err = b.CompileAll(args); err != nil {
+		return c, err
+	}
+	c.frame, err = compileFrame(b, &n.Frame, n.OrderBy)
+	return c, err
+}
+
+func (w *windows) Open() error {
+	w.ready = false
+	return w.input.Open()
+}
+
+func (w *windows) Close() {
+	w.input.Close()
+	w.free()
+}
+
+func (w *windows) free() {
+	w.q.Mem.Release(w.held)
+	w.held = 0
+	w.spill.close()
+	w.chain.close()
+	w.chain = nil
+	w.rows.Free()
+}
+
+func (w *windows) Next() (*column.Batch, error) {
+	if !w.ready {
+		if err := w.run(); err != nil {
+			return nil, flow.NameOperator(err, "window functions")
+		}
+		w.ready = true
+	}
+	switch {
+	case w.chain != nil:
+		b, err := w.chain.next()
+		return b, flow.NameOperator(err, "window functions")
+	case w.spill.parts != nil:
+		return w.nextPart()
+	}
+	return w.out.Next(), nil
+}
+
+func (w *windows) run() error {
+	w.free()
+	if err := w.fill(); err != nil {
+		return err
+	}
+	switch {
+	case w.chain != nil:
+		return w.chain.first.finishInput()
+	case w.spill.parts != nil:
+		return w.spill.parts.Flush()
+	}
+	in, err := w.rows.Batch()
+	if err != nil {
+		return err
+	}
+	r := windowResults{}
+	for i := range w.sorts {
+		if err := w.computeSort(&w.sorts[i], in, &r); err != nil {
+			return err
+		}
+	}
+	cols := append(slices.Clone(in.Cols), r.cols...)
+	for i, n := range r.numbers {
+		cols[len(in.Cols)+n] = r.cols[i]
+	}
+	w.out = flow.BatchScan{Batch: &column.Batch{N: in.N, Cols: cols}}
+	return nil
+}
+
+// windowResults are the columns that are computed so far, and the numbers of their calls.
+type windowResults struct {
+	cols    []*column.Vector
+	numbers []int
+}
+
+func (r *windowResults) add(c *windowCall, v *column.Vector) {
+	r.cols, r.numbers = append(r.cols, v), append(r.numbers, c.number)
+}
+
+// computeSort evaluates the calls of s. It reorders in and the earlier results, unless all calls
+// are whole-partition aggregates that need no sort.
+func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults) error {
+	ids, count, ok, err := s.numbers(w.q, in)
+	if err != nil {
+		return err
+	}
+	if ok {
+		for k := range s.calls {
+			v, err := s.calls[k].overPartitions(w, in, ids, count)
+			if err != nil {
+				return err
+			}
+			r.add(&s.calls[k], v)
+		}
+		return nil
+	}
+	o, err := s.order(w.q, in)
+	if err != nil {
+		return err
+	}
+	if o.Rows != nil {
+		if err := permute(w.q, in.Cols, o.Rows); err != nil {
+			return err
+		}
+		if err := permute(w.q, r.cols, o.Rows); err != nil {
+			return err
+		}
+	}
+	rows := window.Rows{N: in.N, Partitions: o.Starts(len(s.node.PartitionBy)), Peers: o.Starts(len(s.keys))}
+	for k := range s.calls {
+		v, err := s.calls[k].compute(w, in, &rows)
+		if err != nil {
+			return err
+		}
+		r.add(&s.calls[k], v)
+	}
+	return nil
+}
+
+// order sorts by the partition and order keys.
+func (s *windowSort) order(q *flow.Runtime, in *column.Batch) (*order.Order, error) {
+	if err := q.Mem.Check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
+		return nil, err
+	}
+	if err := q.Check(); err != nil {
+		return nil, err
+	}
+	keys, err := s.sortKeys(q, in)
+	if err != nil {
+		return nil, err
+	}
+	return order.Sort(in.N, keys), nil
+}
+
+// sortKeys evaluates the partition and order keys.
+func (s *windowSort) sortKeys(q *flow.Runtime, in *column.Batch) ([]order.Key, error) {
+	vecs, err := flow.EvalAll(q.Ctx, s.keys, in)
+	if err != nil {
+		return nil, err
+	}
+	keys := make([]order.Key, len(vecs))
+	for i, v := range vecs {
+		keys[i] = order.Key{Vec: v}
+		if k := i - len(s.node.PartitionBy); k >= 0 {
+			keys[i].Desc, keys[i].NullsFirst = s.node.OrderBy[k].Desc, s.node.OrderBy[k].NullsFirst
+		}
+	}
+	return keys, nil
+}
+
+// compute returns the values of a call for sorted rows.
+func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*column.Vector, error) {
+	q := w.q
+	if err := q.Check(); err != nil {
+		return nil, err
+	}
+	frame, err := c.frame.resolve(q, in)
+	if err != nil || in.N == 0 {
+		return column.New(c.node.Typ, 0), err
+	}
+	call := window.Call{Func: c.node.Func, IgnoreNulls: c.node.IgnoreNulls, Type: c.node.Typ, Frame: frame}
+	if c.node.Agg != nil {
+		call.Func, call.Agg = "", c.node.Agg.Spec
+	}
+	if call.Args, call.Filter, err = c.arguments(q, in); err != nil {
+		return nil, err
+	}
+	out, err := call.Compute(rows, w.limits)
+	if err != nil {
+		return nil, err
+	}
+	return out, w.hold(out)
+}
+
+// arguments evaluates the call's arguments and its FILTER bitmap, which is nil without FILTER.
+func (c *windowCall) arguments(q *flow.Runtime, in *column.Batch) ([]*column.Vector, column.Bitmap, error) {
+	var filter column.Bitmap
+	if c.filter != nil {
+		filter = column.NewBitmap(in.N)
+		if err := c.filter.Filter(q.Ctx, in, nil, filter); err != nil {
+			return nil, nil, err
+		}
+	}
+	args := make([]*column.Vector, len(c.args))
+	for i, p := range c.args {
+		eval := p.Eval
+		if c.node.Agg != nil && c.node.Agg.Spec.AcceptsScaled() {
+			eval = p.EvalScaled
+		}
+		v, err := eval(q.Ctx, in, filter)
+		if err != nil {
+			return nil, nil, err
+		}
+		args[i] = v
+	}
+	return args, filter, nil
+}
+
+// hold reserves memory for a result.
+func (w *windows) hold(v *column.Vector) error {
+	n := flow.VectorBytes(v)
+	w.held += n
+	return w.q.Mem.Reserve(n)
+}
+
+// windowLimits implements window.Limits. It is safe for concurrent use.
+type windowLimits struct{ q *flow.Runtime }
+
+func (l windowLimits) Check() error { return l.q.Check() }
+
+func (l windowLimits) CheckMemory(n int64) error {
+	account := l.q.Ctx.Memory
+	if err := account.Reserve(n); err != nil {
+		return err
+	}
+	account.Release(n)
+	return nil
+}
+
+// permute reorders cols by rows, one column at a time to limit peak memory.
+func permute(q *flow.Runtime, cols []*column.Vector, rows []uint32) error {
+	for i, v := range cols {
+		if err := q.Mem.Check(flow.VectorBytes(v)); err != nil {
+			return err
+		}
+		dst := &column.Vector{}
+		kernel.Gather(v, rows, dst)
+		cols[i] = dst
+	}
+	return nil
+}

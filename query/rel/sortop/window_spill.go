@@ -1,0 +1,106 @@
+package sortop
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+)
+
+// windowSpill hash-partitions window input by the PARTITION BY keys common to all calls, so that
+// each file holds complete window partitions.
+type windowSpill struct {
+	keys  []*eval.Program // empty if there is no common key
+	level int
+	parts *flow.SpillPartitions // nil: all rows fit so far
+	rest  *windows
+}
+
+// sharedKeys returns the PARTITION BY expressions common to all calls.
+func sharedKeys(sorts []windowSort) []*eval.Program {
+	var out []*eval.Program
+	for i, e := range sorts[0].node.PartitionBy {
+		everywhere := true
+		for _, s := range sorts[1:] {
+			everywhere = everywhere && slices.ContainsFunc(s.node.PartitionBy, func(x plan.Expr) bool { return plan.SameExpr(x, e) })
+		}
+		if everywhere {
+			out = append(out, sorts[0].keys[i])
+		}
+	}
+	return out
+}
+
+// add buffers or spills an input batch.
+func (w *windows) add(b *column.Batch, owned bool) error {
+	d := &w.spill
+	if w.chain != nil {
+		return w.chain.first.addKeyed(b)
+	}
+	if d.parts == nil {
+		whole := len(d.keys) == 0 || d.level == flow.MaxSpillLevel
+		if w.rows.Rows == 0 || whole && !w.streams() || !w.q.CanSpill() ||
+			// The results may need as much memory as the input.
+			!w.q.Mem.UnderPressure(flow.BatchBytes(b)+w.rows.Held+int64(w.rows.Rows)*order.BytesPerRow) {
+			return w.rows.Add(b, owned)
+		}
+		if whole {
+			if err := w.beginStream(); err != nil {
+				return err
+			}
+			return w.chain.first.addKeyed(b)
+		}
+		d.parts = w.q.NewSpillPartitions("window functions", w.types, d.level)
+		for _, part := range w.rows.Parts {
+			if err := w.spillBatch(part); err != nil {
+				return err
+			}
+		}
+		w.rows.Free()
+	}
+	return w.spillBatch(b)
+}
+
+func (w *windows) spillBatch(b *column.Batch) error {
+	keys, err := flow.EvalAll(w.q.Ctx, w.spill.keys, b)
+	if err != nil {
+		return err
+	}
+	return w.spill.parts.Add(b, keys)
+}
+
+// nextPart returns the next batch from the spilled partitions.
+func (w *windows) nextPart() (*column.Batch, error) {
+	d := &w.spill
+	for {
+		if d.rest != nil {
+			if b, err := d.rest.Next(); b != nil || err != nil {
+				return b, err
+			}
+			d.rest.Close()
+			d.rest = nil
+		}
+		in := d.parts.Take()
+		if in == nil {
+			return nil, nil
+		}
+		rest := *w
+		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, flow.NewBatchAccumulator(w.q, w.types), 0, flow.BatchScan{}, false
+		rest.spill, rest.chain = windowSpill{keys: d.keys, level: d.level + 1}, nil
+		d.rest = &rest
+		if err := rest.Open(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (d *windowSpill) close() {
+	d.parts.Close()
+	if d.rest != nil {
+		d.rest.Close()
+	}
+	d.parts, d.rest = nil, nil
+}

@@ -3,19 +3,19 @@ package loads
 import (
 	"context"
 	"errors"
+	"iter"
 	"maps"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/internal/schema"
-	"iter"
-	"math/rand/v2"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/members"
 )
@@ -89,7 +89,7 @@ func (mgr *Manager) BuildAndCommit(ctx context.Context, tab *pb.Table, l *pb.Loa
 // within its tenants. The order is random, to spread concurrent builds.
 func buildServers(instances iter.Seq[*pb.Instance], observed map[string]members.Observation, rules *assign.Rules) (servers []*pb.Instance) {
 	for in := range instances {
-		hosts := slices.ContainsFunc(rules.Classes, func(c assign.Class) bool { return api.HasTag(in, c.Tag) })
+		hosts := slices.ContainsFunc(rules.Classes, func(c assign.Class) bool { return clusterstate.HasTag(in, c.Tag) })
 		if hosts && in.Role == pb.Role_ROLE_SERVER && observed[in.Id].Alive {
 			servers = append(servers, in)
 		}

@@ -12,7 +12,9 @@ import (
 	"net/http"
 	"path"
 	"strings"
+
 	"github.com/cespare/xxhash/v2"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"

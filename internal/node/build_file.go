@@ -5,23 +5,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
-	"sync"
+
 	"github.com/bmatcuk/doublestar/v4"
+
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/internal/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
-	"github.com/alluviumdb/alluvium/server/load"
-	"os"
-	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/internal/remotebuild"
 )
 
 // buildFile lists the input files of a controller's load and has a server build their segments. It

@@ -4,20 +4,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/reduce"
 	"github.com/alluviumdb/alluvium/query/rel/flow"
-	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // grouping is the groups of one grouping set and their accumulators.
 type grouping struct {
 	a     *aggregate
 	set   []int
-	table *kernel.RowTable // group keys; unused for the empty set
+	table *kernel.RowTable      // group keys; unused for the empty set
 	parts *flow.SpillPartitions // spilled rows, or nil
-	accs []accum.Accumulator
-	kept []*flow.Buffer // per aggregation with ORDER BY: group, arguments, keys
+	accs  []accum.Accumulator
+	kept  []*flow.Buffer // per aggregation with ORDER BY: group, arguments, keys
 	n     int
 	grown int
 	ids   []uint32

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/remotebuild"
@@ -21,7 +21,7 @@ type JobRunner struct {
 
 // Run is a remotebuild.BuildFunc.
 func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Job, env remotebuild.Env) (remotebuild.Result, error) {
-	def, err := api.DecodeTable(table)
+	def, err := clusterstate.DecodeTable(table)
 	if err != nil {
 		return remotebuild.Result{}, err
 	}

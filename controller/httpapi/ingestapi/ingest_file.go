@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"

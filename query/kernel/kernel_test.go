@@ -508,3 +508,17 @@ func TestMatchNumbers(t *testing.T) {
 		}
 	}
 }
+
+// Sorts call CompareBytes once per pair of values.
+func TestCompareJSONBDoesNotAllocate(t *testing.T) {
+	a := []byte(`{"a": [true, null, "x"], "b": {"c": 9.5}}`)
+	b := []byte(`{"a": [true, null, "x"], "b": {"c": 10}}`)
+	n := testing.AllocsPerRun(100, func() {
+		if CompareBytes(schema.JSONB, a, b) >= 0 || CompareBytes(schema.JSONB, b, a) <= 0 {
+			t.Fatal("9.5 does not sort before 10")
+		}
+	})
+	if n > 0 && !testutil.RaceEnabled {
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -73,5 +73,11 @@ func (x *updatePlan) writeResumed(r *stmt.Execution, k *tableWriter, params []co
 		return err
 	}
 	k.op, k.retained = schema.OpPut, nil
-	return x.resumed.writeQuery(k.env, r, k, params)
+	return x.forEachTarget(k.env, r, x.resumed.query, x.resumed, params, func(b *column.Batch) error {
+		out, err := x.resumed.buildRows(r.FnCtx, b)
+		if err != nil {
+			return err
+		}
+		return k.add(out)
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -55,6 +56,7 @@ type updatePlan struct {
 	// resumed restores the old values at the end of FOR PORTION OF in a FORWARD table, whose rows
 	// have no end of their own. Otherwise it is nil.
 	resumed   *insertPlan
+	joined    bool // FROM or USING can make the query return a row more than once
 	returning *returning
 	set       []string      // the columns that an UPDATE sets
 	extra     *plan.Virtual // an additional relation in scope, such as EXCLUDED, or nil
@@ -93,6 +95,7 @@ func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepare
 		}
 		written = sql.Table(u.target.Schemaname, u.target.Relname, u.target.Alias.GetAliasname()) // without FOR PORTION OF
 	}
+	x.joined = len(u.sel.FromClause) > 0
 	u.sel.FromClause = append(sql.From(u.target), u.sel.FromClause...)
 	if err := x.plan(ctx, env, p, name, u.sel, values, p.DeclaredTypes); err != nil {
 		return err
@@ -255,7 +258,7 @@ func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Valu
 // number of affected rows.
 func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, params []column.Value, frees *freedKeys) (n int64, err error) {
 	k.op, k.catalogIndex = x.op, x.catalogIndex
-	err = k.env.ForEachBatch(r, x.query, params[:min(len(params), len(x.query.ParamTypes))], func(b *column.Batch) error {
+	err = x.forEachTarget(k.env, r, x.query, x.rows, params, func(b *column.Batch) error {
 		b = a.retire(x, b)
 		n += int64(b.N)
 		frees.add(b)
@@ -274,4 +277,43 @@ func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, param
 		return k.add(out)
 	})
 	return n, err
+}
+
+// forEachTarget runs query, whose outputs rows maps to the table's fields, and passes its batches to
+// f. For a versioned table it keeps only the first join match of each version, which is identified
+// by its key and valid time. SET cannot change either. For other tables,
+// applier.retire drops repeated matches by position.
+func (x *updatePlan) forEachTarget(env *stmt.Env, r *stmt.Execution, query *stmt.Prepared, rows *insertPlan, params []column.Value, f func(*column.Batch) error) error {
+	params = params[:min(len(params), len(query.ParamTypes))]
+	if !x.joined || !x.table.Model().Versioned() {
+		return env.ForEachBatch(r, query, params, f)
+	}
+	var identity []int
+	version := conflictKeyOf(x.table)
+	for i, from := range rows.from {
+		if version.has(x.table.Schema.Fields[i].Name) {
+			identity = append(identity, from)
+		}
+	}
+	var key []byte
+	seen, reserved := kernel.NewKeyTable(), int64(0)
+	defer func() { r.FnCtx.Memory.Release(reserved) }()
+	return env.ForEachBatch(r, query, params, func(b *column.Batch) error {
+		first := b.Where(func(i int) bool {
+			key = key[:0]
+			for _, c := range identity {
+				key = kernel.AppendKey(key, b.Cols[c], i)
+			}
+			_, isNew := seen.Find(key)
+			return isNew
+		})
+		if first.N == 0 {
+			return nil
+		}
+		if err := r.FnCtx.Memory.Reserve(seen.Bytes() - reserved); err != nil {
+			return err
+		}
+		reserved = seen.Bytes()
+		return f(first)
+	})
 }

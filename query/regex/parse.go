@@ -18,9 +18,14 @@ func parse(pattern, flags string) (*Regexp, error) {
 	} else if rest, ok := strings.CutPrefix(pattern, "***="); ok {
 		pattern, literal = rest, true
 	}
-	if strings.HasPrefix(pattern, "(?") {
+	if !literal && !strings.Contains(flags, "q") && strings.HasPrefix(pattern, "(?") {
 		if end := strings.IndexByte(pattern, ')'); end > 2 && strings.Trim(pattern[2:end], "bceimnpqstwx") == "" {
-			flags += pattern[2:end]
+			embedded := pattern[2:end]
+			if strings.Contains(embedded, "m") {
+				// Pinot queries pass Java patterns, in which the s of (?ms) does not cancel the m.
+				embedded = strings.ReplaceAll(embedded, "s", "w")
+			}
+			flags += embedded
 			pattern = pattern[end+1:]
 		}
 	}
@@ -44,31 +49,35 @@ func parse(pattern, flags string) (*Regexp, error) {
 	return re, nil
 }
 
-// options translates PostgreSQL's flags to Go's.
+// options translates PostgreSQL's flags to Go's. Of two conflicting flags, the later one wins.
 func (p *parser) options(flags string) (goFlags string, quoted bool, err error) {
-	goFlags = "s"
+	newline, letterCase := "s", ""
 	for _, f := range flags {
 		switch f {
 		case 'i':
-			goFlags += "i"
+			letterCase = "i"
 		case 'c':
-			goFlags = strings.ReplaceAll(goFlags, "i", "")
+			letterCase = ""
+		case 's':
+			newline = "s"
 		case 'n', 'm':
-			goFlags = strings.ReplaceAll(goFlags, "s", "") + "m"
+			newline = "m"
 		case 'w':
-			goFlags += "m"
+			newline = "sm"
 		case 'p':
-			goFlags = strings.ReplaceAll(goFlags, "s", "")
-		case 'x':
-			p.expanded = true
+			newline = ""
+		case 'x', 't':
+			p.expanded = f == 'x'
 		case 'q':
 			quoted = true
-		case 's', 't', 'e', 'b':
+		case 'b', 'e':
+			return "", false, sqlerr.Unsupported("regular expression option " + strconv.Quote(string(f))).
+				WithHint("Write the pattern in the default syntax instead of POSIX basic or extended syntax.")
 		default:
 			return "", false, sqlerr.New(sqlerr.InvalidParameter, "invalid regular expression option: %q", string(f))
 		}
 	}
-	return goFlags, quoted, nil
+	return newline + letterCase, quoted, nil
 }
 
 // parser reads a pattern from left to right.

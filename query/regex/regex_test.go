@@ -146,3 +146,41 @@ func TestLeftmostFirstLazyQuantifiers(t *testing.T) {
 		}
 	}
 }
+
+func TestLaterFlagsOverrideEarlierOnes(t *testing.T) {
+	// Each value says whether . matches a newline, ^ matches after one, and blanks are ignored.
+	for flags, want := range map[string][3]bool{
+		"": {true, false, false}, "n": {false, true, false}, "p": {false, false, false}, "w": {true, true, false},
+		"ns": {true, false, false}, "sn": {false, true, false}, "np": {false, false, false}, "nw": {true, true, false},
+		"x": {true, false, true}, "xt": {true, false, false},
+	} {
+		for i, pattern := range []string{"a.b", "^b", "b c"} {
+			re, err := Compile(pattern, flags)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := show(re, "a\nbc") != "none"; got != want[i] {
+				t.Errorf("%q with flags %q: match is %v", pattern, flags, got)
+			}
+		}
+	}
+}
+
+func TestEmbeddedJavaFlags(t *testing.T) {
+	if re, err := Compile("(?ms)^b.c$", ""); err != nil || show(re, "a\nb\nc\nd") != "b\nc" {
+		t.Errorf("(?ms) does not combine line anchors with a dot that matches newlines: error %v", err)
+	}
+}
+
+func TestPOSIXSyntaxFlagsAreRejected(t *testing.T) {
+	for _, c := range [][2]string{{"a+", "b"}, {`\d`, "e"}, {"(?b)a+", ""}, {`(?ie)\d`, ""}} {
+		if _, err := Compile(c[0], c[1]); err == nil || sqlerr.Code(err) != sqlerr.FeatureNotSupported {
+			t.Errorf("%q with flags %q: error %v", c[0], c[1], err)
+		}
+	}
+	for _, c := range [][2]string{{"***=(?b)a", ""}, {"(?b)a", "q"}} {
+		if re, err := Compile(c[0], c[1]); err != nil || show(re, "(?b)a") != "(?b)a" {
+			t.Errorf("%q with flags %q is not a literal: error %v", c[0], c[1], err)
+		}
+	}
+}

@@ -36,3 +36,15 @@ func TestAllFamiliesAreRegistered(t *testing.T) {
 		t.Errorf("families lists %v, but the packages declare %v", listed, declared)
 	}
 }
+
+func TestOverloadsAreRegisteredOnce(t *testing.T) {
+	for name, overloads := range builtinRegistry().Base {
+		for i, o := range overloads {
+			for _, earlier := range overloads[:i] {
+				if slices.Equal(o.Args, earlier.Args) && o.Func.Variadic == earlier.Func.Variadic {
+					t.Errorf("%s%v is registered twice", name, o.Args)
+				}
+			}
+		}
+	}
+}

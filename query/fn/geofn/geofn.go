@@ -20,8 +20,9 @@ func Register(r *fn.Registry) {
 	registerGeoOutput(r)
 	registerGeoMeasures(r)
 	for name := range r.Base {
-		if strings.HasPrefix(name, "st_") {
-			r.Alias(name, strings.ReplaceAll(name, "_", ""))
+		// Aliases such as st_astext and st_as_text share one short name.
+		if short := strings.ReplaceAll(name, "_", ""); strings.HasPrefix(name, "st_") && r.Base[short] == nil {
+			r.Alias(name, short)
 		}
 	}
 }

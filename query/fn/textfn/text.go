@@ -43,7 +43,6 @@ func registerText(r *fn.Registry) {
 			return c.PutBytes(Substring(c.Bytes(0, i), int64(c.Int32(1, i)), 1<<40))
 		})
 		r.Row(name+"(text,int4,int4) text", substring3)
-		r.Row(name+"(bytea,int4,int4) bytea", substringBytea)
 	}
 	for _, name := range []string{"strpos", "position"} {
 		r.Row(name+"(text,text) int4", strpos)
@@ -116,16 +115,6 @@ func substring3(c *fn.Call, i int) error {
 		return sqlerr.New("22011", "negative substring length not allowed")
 	}
 	return c.PutBytes(Substring(c.Bytes(0, i), int64(c.Int32(1, i)), int64(n)))
-}
-
-func substringBytea(c *fn.Call, i int) error {
-	b, start, n := c.Bytes(0, i), int64(c.Int32(1, i)), int64(c.Int32(2, i))
-	if n < 0 {
-		return sqlerr.New("22011", "negative substring length not allowed")
-	}
-	from := min(max(start-1, 0), int64(len(b)))
-	to := min(max(start-1+n, from), int64(len(b)))
-	return c.PutBytes(b[from:to])
 }
 
 func strpos(c *fn.Call, i int) error {

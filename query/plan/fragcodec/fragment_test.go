@@ -2,6 +2,7 @@ package fragcodec
 
 import (
 	"errors"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -237,5 +238,23 @@ func TestTemporalLeaf(t *testing.T) {
 	}
 	if shown := table.Visible(); len(shown.Schema.Fields) != 3 || len(table.Schema.Fields) != 4 || table.Schema.Fields[3].ID != schema.OpColumnID {
 		t.Errorf("columns %v and %v", shown.Schema.Fields, table.Schema.Fields)
+	}
+}
+
+// The bits of the smallest denormals coincide with the tags of the temporal section.
+func TestDenormalSampleFraction(t *testing.T) {
+	for bits := range uint64(130) {
+		sample := plan.Sample{Share: math.Float64frombits(bits), Blocks: true, Seed: 3}
+		raw, err := Encode(&plan.Fragment{Leaf: &plan.Leaf{Table: &schema.Table{Name: "t"}, Limit: -1, Sample: &sample}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, err := Decode(raw)
+		if err != nil {
+			t.Fatalf("fraction %g: %v", sample.Share, err)
+		}
+		if got := f.Leaf.Sample; f.Leaf.Temporal != nil || got == nil || got.Share > sample.Share || !got.Blocks || got.Seed != 3 {
+			t.Errorf("fraction %g: decoded %+v and %+v", sample.Share, got, f.Leaf.Temporal)
+		}
 	}
 }

@@ -71,7 +71,12 @@ func (d *decoder) condition() plan.Expr {
 // sample appends the optional last field of a leaf.
 func (w *encoder) sample(s *plan.Sample) {
 	if s != nil {
-		w.uvarint(math.Float64bits(s.Share))
+		bits := math.Float64bits(s.Share)
+		if bits < 0x80 {
+			// A one-byte varint could be read as a temporal tag. These denormals select no rows, like 0.
+			bits = 0
+		}
+		w.uvarint(bits)
 		w.bool(s.Blocks)
 		w.uvarint(s.Seed)
 	}

@@ -45,7 +45,9 @@ func TestWKT(t *testing.T) {
 	f("polygon empty", "POLYGON EMPTY")
 	f("POLYGON((0 0,1 1,1 0,0 1,0 0))", "POLYGON ((0 0, 1 1, 1 0, 0 1, 0 0))") // self-intersecting
 	f("POINT(1 2", "invalid WKT: unexpected EOF")
-	f("POINT(1)", `invalid WKT: strconv.ParseFloat: parsing ")": invalid syntax`)
+	f("POINT(1)", "invalid WKT: number expected")
+	f("POINT(nan 1)", "invalid WKT: invalid numeric literal: NAN")
+	f("POINT(1 inf)", "invalid WKT: invalid numeric literal: INF")
 	f("POINT(1 2 3)", "invalid WKT: unexpected token: '3' (expected ')')")
 	f("POINT Z (1 2 3)", "invalid WKT: only two coordinates are supported")
 	f("POINT(1 2) x", "invalid WKT: unexpected token: 'X' (expected EOF)")
@@ -54,6 +56,7 @@ func TestWKT(t *testing.T) {
 	f("POINT(1 1e999)", `invalid WKT: unexpected text "1e999)"`)
 	f("POINT(1-2)", `invalid WKT: unexpected text "1-2)"`)
 	f("POINT(1_0 2)", `invalid WKT: unexpected text "_0 2)"`)
+	f("SRID=4326", "invalid WKT: malformed SRID")
 	f("SRID=x;POINT(1 2)", "invalid WKT: malformed SRID")
 	f("POLYGON(EMPTY)", "invalid WKT: a ring needs at least four points")
 	f(strings.Repeat("GEOMETRYCOLLECTION(", 9)+"POINT EMPTY)))))))))", "invalid WKT: collections are nested more than 8 levels deep")

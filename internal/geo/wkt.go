@@ -68,7 +68,11 @@ func ParseWKT(text string) (*Geometry, error) {
 	// The library's validation would reject self-intersecting polygons, which SQL functions accept.
 	parsed, err := geom.UnmarshalWKT(text, geom.NoValidate{})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %.100s", ErrText, strings.TrimPrefix(err.Error(), "invalid WKT syntax: "))
+		reason := strings.TrimPrefix(err.Error(), "invalid WKT syntax: ")
+		if strings.HasPrefix(reason, "strconv.") { // The library does not wrap the NumError.
+			reason = "number expected"
+		}
+		return nil, fmt.Errorf("%w: %.100s", ErrText, reason)
 	}
 	g, err := convertGeometry(parsed, 0)
 	if err != nil {
@@ -84,11 +88,11 @@ var errNesting = fmt.Errorf("collections are nested more than %d levels deep", m
 func normalizeWKT(text string) (string, error) {
 	const spaces = " \t\r\n"
 	if text = strings.TrimLeft(text, spaces); len(text) >= 5 && strings.EqualFold(text[:5], "SRID=") {
-		var srid string
-		srid, text, _ = strings.Cut(text[5:], ";")
-		if _, err := strconv.ParseUint(srid, 10, 32); err != nil {
+		srid, rest, ok := strings.Cut(text[5:], ";")
+		if _, err := strconv.ParseUint(srid, 10, 32); err != nil || !ok {
 			return "", errors.New("malformed SRID")
 		}
+		text = rest
 	}
 	out, depth := make([]byte, 0, len(text)), 0
 	for text != "" {

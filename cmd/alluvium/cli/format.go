@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"strconv"
-	"strings"
 )
 
 // FormatCount formats an integer with thousands separators, such as "1,500".
@@ -28,6 +27,3 @@ func FormatBytes(n int64) string {
 	}
 	return fmt.Sprintf("%.2f GB", float64(n)/(unit*unit*unit))
 }
-
-// QuoteLiteral returns text as an SQL string literal.
-func QuoteLiteral(text string) string { return `'` + strings.ReplaceAll(text, `'`, `''`) + `'` }

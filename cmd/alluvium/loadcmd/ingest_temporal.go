@@ -70,7 +70,7 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	if message == "" {
 		message = inputNames(in.inputs)
 	}
-	if err := conn.Exec(ctx, "COMMIT MESSAGE "+cli.QuoteLiteral(message)+" TOKEN "+cli.QuoteLiteral(token)).Close(); err != nil {
+	if err := conn.Exec(ctx, "COMMIT MESSAGE "+sqlquote.Literal(message)+" TOKEN "+sqlquote.Literal(token)).Close(); err != nil {
 		return err
 	}
 	commit, err := commitOf(ctx, conn, token)

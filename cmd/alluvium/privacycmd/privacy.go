@@ -144,7 +144,7 @@ func (t *target) buildPredicates(values map[string]string, used map[string]bool)
 		}
 		var forms, hashes []string
 		for _, form := range slices.Compact([]string{textio.FormatValue(&fn.Context{}, value), textio.FormatValue(&fn.Context{}, stored)}) {
-			forms, hashes = append(forms, cli.QuoteLiteral(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
+			forms, hashes = append(forms, sqlquote.Literal(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
 		}
 		conditions = append(conditions, sqlquote.Ident(f.Name)+" IN ("+strings.Join(forms, ", ")+")")
 		asText, among := "CAST("+sqlquote.Ident(f.Name)+" AS text)", " IN ("+strings.Join(hashes, ", ")+")"

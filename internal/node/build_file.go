@@ -80,13 +80,15 @@ func (n *Node) inputsOf(ctx context.Context, l *loads.FileLoad, opt *file.Option
 		return file.Find(ctx, []string{l.Path}, *opt)
 	}
 	for _, f := range l.Files {
-		place, err := n.sourceLocation(f.Source)
-		if err != nil {
-			return nil, err
+		in := file.Input{Path: f.Path, Format: file.Format(f.Format), Bytes: f.Bytes, Version: f.Version}
+		if f.Source.URI != "" { // a pushed segment has no source
+			place, err := n.sourceLocation(f.Source)
+			if err != nil {
+				return nil, err
+			}
+			in.Partitions = file.PartitionsBelow(place, f.Path)
 		}
-		inputs = append(inputs, file.Input{
-			Path: f.Path, Format: file.Format(f.Format), Bytes: f.Bytes, Version: f.Version, Partitions: file.PartitionsBelow(place, f.Path),
-		})
+		inputs = append(inputs, in)
 	}
 	s := l.Files[0].Source // all sources of a table use the same CSV dialect
 	if opt.Null = s.Null; s.Delimiter != "" {

@@ -20,7 +20,7 @@ type keyFilterable interface {
 	// weight estimates the number of scanned rows that pushdown could filter.
 	weight() int
 	// limit requests only rows whose column col is in keys, and reports whether the filter was
-	// accepted. It must be called between open and the first next.
+	// accepted. It must be called between Open and the first Next.
 	limit(col int, keys *column.Vector) bool
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// leaf runs a plan leaf on the servers. push uses the caller's goroutine; next starts a goroutine,
-// which close waits for.
+// leaf runs a plan leaf on the servers. Push uses the caller's goroutine; Next starts a goroutine,
+// which Close waits for.
 type leaf struct {
 	remote
 	q    *query

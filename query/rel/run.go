@@ -192,7 +192,7 @@ type instrumentedOperator struct {
 	flow.Operator
 	node     plan.Node
 	q        *query
-	held     int64 // bytes in use at open
+	held     int64 // bytes in use at Open
 	stats    Stats
 	reported bool
 }

@@ -1,6 +1,6 @@
 // Package flow defines the vectorized pull interface of relational operators and the runtime that
 // operators share: cancellation, memory accounting, row buffers and spill files. Package rel builds
-// operator trees from plans. No type in this package is safe for concurrent use.
+// operator trees from plans. Only Runtime.Check is safe for concurrent use.
 package flow
 
 import (

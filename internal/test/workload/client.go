@@ -15,8 +15,8 @@ import (
 
 // Conn is a SQL session on one broker. It is not safe for concurrent use.
 type Conn interface {
-	// Exec runs a statement whose result columns are all integers. An error from the broker has a
-	// method SQLState() string.
+	// Exec runs a statement whose result columns are integers or text. An error from the broker has
+	// a method SQLState() string.
 	Exec(ctx context.Context, sql string) (Result, error)
 	// Close drops the connection.
 	Close()

@@ -45,7 +45,7 @@ type Client struct {
 	addrs   []string
 	conns   []*grpc.ClientConn
 	current atomic.Uint32 // index modulo len(conns)
-	working atomic.Uint32 // the value of current for the last call that succeeded
+	working atomic.Uint32 // the highest value of current at which a call has succeeded
 }
 
 var (
@@ -125,6 +125,22 @@ func (c *Client) pick() (pb.ControllerClient, uint32) {
 // failOver switches to the next controller unless another call already has.
 func (c *Client) failOver(from uint32) { c.current.CompareAndSwap(from, from+1) }
 
+// markWorking raises working to n. A late response from an earlier controller must not lower it.
+func (c *Client) markWorking(n uint32) {
+	for old := c.working.Load(); old < n; old = c.working.Load() {
+		c.working.CompareAndSwap(old, n)
+	}
+}
+
+// servedLocally reports whether even a controller that is cut off from the leader can send res.
+func servedLocally(res any) bool {
+	switch res.(type) {
+	case *pb.CommitRecords, *pb.UsageRows:
+		return true
+	}
+	return false
+}
+
 // failedOverFrom reports whether calls have failed over since pick returned n, and have succeeded at
 // another controller.
 func (c *Client) failedOverFrom(n uint32) bool {
@@ -147,8 +163,8 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 			c.failOver(n) // spare the next call this timeout
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller")
 		}
-		if err == nil {
-			c.working.Store(n)
+		if err == nil && !servedLocally(res) {
+			c.markWorking(n)
 		}
 		if err == nil || !retryable(ctx, err) {
 			return res, err
@@ -336,7 +352,9 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		if err := f(ev); err != nil {
 			return err
 		}
-		// A controller that is cut off from the leader still sends keepalives, but no changes.
+		// A controller that is cut off from the leader still sends keepalives, but no changes. A
+		// healthy watch moves too: only the controller that answered LatestIndex knows that the
+		// caller awaits that index, and sends it without delay.
 		if !ev.Snapshot && c.failedOverFrom(n) {
 			return Errorf(http.StatusServiceUnavailable, "requests have failed over to another controller")
 		}

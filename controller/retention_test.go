@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -49,7 +51,7 @@ func testExpire(t *testing.T) {
 	}
 	var left []uint64
 	for s := range n.State().TableSegments(tab.Id) {
-		if api.Visible(s) {
+		if clusterstate.Visible(s) {
 			left = append(left, s.Sequence)
 		}
 	}
@@ -68,7 +70,7 @@ func testExpire(t *testing.T) {
 	}
 	visible := 0
 	for s := range n.State().TableSegments(tab.Id) {
-		if api.Visible(s) {
+		if clusterstate.Visible(s) {
 			visible++
 		}
 	}
@@ -104,7 +106,7 @@ func testFutureRowsAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +215,7 @@ func TestOldestFirst(t *testing.T) {
 	st := state.New()
 	apply := func(cmd *pb.Command) {
 		t.Helper()
-		state.SetVersion(cmd, state.CommandVersion)
+		cmdversion.Set(cmd, cmdversion.Newest)
 		next, res := st.Apply(st.Index+1, cmd)
 		if st = next; res.Err() != nil {
 			t.Fatal(res.Err())

@@ -17,10 +17,10 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -320,7 +320,7 @@ func (c *cluster) tryStart() error {
 	if c.fs != nil {
 		c.disk.FS = c.fs
 	}
-	inst := &pb.Instance{Id: c.id, Role: pb.Role_ROLE_SERVER, Host: "test", Port: 1, Tags: []string{schema.DefaultTenant}, CommandVersion: state.CommandVersion}
+	inst := &pb.Instance{Id: c.id, Role: pb.Role_ROLE_SERVER, Host: "test", Port: 1, Tags: []string{schema.DefaultTenant}, CommandVersion: cmdversion.Newest}
 	l := memnet.Listen()
 	if !c.hidden {
 		inst.GrpcAddr = l.Addr().String()
@@ -479,7 +479,7 @@ func (c *cluster) totalOf(st *clusterview.State) (count, sum int64, err error) {
 	}
 	var names, consuming []string
 	for name, seg := range t.Segments {
-		if !api.Visible(seg) {
+		if !clusterstate.Visible(seg) {
 			continue
 		}
 		names = append(names, name)

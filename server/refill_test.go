@@ -9,11 +9,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -41,6 +43,11 @@ func newReplicatedWrites(t *testing.T, servers int) *replicatedWrites {
 	w.copyRows()
 	w.awaitServing(2)
 	return w
+}
+
+// Ping implements scatter.Servers.
+func (*replicatedWrites) Ping(context.Context, *clusterview.State, string) error {
+	return peers.ErrNoPing
 }
 
 // Server implements scatter.Servers.
@@ -338,4 +345,40 @@ func TestMonotonicReadsAcrossSecondRestart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A server that stops after claiming its empty data directory, before any consumer has a journal,
+// still knows that it has lost rows.
+func TestMonotonicReadsAfterRestartBeforeRefill(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 150)
+		c.awaitEvents(150)
+		st := c.srv.View().State()
+		c.srv.Close()
+		mustRemove(t, c.data)
+		c.stream.Fail(errors.New("stream is unreachable"))
+
+		release := c.link.lag.hold(t)
+		c.start()
+		synctest.Wait()
+		if err := c.srv.persistClusterID(st); err != nil { // the first step of the reconcile loop
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Second, release)
+		c.srv.Close()
+
+		c.start()
+		time.Sleep(2 * unavailableGrace)
+		if count, _, err := c.total(); err == nil || c.isReady() {
+			t.Fatalf("count %d of 150, error %v, ready %t", count, err, c.isReady())
+		}
+		c.stream.Fail(nil)
+		c.awaitEvents(150)
+		eventually(t, "startup ends", func() bool { return !c.srv.env.Starting.Load() })
+		c.restart()
+		if c.srv.env.EmptyAtStart {
+			t.Error("the data directory still counts as new")
+		}
+	})
 }

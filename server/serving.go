@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -53,19 +54,6 @@ func (s *Server) canServe(seg *pb.Segment) (can, good bool) {
 func (s *Server) isOnDisk(seg *pb.Segment) bool {
 	h := s.segments.Get(seg.Name)
 	return h != nil && (h.HasFile() || h.RemoteForm() != nil || h.Saved.Load() && s.diskError() == nil)
-}
-
-// servingCommandVersion is the first command version in which controllers record Segment.Serving.
-const servingCommandVersion = 3
-
-// recordsServing reports whether every controller records which servers serve a segment.
-func recordsServing(st *clusterview.State) bool {
-	for _, in := range st.Instances {
-		if in.Role == pb.Role_ROLE_CONTROLLER && !in.Removed && in.CommandVersion < servingCommandVersion {
-			return false
-		}
-	}
-	return true
 }
 
 // reconcileServing reports changes in serving status asynchronously. Only the reconcile loop calls
@@ -156,6 +144,7 @@ func (s *Server) finishStartup(st *clusterview.State) {
 	if consuming > 0 && time.Since(c.began) < startGrace {
 		return
 	}
+	s.removeRefillFile()
 	s.env.Starting.Store(false)
 	s.env.RequestHeartbeat()
 	s.env.Log.Info("server ready", "behind", consuming)
@@ -170,7 +159,7 @@ func (s *Server) pendingAtStartup(st *clusterview.State) (sealed, consuming int)
 		}
 		for _, seg := range t.Segments {
 			_, good := s.canServe(seg)
-			if good || !slices.Contains(api.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
+			if good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) {
 				continue
 			}
 			if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -63,7 +63,7 @@ func (c *Cluster) units(r *Rules) iter.Seq2[*pb.Segment, []*pb.Segment] {
 // leadOf returns the newest visible segment that has replicas, or else the last segment.
 func leadOf(segs []*pb.Segment) *pb.Segment {
 	for _, seg := range slices.Backward(segs) {
-		if api.Visible(seg) && len(seg.Replicas) > 0 {
+		if clusterstate.Visible(seg) && len(seg.Replicas) > 0 {
 			return seg
 		}
 	}
@@ -77,6 +77,9 @@ func (u *Unit) Key() string {
 	}
 	return fmt.Sprintf("%d/%d", u.lead.TableId, u.lead.Partition)
 }
+
+// Segments returns the unit's segments. The caller must not modify the slice.
+func (u *Unit) Segments() []*pb.Segment { return u.all }
 
 // has reports whether a server serves the whole unit.
 func (u *Unit) has(id string) bool {

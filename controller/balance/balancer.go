@@ -12,6 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
 
 // Limits configures and throttles segment moves.
@@ -65,9 +67,9 @@ type tableState struct {
 	checked, short bool
 	health         uint64 // server signature at that check
 	tried          time.Time
-	// balancedFor is the value of Balancer.servers at the last placement check.
-	balancedFor uint64
-	aged        time.Time
+	// balanced is true if placement has been checked since the servers last changed.
+	balanced bool
+	aged     time.Time
 }
 
 // NewBalancer returns an empty Balancer.
@@ -82,24 +84,35 @@ func (k *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now tim
 	k.limits = l
 	k.prune(st)
 	var out []*pb.Command
-	out = append(out, assignments("moved", k.finishMoves(st, c, now))...)
-	out = append(out, k.repair(st, c, now)...)
+	out = append(out, k.assignments(st, "moved", k.finishMoves(st, c, now))...)
+	out = append(out, k.repair(st, c, now, segmentsPerPass)...)
 	out = append(out, k.autoRebalance(st, c, now)...)
 	for in := range st.Instances() {
-		if in.Removed && st.Held(0, in.Id) == (state.Held{}) && h.Alive != nil && !h.Alive(in.Id) {
+		if in.Removed && st.Held(0, in.Id) == (segindex.Held{}) && h.Alive != nil && !h.Alive(in.Id) {
 			out = append(out, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}}})
 		}
 	}
 	return out
 }
 
-// assignments splits list into commands of bounded size.
-func assignments(reason string, list []*pb.Assignment) []*pb.Command {
+// assignments splits list into commands of bounded size, but never within an assign.Unit, whose
+// assignments must be adjacent.
+func (k *Balancer) assignments(st *state.State, reason string, list []*pb.Assignment) []*pb.Command {
 	var out []*pb.Command
-	for part := range slices.Chunk(list, assignmentsPerCommand) {
-		out = append(out, &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: part, Reason: reason}}})
+	for len(list) > 0 {
+		n := min(len(list), assignmentsPerCommand)
+		for n < len(list) && k.sameUnit(st, st.Segment(list[n-1].Segment), st.Segment(list[n].Segment)) {
+			n++
+		}
+		out = append(out, &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: list[:n:n], Reason: reason}}})
+		list = list[n:]
 	}
 	return out
+}
+
+func (k *Balancer) sameUnit(st *state.State, a, b *pb.Segment) bool {
+	r := k.rulesOf(st, a)
+	return r != nil && r.Together && a.TableId == b.TableId && a.Partition == b.Partition
 }
 
 // prune drops the state of deleted tables and finished jobs.
@@ -110,7 +123,7 @@ func (k *Balancer) prune(st *state.State) {
 		}
 	}
 	for id := range k.movers {
-		if !state.JobOpen(st.Job(id)) {
+		if !jobstate.JobOpen(st.Job(id)) {
 			delete(k.movers, id)
 		}
 	}
@@ -189,8 +202,9 @@ func partsSum(tab *pb.Table) int {
 	return int(h.Sum32())
 }
 
-// repair adds replicas to under-replicated segments.
-func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cmds []*pb.Command) {
+// repair adds replicas to under-replicated segments. It starts no further table once it has
+// examined more than budget segments.
+func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, budget int) (cmds []*pb.Command) {
 	var out []*pb.Assignment
 	health, gone, bare := c.Signature(true), c.LostServers(), map[uint32]bool{}
 	for seg := range st.Unsettled() {
@@ -206,7 +220,7 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cm
 		}
 		lost := bare[tab.Id] || w.short
 		for _, id := range gone {
-			lost = lost || st.Held(tab.Id, id) != (state.Held{})
+			lost = lost || st.Held(tab.Id, id) != (segindex.Held{})
 		}
 		if lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
 			urgent = append(urgent, tab)
@@ -215,7 +229,10 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cm
 			unseen = append(unseen, tab)
 		}
 	}
-	budget := segmentsPerPass
+	// Least recently checked first, so that a flapping server cannot starve the last tables.
+	byLastCheck := func(a, b *pb.Table) int { return k.tables[a.Id].tried.Compare(k.tables[b.Id].tried) }
+	slices.SortStableFunc(urgent, byLastCheck)
+	slices.SortStableFunc(unseen, byLastCheck)
 	for n, tab := range append(urgent, unseen...) {
 		if budget < 0 {
 			break
@@ -235,7 +252,7 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cm
 			out = append(out, c.Begin(w.rules, &p.Moves[i])...)
 		}
 	}
-	return append(cmds, assignments("server lost", out)...)
+	return append(cmds, k.assignments(st, "server lost", out)...)
 }
 
 // autoRebalance starts jobs for tables whose segments are misplaced or unbalanced after a change of
@@ -243,13 +260,16 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time) (cm
 func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Time) []*pb.Command {
 	if sig := c.Signature(false); sig != k.servers {
 		k.servers, k.changed = sig, now
+		for _, w := range k.tables {
+			w.balanced = false
+		}
 	}
 	if now.Sub(k.changed) < k.limits.Delay || c.HasSuspectServers() {
 		return nil
 	}
 	busy, open := map[uint32]bool{}, 0
 	for j := range st.Jobs() {
-		if state.JobOpen(j) && j.Kind == KindRebalance {
+		if jobstate.JobOpen(j) && j.Kind == KindRebalance {
 			busy[j.TableId] = true
 			if j.Owner == "" {
 				open++
@@ -264,14 +284,14 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 			continue
 		}
 		aged := w.rules.DependsOnAge() && now.Sub(w.aged) >= agePeriod
-		if w.balancedFor == k.servers && !aged {
+		if w.balanced && !aged {
 			continue
 		}
 		if cmd := repartition(c, tab, w.rules); cmd != nil {
 			out = append(out, cmd)
 			continue // plan after the new instance partitions are applied
 		}
-		w.balancedFor, w.aged = k.servers, now
+		w.balanced, w.aged = true, now
 		if on := w.rules.Rebalance; on == "off" || on == "" && !k.limits.Auto {
 			continue
 		}

@@ -51,3 +51,118 @@ func TestRepairAfterBriefOutage(t *testing.T) {
 		t.Errorf("two segments have %d replicas in total, want 4", total)
 	}
 }
+
+// newSim returns a cluster of reliable servers without tables.
+func newSim(t *testing.T, servers int) *sim {
+	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
+		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}}
+	for range servers {
+		s.join()
+	}
+	for _, server := range s.servers {
+		server.breaks = false
+	}
+	return s
+}
+
+// A lost server gets segments again even if it returns before the rebalance delay has passed.
+func TestRebalanceAfterQuickReturn(t *testing.T) {
+	s := newSim(t, 2)
+	s.createTable("t", 1, 4)
+	s.quiesce(100)
+	s.servers["s2"].up, s.servers["s2"].since = false, s.now.Add(-simLease)
+	s.step()
+	if n := s.st.Held(0, "s2").Consuming; n != 0 {
+		t.Fatalf("the lost server has %d segments", n)
+	}
+	s.servers["s2"].up = true
+	s.quiesce(100)
+	if n := s.st.Held(0, "s2").Consuming; n != 2 {
+		t.Errorf("the server has %d of 4 segments after its return", n)
+	}
+}
+
+// A flapping server must not make every pass spend its budget on the same table.
+func TestRecheckReachesEveryTable(t *testing.T) {
+	s := newSim(t, 2)
+	s.createTable("large", 1, 3)
+	s.createTable("small", 1, 1)
+	for pass := range 2 {
+		s.now = s.now.Add(tick)
+		health := assign.Health{Alive: func(id string) bool { return id == "s1" || pass == 0 }}
+		s.k.repair(s.st, assign.Survey(s.st, health), s.now, 2)
+	}
+	if !s.k.tables[s.st.TableByName("small").Id].checked {
+		t.Error("the second table was never checked")
+	}
+}
+
+// Each command moves whole partitions of a colocated table, although that exceeds the size limit.
+func TestCommandsKeepUnitsWhole(t *testing.T) {
+	const unit = 3
+	s := newSim(t, 1)
+	s.createTable("t1", 1, assignmentsPerCommand/unit+2)
+	for range unit - 1 {
+		for seg := range s.st.Segments() {
+			s.servers["s1"].copies[seg.Name] = s.now
+		}
+		s.seal(s.st.TableByName("t1"))
+	}
+	s.join()
+	s.servers["s1"].up, s.servers["s1"].since = false, s.now.Add(-2*simLease)
+	var sizes []int
+	for _, cmd := range s.k.Reconcile(s.st, s.health(), simLimits, s.now) {
+		sizes = append(sizes, len(cmd.GetAssignSegments().GetAssignments()))
+	}
+	if len(sizes) != 2 || sizes[0]%unit != 0 || sizes[1] != unit {
+		t.Errorf("got commands of %v assignments, want two with whole units of %d", sizes, unit)
+	}
+}
+
+// A recheck after a health change must not bypass the rebalance delay for replica groups.
+func TestRecheckKeepsReplicaGroups(t *testing.T) {
+	s := newSim(t, 2)
+	s.createTable("t", 2, 2)
+	tab := s.st.TableByName("t")
+	config := append([]byte(`{"instanceAssignmentConfigMap":{"CONSUMING":{"tagPoolConfig":{"tag":"DefaultTenant_REALTIME"},
+		"replicaGroupPartitionConfig":{"replicaGroupBased":true,"numReplicaGroups":2}}},`), tab.ConfigJson[1:]...)
+	s.decide(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: tab.Id, ExpectedVersion: tab.Version, ConfigJson: config}}})
+	s.quiesce(100)
+	before := partsSum(s.st.Table(tab.Id))
+	s.join()
+	s.join()
+	s.step()
+	if partsSum(s.st.Table(tab.Id)) != before {
+		t.Error("the replica groups changed before the delay had passed")
+	}
+	s.quiesce(100)
+	if partsSum(s.st.Table(tab.Id)) == before {
+		t.Error("the replica groups never got the new servers")
+	}
+}
+
+// Jobs that plan from the same state must not all move their segment to the same empty server.
+func TestConcurrentRebalancesShareTheLoad(t *testing.T) {
+	s := newSim(t, 1)
+	for _, name := range "abcdefgh" {
+		s.createTable(string(name), 1, 1)
+	}
+	s.quiesce(100)
+	s.join()
+	s.servers["s2"].breaks = false
+	for tab := range s.st.Tables() {
+		s.decide(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}})
+	}
+	st := s.st // the leader steps all jobs on one snapshot
+	for job := range st.Jobs() {
+		cmds, _ := s.k.Step(st, s.health(), simLimits, s.now, job)
+		for _, cmd := range cmds {
+			s.decide(cmd)
+		}
+	}
+	s.quiesce(400)
+	// A move takes two assignments.
+	if n := s.st.Held(0, "s2").Consuming; n != 4 || s.moves != 2*4 {
+		t.Errorf("the new server has %d of 8 segments after %d moves", n, s.moves/2)
+	}
+}

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -44,21 +44,21 @@ func (c *Collector) AdvanceHorizons(ctx context.Context) error {
 
 // dueHorizon returns a table's next horizon, or nil if no move is due.
 func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
-	to, old := api.DueHorizon(def, now, st), tab.Horizon
+	to, old := clusterstate.DueHorizon(def, now, st.CommitLog()), tab.Horizon
 	if to == nil {
 		return nil, nil
 	}
-	next := api.NextHorizon(old, to, tab.Id, st.Objects())
+	next := clusterstate.NextHorizon(old, to, tab.Id, st.Objects())
 	switch {
 	case next == nil:
 		return nil, nil
-	case old != nil && now.Sub(time.UnixMicro(st.PastCommit(old.Number).Micros)) < min(horizonStep, shortestRetention(def.Temporal())/20):
+	case old != nil && now.Sub(time.UnixMicro(st.CommitLog().PastCommit(old.Number).Micros)) < min(horizonStep, shortestRetention(def.Temporal())/20):
 		return nil, nil
-	case !to.HasValid && keepsPins(old, next) && !st.Changed(tab.Id, old.GetCommit(), to.Commit): // nothing would expire
+	case !to.HasValid && keepsPins(old, next) && !st.CommitLog().Changed(tab, old.GetCommit(), to.Commit): // nothing would expire
 		return nil, nil
 	}
 	return to, nil
@@ -95,7 +95,7 @@ func (c *Collector) SealExpiredHistory(ctx context.Context, st *state.State) err
 			continue
 		}
 		_, seg := tasks.DurablePrefix(st, tab.Id, h.Written)
-		set := st.PastCommit(h.Number).Index
+		set := st.CommitLog().PastCommit(h.Number).Index
 		if seg.GetStatus() == pb.SegmentStatus_SEGMENT_CONSUMING && !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > set }) {
 			_, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: tab.Id}}})
 			errs = append(errs, err)

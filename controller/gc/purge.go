@@ -8,18 +8,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // KindPurge is the kind of jobs that delete rows permanently.
-const KindPurge = api.JobPurge
+const KindPurge = clusterstate.JobPurge
 
 // PurgeParameters holds the parameters of a purge job.
 type PurgeParameters struct {
@@ -51,7 +52,7 @@ func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, keptOut b
 		}
 		return apierr.Conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; pause it until the purge is done", tab.Name, feature)
 	}
-	return c.Cluster.RequireErasure("purges of upsert and dedup tables")
+	return nil
 }
 
 // Erase begins the job of an ERASE that a broker has checked.
@@ -71,7 +72,7 @@ func (c *Collector) Erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Jo
 // BeginPreempting cancels the automatic tasks that hold a job's locks, and then starts the job.
 func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.Cluster.State().Jobs() {
-		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
+		if jobstate.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
 			if err := c.Jobs.SetStatusAll(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
 				return nil, err
 			}
@@ -102,7 +103,7 @@ func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Tabl
 // only running queries need the retired files.
 func isPurging(st *state.State, table uint32) bool {
 	for job := range st.Jobs() {
-		if job.Kind == KindPurge && job.TableId == table && state.JobOpen(job) {
+		if job.Kind == KindPurge && job.TableId == table && jobstate.JobOpen(job) {
 			return true
 		}
 	}
@@ -125,15 +126,15 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		if err != nil {
 			return nil, err
 		}
-		if state.JobOpen(part) {
+		if jobstate.JobOpen(part) {
 			open = fmt.Sprintf("%d of %d subtasks are complete", part.Done, part.Total)
 		} else if part.Status != pb.JobStatus_JOB_DONE {
-			failed = fmt.Sprintf("%s %s: %s", part.Id, strings.ToLower(state.JobStatusName(part.Status)), part.Error)
+			failed = fmt.Sprintf("%s %s: %s", part.Id, strings.ToLower(jobstate.JobStatusName(part.Status)), part.Error)
 		}
 		for i := range units {
 			var found struct {
 				Rows   uint64 `json:"rowsPurged"`
-				Erased uint64 `json:"rows"` // of api.Removed
+				Erased uint64 `json:"rows"` // of clusterstate.Removed
 			}
 			if json.Unmarshal(units[i].Result, &found) == nil {
 				p.Rows += found.Rows + found.Erased
@@ -178,7 +179,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 // purgeTask returns the task that rewrites segs. In upsert and temporal tables rows supersede each
 // other, so a whole partition is one subtask.
 func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) {
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +187,7 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 	switch {
 	case tab.Temporal:
 		kind, plan.Units = schema.TaskErase, []tasks.Subtask{tasks.SingleSubtask(tab.Id, segs, job.Parameters)}
-	case def.Config.Replaces():
+	case def.Model() == schema.ModelUpsert:
 		of := map[uint32][]*pb.Segment{}
 		for _, seg := range segs {
 			of[seg.Partition] = append(of[seg.Partition], seg)
@@ -224,13 +225,13 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 			there, made = seg.FirstSeq < how.Written, seg.EndReason == "task" && seg.Load > job.Number
 		}
 		switch {
-		case !api.Visible(seg) || !there || made || seen[seg.Name]:
+		case !clusterstate.Visible(seg) || !there || made || seen[seg.Name]:
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
 			waits = "segment " + seg.Name + " is being sealed"
 			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			waits = "segment " + seg.Name + " is being uploaded to the deep store"
-		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && api.SeqCount(seg) > 0: // earlier removals must be reported again
+		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && clusterstate.SeqCount(seg) > 0: // earlier removals must be reported again
 			todo = append(todo, seg)
 		}
 	}

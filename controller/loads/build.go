@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
@@ -88,7 +89,7 @@ func (mgr *Manager) BuildAndCommit(ctx context.Context, tab *pb.Table, l *pb.Loa
 // within its tenants. The order is random, to spread concurrent builds.
 func buildServers(instances iter.Seq[*pb.Instance], observed map[string]members.Observation, rules *assign.Rules) (servers []*pb.Instance) {
 	for in := range instances {
-		hosts := slices.ContainsFunc(rules.Classes, func(c assign.Class) bool { return api.HasTag(in, c.Tag) })
+		hosts := slices.ContainsFunc(rules.Classes, func(c assign.Class) bool { return clusterstate.HasTag(in, c.Tag) })
 		if hosts && in.Role == pb.Role_ROLE_SERVER && observed[in.Id].Alive {
 			servers = append(servers, in)
 		}
@@ -103,7 +104,7 @@ func (mgr *Manager) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, l
 		return nil, nil, err
 	}
 	defer os.RemoveAll(load.Dir)
-	load.Load, load.SegmentFormat = strconv.FormatUint(l.Id, 10), api.SegmentFormat(mgr.Cluster.State().Instances())
+	load.Load, load.SegmentFormat = strconv.FormatUint(l.Id, 10), clusterstate.SegmentFormat(mgr.Cluster.State().Instances())
 	rules, err := assign.RulesOf(tab)
 	if err != nil {
 		return nil, nil, err

@@ -6,8 +6,10 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // Segment files are immutable, so DELETE and UPDATE add delete bitmaps (pb.DeadSet) to the
@@ -31,7 +33,7 @@ func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
 	size := 0
 	for _, d := range dead {
 		if size += len(d.Rows); size > maxDeadBytes {
-			return invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
+			return apierr.Invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
 		}
 		seg, err := t.chosenSegment(tab, d)
 		if err != nil {
@@ -48,8 +50,8 @@ func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
 // has been replaced.
 func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error) {
 	seg := s.Segment(d.Segment)
-	if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
-		return nil, conflict("table %q: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
+	if seg == nil || seg.TableId != tab.Id || !clusterstate.Visible(seg) {
+		return nil, apierr.Conflict("table %q: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
 	}
 	return seg, nil
 }
@@ -57,7 +59,7 @@ func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error
 // recordsLateRows reports whether w only deletes rows that came from a stream. SQL never does that.
 // Servers do, for rows of an upsert or dedup table that lost to a row of a deleted segment.
 func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
-	return t.cmd.Version >= withLateRows && len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
+	return t.cmd.Version >= cmdversion.WithLateRows && len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
 		tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) && t.OtherHalf(tab) == nil
 }
 
@@ -91,7 +93,7 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 			if b.Id != d.Segment || b.TimeMicros != t.cmd.TimeMicros {
 				continue
 			}
-			rows, err := api.ParseDead(d.Rows)
+			rows, err := clusterstate.ParseDead(d.Rows)
 			seg := t.segmentAt(tab.Id, b.FirstSeq)
 			if err != nil || seg == nil {
 				break // markDeleted rejects it
@@ -105,8 +107,8 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 
 // segmentAt returns the segment that has a written row, or will have it.
 func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
-	for seg := range s.PartitionSegments(table, api.WritePartition) {
-		if seg.Load == 0 && api.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
+	for seg := range s.PartitionSegments(table, clusterstate.WritePartition) {
+		if seg.Load == 0 && clusterstate.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
 			found = seg
 		}
 	}
@@ -118,9 +120,9 @@ func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
 func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
 	for _, d := range dead {
 		seg := t.writeSegment(tab.Id)
-		rows, err := api.ParseDead(d.rows.Rows)
+		rows, err := clusterstate.ParseDead(d.rows.Rows)
 		if err != nil || seg == nil {
-			return invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
+			return apierr.Invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
 		}
 		t.addDead(seg, roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
 	}
@@ -139,28 +141,28 @@ func (t *tx) markDeletedIn(seg *pb.Segment, d *pb.DeadRows) error {
 // checkLive parses the bitmap in d, and returns a conflict if any of its rows was deleted after
 // d.Version.
 func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
-	rows, err := api.ParseDead(d.Rows)
+	rows, err := clusterstate.ParseDead(d.Rows)
 	switch {
 	case err != nil:
-		return nil, invalid("segment %s: invalid delete bitmap: %v", seg.Name, err)
+		return nil, apierr.Invalid("segment %s: invalid delete bitmap: %v", seg.Name, err)
 	case rows.IsEmpty():
 		return rows, nil
-	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < api.SeqCount(seg):
-	case seg.Partition == api.WritePartition: // the transaction read a replica that was still consuming
-		return nil, conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
+	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < clusterstate.SeqCount(seg):
+	case seg.Partition == clusterstate.WritePartition: // the transaction read a replica that was still consuming
+		return nil, apierr.Conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
 	default:
-		return nil, invalid("segment %s has no row %d", seg.Name, rows.Maximum())
+		return nil, apierr.Invalid("segment %s has no row %d", seg.Name, rows.Maximum())
 	}
 	for _, old := range seg.Dead {
 		if old.Index <= d.Version {
 			continue // already in the transaction's snapshot
 		}
-		gone, err := api.ParseDead(old.Rows)
+		gone, err := clusterstate.ParseDead(old.Rows)
 		if err != nil {
 			return nil, err
 		}
 		if gone.Intersects(rows) {
-			return nil, conflict("segment %s: some of the rows were deleted by a concurrent write", seg.Name)
+			return nil, apierr.Conflict("segment %s: some of the rows were deleted by a concurrent write", seg.Name)
 		}
 	}
 	return rows, nil
@@ -221,7 +223,7 @@ func deadSet(rows *roaring.Bitmap, at *pb.DeadSet) *pb.DeadSet {
 
 // unionOf returns the union of stored bitmaps, which are known to be valid.
 func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
-	out, err := api.UnionOfDead(sets)
+	out, err := clusterstate.UnionOfDead(sets)
 	if err != nil {
 		return roaring.New()
 	}
@@ -235,7 +237,7 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 		return
 	}
 	first := ended.Rows // the row that next begins with
-	if ended.Partition == api.WritePartition {
+	if ended.Partition == clusterstate.WritePartition {
 		first = next.FirstSeq - ended.FirstSeq // accounts for lost rows
 	}
 	var stay, pass []*pb.DeadSet
@@ -253,7 +255,7 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 			stay = append(stay, deadSet(rows, s))
 		}
 		// The next segment of a stream may give the same numbers to other rows, for example after a gap.
-		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && ended.Partition == api.WritePartition {
+		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && ended.Partition == clusterstate.WritePartition {
 			pass = append(pass, deadSet(behind, s))
 		}
 	}
@@ -281,3 +283,20 @@ func withoutDeadRows(c *pb.Change) *pb.Change {
 }
 
 func brokerSegmentEntity(seg *pb.Segment) *pb.Change { return withoutDeadRows(segmentEntity(seg)) }
+
+// checkRowsExist fails if a row was updated or deleted between being read and being locked.
+func (t *tx) checkRowsExist(locks []*pb.Lock) error {
+	for _, l := range locks {
+		if l.Segment == "" {
+			continue
+		}
+		tab := t.Table(l.TableId)
+		if tab == nil {
+			return apierr.NotFound("table with id %d does not exist", l.TableId)
+		}
+		if err := t.checkReadSet(tab, []*pb.DeadRows{{Segment: l.Segment, Rows: l.Rows}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

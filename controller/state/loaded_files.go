@@ -3,8 +3,9 @@ package state
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
 // FileState is the load status of an input file.
@@ -65,7 +66,7 @@ func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment,
 		return nil, false
 	}
 	for seg := range s.TableSegments(tableID) {
-		if from := originsOf(seg); api.Visible(seg) && slices.ContainsFunc(from, func(id uint64) bool { return loads[id] }) {
+		if from := originsOf(seg); clusterstate.Visible(seg) && slices.ContainsFunc(from, func(id uint64) bool { return loads[id] }) {
 			out, mixed = append(out, seg), mixed || len(from) > 1
 		}
 	}
@@ -76,7 +77,7 @@ func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment,
 func (s *State) visibleLoads(tableID uint32) map[uint64]bool {
 	out := map[uint64]bool{}
 	for seg := range s.TableSegments(tableID) {
-		if api.Visible(seg) {
+		if clusterstate.Visible(seg) {
 			for _, id := range originsOf(seg) {
 				out[id] = true
 			}
@@ -92,7 +93,7 @@ func (s *State) checkFiles(l *pb.Load) error {
 	}
 	for _, f := range s.LoadedFiles(l.TableId, l.Files) {
 		if f.State == FileLoaded {
-			return conflict("some of these files were loaded concurrently by load %d while load %d was in progress", f.Load, l.Id)
+			return apierr.Conflict("some of these files were loaded concurrently by load %d while load %d was in progress", f.Load, l.Id)
 		}
 	}
 	return nil

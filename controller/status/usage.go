@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -46,7 +46,7 @@ func (a *Accountant) Run(ctx context.Context) {
 // number of non-empty tables.
 func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables int, err error) {
 	st := a.Cluster.State()
-	from := time.Unix(int64(st.UsageReported(storageSource)), 0)
+	from := time.Unix(int64(st.Usage().Reported(storageSource)), 0)
 	now = now.Truncate(time.Second)
 	if now.Sub(from) > time.Hour { // the cluster was empty or down
 		from = now.Add(-metering.Period)
@@ -57,7 +57,7 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 		if bytes == 0 {
 			continue
 		}
-		def, err := api.DecodeTable(tab)
+		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
 			continue // reported by the health check
 		}
@@ -76,7 +76,7 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 
 // ChargeUpload counts a segment that this controller has put into the deep store.
 func (a *Accountant) ChargeUpload(tab *pb.Table, bytes int64) {
-	if def, err := api.DecodeTable(tab); err == nil {
+	if def, err := clusterstate.DecodeTable(tab); err == nil {
 		a.Meter.Add(def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: uint64(bytes)})
 	}
 }

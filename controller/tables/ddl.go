@@ -9,12 +9,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 // ddlChecker validates DDL commands in sequence, applying each to a private copy of the state.
@@ -112,7 +114,7 @@ func (mgr *Manager) createdTables(cmds []*pb.Command) []*pb.Change {
 func (d *ddlChecker) apply(cmd *pb.Command, user string) error {
 	cmd = proto.Clone(cmd).(*pb.Command)
 	cmd.User, cmd.TimeMicros = user, d.mgr.Now().UnixMicro()
-	state.SetVersion(cmd, state.CommandVersion)
+	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := d.st.ApplyPart(d.st.Index+1, cmd)
 	d.st, d.changes = next, append(d.changes, res.Changes...)
 	return res.Err()
@@ -128,7 +130,7 @@ func (d *ddlChecker) check(ctx context.Context, cmd *pb.Command) (*pb.Command, e
 	case *pb.Command_DeleteTable, *pb.Command_DeleteSchema, *pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutUser:
 		return cmd, nil
 	}
-	return nil, apierr.Invalid("command %s is not a DDL command", state.Kind(cmd))
+	return nil, apierr.Invalid("command %s is not a DDL command", cmdversion.Kind(cmd))
 }
 
 func (d *ddlChecker) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, error) {
@@ -170,7 +172,7 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 	if len(c.ConfigJson) > 0 {
 		configJSON = c.ConfigJson
 	}
-	def, err := d.mgr.ParseWithSecrets(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -199,15 +201,15 @@ func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definitio
 
 // rename changes the table name in the schema and the config.
 func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) (*pb.Command, error) {
-	schemaJSON, err := schema.RenameSchema(tab.SchemaJson, c.Name)
+	schemaJSON, err := pinotconf.RenameSchema(tab.SchemaJson, c.Name)
 	if err != nil {
 		return nil, err
 	}
-	configJSON, err := schema.RenameTable(tab.ConfigJson, c.Name)
+	configJSON, err := pinotconf.RenameTable(tab.ConfigJson, c.Name)
 	if err != nil {
 		return nil, err
 	}
-	def, err := d.mgr.ParseWithSecrets(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +247,7 @@ func RedactChange(change *pb.Change) *pb.Change {
 		}}}
 	}
 	tab := change.GetTable()
-	shown := api.WithoutSecrets(tab)
+	shown := clusterstate.WithoutSecrets(tab)
 	if shown == tab {
 		return change
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
@@ -100,12 +101,6 @@ func (mgr *Manager) CheckLogicalOwner(ctx context.Context, t *LogicalTable) erro
 // DefineLogical returns the command that creates a logical table with the columns of s, or replaces
 // old.
 func (mgr *Manager) DefineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *LogicalTable) (*pb.Command, error) {
-	knows := func(in *pb.Instance) bool { // older brokers ignore type suffixes in views
-		return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithErasure
-	}
-	if err := mgr.Cluster.RequireSupport("logical tables", knows); err != nil {
-		return nil, err
-	}
 	next := &pb.SQLObject{Kind: kindView, Name: config.Name, Owner: auth.User(ctx)}
 	put := &pb.PutObject{Object: next}
 	cmd := &pb.Command{Body: &pb.Command_PutObject{PutObject: put}}
@@ -186,13 +181,13 @@ func (u *tableUnion) resolve(name string) {
 		u.fail("table %q does not exist", name)
 		return
 	}
-	def, err := api.DecodeTable(tab)
+	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		u.errs = append(u.errs, err)
 		return
 	}
-	if want := u.view.Config.BrokerTenant; want != "" && want != api.BrokerTenant(tab) {
-		u.fail("brokerTenant: %s is served by broker tenant %s, not %s", name, api.BrokerTenant(tab), want)
+	if want := u.view.Config.BrokerTenant; want != "" && want != clusterstate.BrokerTenant(tab) {
+		u.fail("brokerTenant: %s is served by broker tenant %s, not %s", name, clusterstate.BrokerTenant(tab), want)
 	}
 	for _, f := range u.schema.Fields {
 		if at := def.Schema.Index(f.Name); at < 0 {
@@ -277,8 +272,8 @@ func inOldOrder(s *schema.Schema, old *LogicalTable) (*schema.Schema, error) {
 	return out, nil
 }
 
-// checkNotInLogical rejects deleting a table that a logical table uses.
-func checkNotInLogical(st *state.State, name, typ string) error {
+// CheckNotInLogical rejects deleting a table that a logical table uses.
+func CheckNotInLogical(st *state.State, name, typ string) error {
 	for _, t := range LogicalTables(st) {
 		for _, tab := range st.TablesNamed(name) {
 			if _, has := t.Config.Tables[lookup.TypedName(tab)]; has && (typ == "" || typ == tab.Type) {

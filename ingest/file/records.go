@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 )
 
 // Content supplies the bytes of a file to Records.
@@ -37,7 +38,7 @@ func Records(ctx context.Context, in Input, content Content, opt Options, each E
 	opt.content = contentBlob{content}
 	format, ok := formatOf(in.Path, opt)
 	if !ok {
-		return fmt.Errorf("%w: cannot infer the format from the file name", ErrUnsupported)
+		return fmt.Errorf("%w: cannot infer the format from the file name", fileerr.ErrUnsupported)
 	}
 	in.Format = format
 	return readRecords(ctx, in, opt, each)
@@ -54,7 +55,7 @@ func readRecords(ctx context.Context, in Input, opt Options, each EachRecord) er
 	case Parquet:
 		return parquetRecords(ctx, in, opt, each)
 	}
-	return fmt.Errorf("%w: Pinot segments as stream input", ErrUnsupported)
+	return fmt.Errorf("%w: Pinot segments as stream input", fileerr.ErrUnsupported)
 }
 
 func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
@@ -132,7 +133,7 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 	info, cell := &ingest.FileInfo{Row: &ingest.ValueType{}, Partitions: in.Partitions}, &ingest.ValueType{Kind: ingest.CellValue}
 	for i, name := range names {
 		info.Row.Fields = append(info.Row.Fields, ingest.FieldType{Name: name, Type: cell})
-		keys[i] = append(decode.AppendQuoted(comma(nil, i > 0), []byte(name)), ':')
+		keys[i] = append(decode.AppendQuoted(decode.AppendComma(nil, i > 0), []byte(name)), ':')
 	}
 	var record []byte
 	for {
@@ -142,7 +143,11 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 		}
 		var fault string
 		if record, fault = r.appendObject(record[:0], keys); fault != "" {
-			record = bytes.Join(r.cells, []byte{r.delim})
+			record = record[:0]
+			for _, f := range r.Fields {
+				record = append(append(record, f.Text...), r.Delimiter)
+			}
+			record = record[:len(record)-1]
 		}
 		if err := each(ingest.Record{Value: record, RejectReason: fault, File: info}); err != nil {
 			return err
@@ -152,13 +157,14 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 
 // appendObject appends the current record as a JSON object.
 func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault string) {
-	if r.trim(len(keys)); len(r.cells) != len(keys) {
-		return dst, fmt.Sprintf("found %d fields, but the header has %d", len(r.cells), len(keys))
+	if r.trim(len(keys)); len(r.Fields) != len(keys) {
+		return dst, fmt.Sprintf("found %d fields, but the header has %d", len(r.Fields), len(keys))
 	}
 	dst = append(dst, '{')
-	for i, cell := range r.cells {
+	for i, f := range r.Fields {
+		cell := f.Text
 		switch dst = append(dst, keys[i]...); {
-		case !r.quoted[i] && r.opt.null(cell):
+		case !f.Quoted && r.opt.null(cell):
 			dst = append(dst, "null"...)
 		case !ascii(cell) && !utf8.Valid(cell):
 			return dst, "text is not valid UTF-8"
@@ -188,7 +194,7 @@ func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) (e
 		}
 		for ; r.left > 0; r.left-- {
 			if record, err = r.block.AppendJSON(record[:0], r.root, 0); err != nil {
-				return corrupt(err)
+				return fileerr.Corrupt(err)
 			}
 			if err := each(ingest.Record{Value: record, RejectReason: r.block.TakeInvalid(), File: info}); err != nil {
 				return err

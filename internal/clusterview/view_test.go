@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -283,7 +284,7 @@ func TestChangedSegments(t *testing.T) {
 func TestTablesOfOtherBrokers(t *testing.T) {
 	hidden := func(tenant string) *pb.Change {
 		tab := &pb.Table{Id: 1, Name: "t", Type: "REALTIME", ConfigJson: fmt.Appendf(nil, `{"tenants":{"broker":%q}}`, tenant)}
-		return &pb.Change{Hidden: true, Entity: &pb.Change_Table{Table: api.TableStub(tab)}}
+		return &pb.Change{Hidden: true, Entity: &pb.Change_Table{Table: clusterstate.TableStub(tab)}}
 	}
 	synctest.Test(t, func(t *testing.T) {
 		v, s := follow(t, func(v *View) { v.WantServedTables(&pb.Instance{Id: "Broker_1"}) },
@@ -294,7 +295,7 @@ func TestTablesOfOtherBrokers(t *testing.T) {
 			t.Errorf("the watches told that these tables are known: %v", s.tables)
 		}
 		st := v.State()
-		if tab := st.Elsewhere[1]; tab == nil || api.BrokerTenant(tab) != "x" || st.Tables[1].Def != nil {
+		if tab := st.Elsewhere[1]; tab == nil || clusterstate.BrokerTenant(tab) != "x" || st.Tables[1].Def != nil {
 			t.Errorf("elsewhere %v, here %+v", tab, st.Tables[1])
 		}
 		st = st.apply(step(8, hidden("x"), segmentChange(1, "s2", 2, false), tableChange(1, "t", false)))
@@ -302,4 +303,15 @@ func TestTablesOfOtherBrokers(t *testing.T) {
 			t.Errorf("elsewhere %v, here %+v", st.Elsewhere[1], st.Tables[1])
 		}
 	})
+}
+
+// A recreated stream reuses offsets, so gaps of different generations can start at the same one.
+func TestGapDeletionMatchesGeneration(t *testing.T) {
+	gap := func(generation uint32, deleted bool) *pb.Change {
+		return &pb.Change{Deleted: deleted, Entity: &pb.Change_Gap{Gap: &pb.Gap{TableId: 1, Generation: generation, FromOffset: []byte("a")}}}
+	}
+	st := newState().apply(step(1, gap(0, false), gap(1, false), gap(1, true)))
+	if len(st.Gaps) != 1 || st.Gaps[0].Generation != 0 {
+		t.Errorf("got gaps %v, want that of generation 0", st.Gaps)
+	}
 }

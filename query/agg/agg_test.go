@@ -13,6 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
+	"github.com/alluviumdb/alluvium/query/agg/internal/aggtest"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -37,7 +39,7 @@ func withParams(t testing.TB, s *Spec, params ...column.Value) *Spec {
 	return s
 }
 
-var testParams = map[ID][]column.Value{
+var testParams = map[accum.ID][]column.Value{
 	idPercentileCont: {column.FloatValue(schema.Float64, 0.3)},
 	idPercentileDisc: {column.FloatValue(schema.Float64, 0.7)},
 	idHistogram: {
@@ -272,10 +274,7 @@ func TestValidate(t *testing.T) {
 
 // allSpecs are aggregations of every accumulator and argument kind.
 func allSpecs(t testing.TB) []*Spec {
-	types := []schema.Type{
-		schema.Bool, schema.Int16, schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Text, schema.Interval,
-		schema.Numeric, {ID: schema.TypeNumeric, Precision: 12, Scale: 3}, schema.Timestamp, schema.Int32.AsList(), schema.UUID,
-	}
+	types := aggtest.Types
 	out := []*Spec{resolve(t, "count", false, fn.Postgres), resolve(t, "string_agg", false, fn.Postgres, schema.Text, schema.Text),
 		resolve(t, "string_agg", true, fn.Postgres, schema.Text, schema.Text)}
 	for _, typ := range append(types, schema.Text) {
@@ -306,42 +305,9 @@ func allSpecs(t testing.TB) []*Spec {
 	return out
 }
 
-// randomVector returns n values of a type with some NULLs; floats are such
-// that sums are exact in any order.
-func randomVector(r *rand.Rand, t schema.Type, n int) *column.Vector {
-	v := column.New(t, n)
-	nulls := r.IntN(3) == 0
-	for range n {
-		x := column.Value{Type: t, Null: nulls && r.IntN(4) == 0}
-		k := r.IntN(9)
-		x.I, x.F = int64(k), float64(k)/4
-		switch t.Kind() {
-		case schema.KindBool:
-			x.I &= 1
-		case schema.KindInt64:
-			if t.ID != schema.TypeNumeric {
-				x.I = int64(k) << 60
-			}
-		case schema.KindBytes:
-			x.B = []byte(strings.Repeat("x", k))
-		case schema.KindDecimal:
-			x.D = column.DecimalFromInt64(int64(k*10), uint8(k%3))
-		case schema.KindInterval:
-			x.Iv = column.Interval{Days: int32(k), Micros: int64(k)}
-		case schema.KindList:
-			x.List = column.New(t.Elem(), 0)
-			for i := range k % 3 {
-				x.List.Append(column.IntValue(t.Elem(), int64(i)))
-			}
-		}
-		v.Append(x)
-	}
-	return v
-}
-
 // results returns the results of groups 0..n-1; the elements of arrays and of
 // concatenations are in no order when rows were merged, so they are sorted.
-func results(t *testing.T, s *Spec, acc Accumulator, n int) []string {
+func results(t *testing.T, s *Spec, acc accum.Accumulator, n int) []string {
 	t.Helper()
 	out := column.New(s.ResultType(), n)
 	if err := acc.Final(0, n, out); err != nil {
@@ -370,7 +336,7 @@ func TestSplitEqualsWhole(t *testing.T) {
 		for range 3 {
 			var args []*column.Vector
 			for _, typ := range s.Args {
-				args = append(args, randomVector(r, typ, n))
+				args = append(args, aggtest.RandomVector(r, typ, n))
 			}
 			gids := make([]uint32, n)
 			for i := range gids {
@@ -378,7 +344,7 @@ func TestSplitEqualsWhole(t *testing.T) {
 			}
 			part := s.New()
 			part.Grow(groups)
-			for _, acc := range []Accumulator{whole, part} {
+			for _, acc := range []accum.Accumulator{whole, part} {
 				if err := acc.Update(gids, n, args); err != nil {
 					t.Fatal(err)
 				}
@@ -388,7 +354,7 @@ func TestSplitEqualsWhole(t *testing.T) {
 			checkSingle(t, s, gids, args)
 		}
 		want := results(t, s, whole, groups)
-		for i, acc := range []Accumulator{split, absorbed} {
+		for i, acc := range []accum.Accumulator{split, absorbed} {
 			if got := results(t, s, acc, groups); !near(got, want, s.FloatSum()) && !ranksDiffer(s) {
 				t.Fatalf("%s%v distinct=%v way %d: got %v, want %v", s.Name, s.Args, s.Distinct, i, got, want)
 			}
@@ -417,7 +383,7 @@ func near(got, want []string, floats bool) bool {
 	return true
 }
 
-func mergeInto(t *testing.T, s *Spec, dst, src Accumulator, groups int) {
+func mergeInto(t *testing.T, s *Spec, dst, src accum.Accumulator, groups int) {
 	t.Helper()
 	var states []*column.Vector
 	for _, typ := range s.StateTypes() {
@@ -440,9 +406,9 @@ func mergeInto(t *testing.T, s *Spec, dst, src Accumulator, groups int) {
 	}
 }
 
-func absorbInto(t *testing.T, s *Spec, dst, src Accumulator, groups int) {
+func absorbInto(t *testing.T, s *Spec, dst, src accum.Accumulator, groups int) {
 	t.Helper()
-	a, ok := dst.(Absorber)
+	a, ok := dst.(accum.Absorber)
 	if !ok {
 		mergeInto(t, s, dst, src, groups)
 		return
@@ -476,7 +442,7 @@ func TestConstArguments(t *testing.T) {
 		var args, flat []*column.Vector
 		r := rand.New(rand.NewPCG(3, 4))
 		for _, typ := range s.Args {
-			x := randomVector(r, typ, 1).Value(0)
+			x := aggtest.RandomVector(r, typ, 1).Value(0)
 			c := column.NewConst(x, 10)
 			args, flat = append(args, c), append(flat, c.Flatten())
 		}
@@ -527,7 +493,7 @@ func TestCorruptStates(t *testing.T) {
 		t.Helper()
 		acc := s.New()
 		acc.Grow(1)
-		if err := acc.Merge([]uint32{0}, 1, states); !errors.Is(err, ErrCorruptState) {
+		if err := acc.Merge([]uint32{0}, 1, states); !errors.Is(err, accum.ErrCorruptState) {
 			t.Errorf("%s%v: %v", s.Name, s.Args, err)
 		}
 	}
@@ -558,7 +524,7 @@ func FuzzMergeDistinct(f *testing.F) {
 		state := column.New(schema.Bytea, 1)
 		state.AppendBytes(b)
 		if err := acc.Merge([]uint32{0}, 1, []*column.Vector{state}); err != nil {
-			if !errors.Is(err, ErrCorruptState) {
+			if !errors.Is(err, accum.ErrCorruptState) {
 				t.Fatal(err)
 			}
 			return
@@ -580,7 +546,7 @@ func TestUpdateDoesNotAllocate(t *testing.T) {
 		s := resolve(t, name, false, fn.Postgres, typ)
 		acc := s.New()
 		acc.Grow(16)
-		args := []*column.Vector{randomVector(r, typ, 1000)}
+		args := []*column.Vector{aggtest.RandomVector(r, typ, 1000)}
 		for _, groups := range [][]uint32{nil, gids} {
 			if n := testing.AllocsPerRun(20, func() { _ = acc.Update(groups, 1000, args) }); n > 0 && !testutil.RaceEnabled {
 				t.Errorf("%s(%s) allocates %v times", name, typ, n)

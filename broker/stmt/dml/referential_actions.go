@@ -110,11 +110,7 @@ func (f *freedKeys) addNew(t *schema.Table, rows *column.Batch) {
 // nextOf returns the new values of the given old keys.
 func (f *freedKeys) nextOf(i int, values *constraint.KeyRows) (out []*column.Vector) {
 	for _, v := range f.next[i].Cols {
-		next := column.New(v.Type, 0)
-		for _, row := range values.First {
-			next.AppendFrom(v, row)
-		}
-		out = append(out, next)
+		out = append(out, v.Gather(values.First))
 	}
 	return out
 }
@@ -261,15 +257,15 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 		set = append(set, sql.As(to, c))
 	}
 	query := sql.Select{From: sql.From(stmt.VirtualRef(v.Name)), Where: where}.Node()
-	x := &updatePlan{verb: "UPDATE", extra: v, except: deleted}
+	x, verb := &updatePlan{extra: v, except: deleted}, "UPDATE"
 	if action == cascade && next == nil {
-		x.verb, set = "DELETE", nil
+		verb, set = "DELETE", nil
 	}
 	old := r.Runner
 	defer func() { r.Runner = old }()
 	r.Runner = env.OpenRunnerAt(r, false, "", nil) // the query's snapshot must be newer than the row counts
 	own := &stmt.Prepared{Parsed: syntax.Unguarded(b.Statement(query)), CatalogVersion: env.Txn.CatalogVersion()}
-	if err := x.prepare(r.Ctx, env, own, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil); err != nil {
+	if err := x.prepare(r.Ctx, env, own, updateClauses{verb, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil}); err != nil {
 		return err
 	}
 	err = x.once(env, r, nil)

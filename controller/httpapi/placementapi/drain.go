@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
@@ -16,7 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
 
 // DrainPreview describes a server's segments and the effect of losing or draining the server.
@@ -46,14 +48,14 @@ func (h *Handlers) previewDrain(r *http.Request) (any, error) {
 	elsewhere := func(id string) bool { return id != in.Id && observed[id].Alive }
 	for seg := range st.SegmentsOf(in.Id) {
 		out.Segments, out.Bytes = out.Segments+1, out.Bytes+seg.Bytes
-		if !api.Visible(seg) || slices.ContainsFunc(seg.Replicas, elsewhere) {
+		if !clusterstate.Visible(seg) || slices.ContainsFunc(seg.Replicas, elsewhere) {
 			continue
 		}
 		out.Alone++
 		out.AloneIn = append(out.AloneIn, st.Table(seg.TableId).GetName())
 		switch {
 		case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
-		case seg.Partition == api.WritePartition:
+		case seg.Partition == clusterstate.WritePartition:
 			out.Written++
 		default:
 			out.FromStream++
@@ -92,7 +94,7 @@ func (h *Handlers) drainInstance(r *http.Request) (any, error) {
 		{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(in.Id, httpapi.Requester(r))}}},
 	}}}})
 	j := h.lastDrain(in.Id)
-	if err == nil || errors.Is(err, api.ErrConflict) && state.JobOpen(j) { // a concurrent request won
+	if err == nil || errors.Is(err, api.ErrConflict) && jobstate.JobOpen(j) { // a concurrent request won
 		return httpapi.JobInfoOf(j), nil
 	}
 	return nil, err
@@ -100,7 +102,7 @@ func (h *Handlers) drainInstance(r *http.Request) (any, error) {
 
 // drainOf returns the open job that drains a server, nil if there is none.
 func (h *Handlers) drainOf(id string) *pb.Job {
-	if j := h.lastDrain(id); state.JobOpen(j) {
+	if j := h.lastDrain(id); jobstate.JobOpen(j) {
 		return j
 	}
 	return nil
@@ -122,7 +124,7 @@ func (h *Handlers) drainObstacles(ctx context.Context, id string) []string {
 	cluster := h.Placement.Survey(ctx, st)
 	var out []string
 	for tab := range st.Tables() {
-		if st.Held(tab.Id, id) == (state.Held{}) {
+		if st.Held(tab.Id, id) == (segindex.Held{}) {
 			continue
 		}
 		rules, err := assign.RulesOf(tab)

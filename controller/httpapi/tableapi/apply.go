@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -339,13 +340,17 @@ func (p *applyPlan) setting(name string, doc rest.ApplyDocument) {
 }
 
 // prune plans the deletion of objects that no document defines. Only the kinds that appear in the
-// documents are pruned, so a directory of settings deletes no tables.
-func (p *applyPlan) prune(d *documentSet) {
+// documents are pruned, so a directory of settings deletes no tables. Documents cannot define
+// logical tables, so their schemas stay, and pruning one of their physical tables is an error.
+func (p *applyPlan) prune(d *documentSet) error {
 	st := p.h.Cluster.State()
 	if d.any.tables {
 		for tab := range st.Tables() {
 			if _, kept := d.tables[lookup.TypedName(tab)]; kept {
 				continue
+			}
+			if err := tables.CheckNotInLogical(st, tab.Name, tab.Type); err != nil {
+				return err
 			}
 			drop := &pb.DeleteTable{Name: tab.Name}
 			if st.OtherHalf(tab) != nil {
@@ -357,10 +362,10 @@ func (p *applyPlan) prune(d *documentSet) {
 		}
 	}
 	if d.any.schemas {
-		tables := d.tableNames()
+		names := d.tableNames()
 		for s := range st.Schemas() {
 			_, kept := d.schemas[s.Name]
-			if kept || slices.Contains(tables, s.Name) || !d.any.tables && st.TableByName(s.Name) != nil {
+			if kept || slices.Contains(names, s.Name) || !d.any.tables && st.TableByName(s.Name) != nil || tables.FindLogical(st, s.Name) != nil {
 				continue
 			}
 			p.add(rest.AppliedThing{Kind: "schema", Name: s.Name, Action: applyDelete},
@@ -369,12 +374,13 @@ func (p *applyPlan) prune(d *documentSet) {
 	}
 	if d.any.settings {
 		for name, value := range st.Settings() {
-			if _, kept := d.settings[name]; !kept && !api.InternalSetting(name) {
+			if _, kept := d.settings[name]; !kept && !clusterstate.InternalSetting(name) {
 				p.add(rest.AppliedThing{Kind: "setting", Name: name, Action: applyDelete, Differences: []rest.Difference{{Path: name, From: jsondoc.Encode(value)}}},
 					&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Deleted: true}}})
 			}
 		}
 	}
+	return nil
 }
 
 // commit applies the plan atomically, and then the role changes in a second log entry.
@@ -408,7 +414,9 @@ func (h *Handlers) postApply(r *http.Request) (any, error) {
 		return nil, api.Errorf(http.StatusBadRequest, "nothing was changed: %s", apierr.OneLine(err))
 	}
 	if flags[1] {
-		p.prune(d)
+		if err := p.prune(d); err != nil {
+			return nil, err
+		}
 	}
 	if !flags[0] {
 		if err := p.commit(r.Context()); err != nil {

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/authz"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
@@ -34,7 +34,7 @@ type jobList struct {
 
 // seesJobValues reports whether the caller may see the parameters and errors of a job.
 func (h *Handlers) seesJobValues(r *http.Request, j *pb.Job) bool {
-	if !api.JobQuotesValues(j.Kind) || auth.IsAdmin(r.Context()) {
+	if !clusterstate.JobQuotesValues(j.Kind) || auth.IsAdmin(r.Context()) {
 		return true
 	}
 	table, ok := authz.TableObject(h.Cluster.State(), h.Cluster.State().Table(j.TableId).GetName())
@@ -64,7 +64,7 @@ func (h *Handlers) listJobs(r *http.Request) (any, error) {
 	out := []rest.JobInfo{}
 	for j := range h.Cluster.State().Jobs() {
 		if table != 0 && j.TableId != table || q.Get("kind") != "" && q.Get("kind") != j.Kind ||
-			q.Get("status") != "" && !strings.EqualFold(q.Get("status"), state.JobStatusName(j.Status)) {
+			q.Get("status") != "" && !strings.EqualFold(q.Get("status"), jobstate.JobStatusName(j.Status)) {
 			continue
 		}
 		out = append(out, h.redactedJob(r, j))

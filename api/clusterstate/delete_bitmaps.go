@@ -1,0 +1,45 @@
+package clusterstate
+
+import (
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// DeadIndex returns the log index of the last delete in seg, or 0.
+func DeadIndex(seg *pb.Segment) uint64 {
+	if n := len(seg.GetDead()); n > 0 {
+		return seg.Dead[n-1].Index
+	}
+	return 0
+}
+
+// DeadRows returns the number of deleted rows in seg.
+func DeadRows(seg *pb.Segment) (n uint64) {
+	for _, d := range seg.GetDead() {
+		n += d.Count
+	}
+	return n
+}
+
+// ParseDead decodes and validates an untrusted delete bitmap.
+func ParseDead(raw []byte) (*roaring.Bitmap, error) {
+	rows := roaring.New()
+	if err := rows.UnmarshalBinary(raw); err != nil {
+		return nil, err
+	}
+	return rows, rows.Validate()
+}
+
+// UnionOfDead returns the rows of all sets.
+func UnionOfDead(sets []*pb.DeadSet) (*roaring.Bitmap, error) {
+	out := roaring.New()
+	for _, s := range sets {
+		rows, err := ParseDead(s.Rows)
+		if err != nil {
+			return nil, err
+		}
+		out.Or(rows)
+	}
+	return out, nil
+}

@@ -1,0 +1,219 @@
+package clusterstate
+
+import (
+	"encoding/json"
+	"iter"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// A temporal table's horizon is the oldest commit and valid time that it retains. Tags and legal
+// holds pin older ranges that were still retained when the horizon moved. The stored horizon alone
+// determines what is readable and what may be removed; RETAIN only determines when it advances.
+
+// SQL object kinds that pin the history of temporal tables.
+const (
+	KindTag  = "tag"
+	KindHold = "hold"
+)
+
+// CodeHistoryExpired is the Error.Code for a commit before a temporal table's horizon.
+const CodeHistoryExpired = http.StatusGone
+
+// Tag is the definition of an object of KindTag: a name for a state of temporal tables.
+type Tag struct {
+	Commit uint64 `json:"commit"`
+	Valid  string `json:"valid,omitempty"` // valid time, "" for all
+	Table  uint32 `json:"table,omitempty"` // 0 for all tables
+	Note   string `json:"note,omitempty"`
+}
+
+// Hold defines a legal hold, which protects rows of a temporal table from expiry and erasure.
+type Hold struct {
+	Table uint32 `json:"table"`
+	// Where is a predicate on the keys, using the column names as of commit Made. "" matches all
+	// keys.
+	Where string `json:"where,omitempty"`
+	Made  uint64 `json:"made"`
+	// From and To are the inclusive range of protected commits. To is 0 for no end.
+	From uint64 `json:"from"`
+	To   uint64 `json:"to,omitempty"`
+	// ValidFrom and ValidTo bound the protected valid time, in days or microseconds; nil is
+	// unbounded. Valid is the range for display.
+	ValidFrom *int64 `json:"validFrom,omitempty"`
+	ValidTo   *int64 `json:"validTo,omitempty"`
+	Valid     string `json:"valid,omitempty"`
+	Reason    string `json:"reason"`
+}
+
+// ParseTagOrHold decodes a tag or legal hold. Both results are nil for other or malformed objects.
+func ParseTagOrHold(o *pb.SQLObject) (*Tag, *Hold) {
+	if o.GetKind() != KindTag && o.GetKind() != KindHold {
+		return nil, nil
+	}
+	var d struct {
+		Tag  *Tag  `json:"tag"`
+		Hold *Hold `json:"hold"`
+	}
+	if json.Unmarshal(o.Definition, &d) != nil {
+		return nil, nil
+	}
+	return d.Tag, d.Hold
+}
+
+// CommitTimes maps between commit numbers and timestamps.
+type CommitTimes interface {
+	// CommitAt returns the latest commit up to a time in µs, 0 for none.
+	CommitAt(micros int64) uint64
+	// CommitMicros returns the time of a commit, 0 for none.
+	CommitMicros(commit uint64) int64
+}
+
+// maxCommitGap caps how much a period without commits counts toward retention. A clock that jumps
+// years ahead therefore expires history at most this much too early.
+const maxCommitGap = 92 * 24 * time.Hour
+
+// DueHorizon returns the horizon that RETAIN requires at now, or nil if the table retains
+// everything.
+func DueHorizon(t *schema.Table, now time.Time, past CommitTimes) *pb.Horizon {
+	x := t.Temporal()
+	if x == nil || x.RetainSystem.Forever() && x.RetainValid.Forever() {
+		return nil
+	}
+	h := &pb.Horizon{}
+	if !x.RetainSystem.Forever() {
+		h.Commit = past.CommitAt(retainedSince(x.RetainSystem, now, past).UnixMicro())
+	}
+	if !x.RetainValid.Forever() {
+		at := retainedSince(x.RetainValid, now, past).UTC()
+		h.HasValid, h.Valid = true, at.UnixMicro()
+		if t.ValidType().ID == schema.TypeDate {
+			h.Valid = int64(math.Floor(float64(at.Unix()) / 86_400))
+		}
+	}
+	return h
+}
+
+// retainedSince returns the start of the period p that ends now, counting each gap between commits
+// as at most maxCommitGap.
+func retainedSince(p schema.Period, now time.Time, past CommitTimes) time.Time {
+	for end := now.UnixMicro(); ; {
+		// Between commit n and end, only the gap directly after n can exceed maxCommitGap.
+		n := past.CommitAt(end - maxCommitGap.Microseconds())
+		at, next := past.CommitMicros(n), past.CommitMicros(n+1)
+		if n == 0 {
+			return p.Before(now)
+		}
+		if next == 0 || next > end {
+			next = end
+		}
+		if silence := time.Duration(next-at) * time.Microsecond; silence > maxCommitGap {
+			now = now.Add(maxCommitGap - silence)
+		}
+		if since := p.Before(now); at <= since.UnixMicro() {
+			return since
+		}
+		end = at
+	}
+}
+
+// NextHorizon advances old to the horizon to, or returns nil if nothing changes. It never moves
+// backward, and pins the still-retained ranges that tags and legal holds name.
+func NextHorizon(old, to *pb.Horizon, table uint32, objects iter.Seq[*pb.SQLObject]) *pb.Horizon {
+	next := &pb.Horizon{Commit: max(old.GetCommit(), to.GetCommit()), HasValid: old.GetHasValid() || to.GetHasValid(), Valid: old.GetValid()}
+	if to.GetHasValid() && (!old.GetHasValid() || to.Valid > old.Valid) {
+		next.Valid = to.Valid
+	}
+	known := append(slices.Clone(old.GetPins()), &pb.Pin{From: old.GetCommit(), To: math.MaxUint64, HasValid: old.GetHasValid(), Valid: old.GetValid()})
+	for o := range objects {
+		want := pinOf(o, table)
+		if want == nil {
+			continue
+		}
+		for _, k := range known {
+			if k.Hold != 0 && k.Hold != want.Hold {
+				continue
+			}
+			p := &pb.Pin{From: max(want.From, k.From), To: min(want.To, k.To), HasValid: k.HasValid, Valid: k.Valid, Hold: want.Hold}
+			if p.From <= p.To && !covered(next, p) {
+				next.Pins = append(next.Pins, p)
+			}
+		}
+	}
+	if next.Commit == old.GetCommit() && next.HasValid == old.GetHasValid() && next.Valid == old.GetValid() && slices.EqualFunc(next.Pins, old.GetPins(), samePin) {
+		return nil
+	}
+	return next
+}
+
+// pinOf returns the range of a table's commits that o pins, or nil.
+func pinOf(o *pb.SQLObject, table uint32) *pb.Pin {
+	tag, hold := ParseTagOrHold(o)
+	switch {
+	case tag != nil && (tag.Table == 0 || tag.Table == table):
+		return &pb.Pin{From: tag.Commit, To: tag.Commit}
+	case hold != nil && hold.Table == table:
+		p := &pb.Pin{From: hold.From, To: hold.To}
+		if p.To == 0 {
+			p.To = math.MaxUint64
+		}
+		if hold.Where != "" || hold.ValidFrom != nil || hold.ValidTo != nil {
+			p.Hold = o.Id
+		}
+		return p
+	}
+	return nil
+}
+
+// covered reports whether h already retains p.
+func covered(h *pb.Horizon, p *pb.Pin) bool {
+	reaches := func(hasValid bool, valid int64) bool { return !hasValid || p.HasValid && valid <= p.Valid }
+	if p.From >= h.Commit && reaches(h.HasValid, h.Valid) {
+		return true
+	}
+	return slices.ContainsFunc(h.Pins, func(o *pb.Pin) bool {
+		return (o.Hold == 0 || o.Hold == p.Hold) && o.From <= p.From && p.To <= o.To && reaches(o.HasValid, o.Valid)
+	})
+}
+
+func samePin(a, b *pb.Pin) bool {
+	return a.From == b.From && a.To == b.To && a.HasValid == b.HasValid && a.Valid == b.Valid && a.Hold == b.Hold
+}
+
+// Retains reports whether a commit is readable under h, and the earliest retained valid time, which
+// is math.MinInt64 if unbounded.
+func Retains(h *pb.Horizon, commit uint64) (valid int64, ok bool) {
+	valid = math.MaxInt64
+	note := func(hasValid bool, from int64) {
+		if ok = true; !hasValid {
+			from = math.MinInt64
+		}
+		valid = min(valid, from)
+	}
+	if commit >= h.GetCommit() {
+		note(h.GetHasValid(), h.GetValid())
+	}
+	for _, p := range h.GetPins() {
+		if p.Hold == 0 && p.From <= commit && commit <= p.To {
+			note(p.HasValid, p.Valid)
+		}
+	}
+	return valid, ok
+}
+
+// Removed is a task's report on the rows that it physically removed from a temporal table. Digest
+// covers the removed rows, and Rest the remaining rows of their blocks.
+type Removed struct {
+	Rows   uint64 `json:"rows"`
+	Digest []byte `json:"digest"`
+	Rest   []byte `json:"rest"`
+	// End is one past the last sequence number examined.
+	End uint64 `json:"end"`
+	// Holds lists the IDs of the legal holds against which an erasure was checked.
+	Holds []uint32 `json:"holds,omitempty"`
+}

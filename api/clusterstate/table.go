@@ -1,0 +1,207 @@
+package clusterstate
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+	"github.com/alluviumdb/alluvium/internal/security/redact"
+)
+
+// DecodeTable parses a table of the cluster state: schema and config from
+// their documents, with the table's id, versions and column ids filled in.
+func DecodeTable(t *pb.Table) (*schema.Table, error) {
+	return DecodeTableAt(t, t.GetSchemaVersion())
+}
+
+// DecodeTableAt is DecodeTable with the schema as it was at an older version,
+// which a segment names as its schema_version. A replica that reads the range
+// of a segment again must decode with that schema to get the same rows.
+func DecodeTableAt(t *pb.Table, version uint32) (*schema.Table, error) {
+	return decodeTable(t, version, false)
+}
+
+// DecodeTableAsOf is DecodeTableAt with the column names of that version, for time travel queries.
+func DecodeTableAsOf(t *pb.Table, version uint32) (*schema.Table, error) {
+	return decodeTable(t, version, true)
+}
+
+func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) {
+	doc := schemaAt(t, version)
+	if doc == nil {
+		return nil, fmt.Errorf("table %q has no schema version %d", t.GetName(), version)
+	}
+	sch, _, err := pinotconf.ParsePinotSchema(doc)
+	if err != nil {
+		return nil, fmt.Errorf("schema of table %q: %w", t.GetName(), err)
+	}
+	config, err := fullConfig(t)
+	if err != nil {
+		return nil, fmt.Errorf("config of table %q: %w", t.GetName(), err)
+	}
+	cfg, name, typ, _, err := pinotconf.ParsePinotTable(config)
+	if err != nil {
+		return nil, fmt.Errorf("config of table %q: %s", t.GetName(), redact.Secrets(t.GetSecrets()).Redact(err.Error()))
+	}
+	sch.Version = version
+	sch.NextColumnID = t.GetNextColumnId()
+	if err := bindColumnIDs(sch, t, version); err != nil {
+		return nil, err
+	}
+	cfg.Indexing = cfg.Indexing.For(sch)
+	if err := ingestionAt(t, version, cfg); err != nil {
+		return nil, err
+	}
+	if from := t.GetLenientFrom(); cfg.Source() == schema.SourceStream && (from == 0 || version < from) {
+		cfg.Ingestion.Lenient = false
+	}
+	if then {
+		cfg = cfg.Renamed(renameBack(sch, t, version))
+	}
+	return schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg), nil
+}
+
+// ingestionAt sets cfg.Ingestion to the rules of a schema version, with current column names.
+func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
+	for _, h := range t.GetSchemaHistory() {
+		if h.GetVersion() < version || len(h.GetConfigJson()) == 0 {
+			continue
+		}
+		old, _, _, _, err := pinotconf.ParsePinotTable(h.GetConfigJson())
+		if err != nil {
+			return fmt.Errorf("config of table %q at schema version %d: %w", t.GetName(), h.GetVersion(), err)
+		}
+		was, names := map[uint32]string{}, map[string]string{}
+		for _, c := range ColumnIDsAt(t, h.GetVersion()) {
+			was[c.GetId()] = c.GetName()
+		}
+		for _, c := range t.GetColumnIds() {
+			if name := was[c.GetId()]; name != "" && name != c.GetName() {
+				names[c.GetName()] = name
+			}
+		}
+		cfg.Ingestion = old.Ingestion.Renamed(names)
+		break
+	}
+	return nil
+}
+
+// ColumnIDsAt returns the ids of a table's columns under the names that they had in
+// a version of its schema, nil for an unknown version.
+func ColumnIDsAt(t *pb.Table, version uint32) []*pb.ColumnID {
+	for _, h := range t.GetSchemaHistory() {
+		if h.GetVersion() == version && len(h.GetColumnIds()) > 0 {
+			return h.GetColumnIds()
+		}
+	}
+	if schemaAt(t, version) == nil {
+		return nil
+	}
+	return t.GetColumnIds()
+}
+
+func schemaAt(t *pb.Table, version uint32) []byte {
+	if version == t.GetSchemaVersion() {
+		return t.GetSchemaJson()
+	}
+	for _, h := range t.GetSchemaHistory() {
+		if h.GetVersion() == version {
+			return h.GetJson()
+		}
+	}
+	return nil
+}
+
+// bindColumnIDs gives the fields of a schema version their IDs and current names, which configs and
+// queries use. Source field names in records do not change.
+func bindColumnIDs(sch *schema.Schema, t *pb.Table, version uint32) error {
+	ids := map[string]uint32{}
+	for _, c := range ColumnIDsAt(t, version) {
+		ids[c.GetName()] = c.GetId()
+	}
+	names, taken := map[uint32]string{}, map[string]bool{}
+	for _, c := range t.GetColumnIds() {
+		names[c.GetId()], taken[c.GetName()] = c.GetName(), true
+	}
+	renames := map[string]string{}
+	for i := range sch.Fields {
+		f := &sch.Fields[i]
+		if f.ID = ids[f.Name]; f.ID == 0 {
+			return fmt.Errorf("table %q: column %q has no id", t.GetName(), f.Name)
+		}
+		switch now := names[f.ID]; {
+		case now != "" && now != f.Name:
+			renames[f.Name] = now
+		case now == "" && taken[f.Name]: // dropped, and another column has its name
+			renames[f.Name] = fmt.Sprintf("%s (dropped column %d)", f.Name, f.ID)
+		}
+	}
+	sch.UseCurrentNames(renames)
+	return nil
+}
+
+// renameBack restores the field names of an older schema version, and returns a map from old to
+// current names.
+func renameBack(sch *schema.Schema, t *pb.Table, version uint32) map[string]string {
+	names, now := map[uint32]string{}, map[string]string{}
+	for _, c := range ColumnIDsAt(t, version) {
+		names[c.GetId()] = c.GetName()
+	}
+	for i := range sch.Fields {
+		if f := &sch.Fields[i]; names[f.ID] != "" && names[f.ID] != f.Name {
+			now[names[f.ID]] = f.Name
+			f.Name = names[f.ID]
+		}
+	}
+	return now
+}
+
+// Visible reports whether new queries see seg: it is neither staged nor retired.
+func Visible(seg *pb.Segment) bool { return !seg.GetStaged() && seg.GetRetiredMicros() == 0 }
+
+// fullConfig returns a table's config with its secrets, where they are known.
+func fullConfig(t *pb.Table) ([]byte, error) {
+	if len(t.GetSecrets()) == 0 {
+		return t.GetConfigJson(), nil
+	}
+	return redact.RestoreSecrets(t.GetConfigJson(), t.GetSecrets())
+}
+
+// TableSecrets returns a table's secrets, including any that an older release stored inside the
+// config.
+func TableSecrets(t *pb.Table) redact.Secrets {
+	out := redact.Secrets{}
+	_, inside, err := redact.HideSecrets(t.GetConfigJson())
+	if err == nil {
+		maps.Copy(out, inside)
+	}
+	maps.Copy(out, t.GetSecrets())
+	return out
+}
+
+// WithoutSecrets returns t with its credentials redacted. It does not modify t.
+func WithoutSecrets(t *pb.Table) *pb.Table {
+	shown, inside, err := redact.HideSecrets(t.GetConfigJson())
+	if err != nil || len(inside) == 0 && len(t.GetSecrets()) == 0 {
+		return t
+	}
+	out := proto.Clone(t).(*pb.Table)
+	out.ConfigJson, out.Secrets = shown, nil
+	return out
+}
+
+// StreamTable returns a minimal table config with the given streamConfigs, for inspecting a stream.
+func StreamTable(name string, streamConfigs map[string]string) json.RawMessage {
+	none := struct{}{}
+	out, err := json.Marshal(map[string]any{"tableName": name, "tableType": schema.Realtime, "segmentsConfig": none, "tenants": none, "metadata": none,
+		"tableIndexConfig": map[string]any{"streamConfigs": streamConfigs}})
+	if err != nil {
+		panic(err) // strings always marshal
+	}
+	return out
+}

@@ -1,0 +1,94 @@
+package dml
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// An upsert table with a stream is append-only, for the stream and for SQL. A row supersedes the
+// previous row of its key, subject to the comparison columns. UPDATE appends the updated rows and
+// DELETE appends tombstones. In a partial upsert table, they contain only the changed columns, so
+// concurrent stream updates to other columns survive.
+
+// upsertStrategy appends rows that supersede those with the same primary key.
+type upsertStrategy struct{ versionedStrategy }
+
+func (s upsertStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) error {
+	if err := rejectSnapshotTarget(parsed, u.target, u.verb); err != nil {
+		return err
+	}
+	if s.table.Config.Upsert.Partial && len(u.returning) > 0 {
+		return sqlerr.Unsupported(u.verb + " with RETURNING on a partial upsert table").WithHint("Partial rows are merged after they are written. Use SELECT to read the merged rows.")
+	}
+	return nil
+}
+
+// unchanged returns, by field, the expressions of a row that changes nothing. Nil means the stored
+// value.
+func (s upsertStrategy) unchanged() []*pg.Node {
+	t := s.table
+	u, how, values := t.Config.Upsert, t.MergedBy(), make([]*pg.Node, len(t.Schema.Fields))
+	for i, by := range how { // in a partial upsert, NULL keeps the previous value
+		if by != "" && by != schema.ForceOverwrite && !t.Schema.Fields[i].NotNull && u.Partial {
+			values[i] = sql.Null()
+		}
+	}
+	return values
+}
+
+func (s upsertStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error) {
+	t := s.table
+	u, how := t.Config.Upsert, t.MergedBy()
+	return s.assign(parsed, set, s.unchanged(), func(c, at int) error {
+		switch name := t.Schema.Fields[c].Name; {
+		case slices.Contains(t.Schema.PrimaryKey, name):
+			return sqlerr.Unsupported("UPDATE of primary key column " + name + " of an upsert table").At(at).
+				WithHint("Delete the row and insert a new one instead.")
+		case u.Partial && how[c] != "" && how[c] != schema.Overwrite && how[c] != schema.ForceOverwrite:
+			return sqlerr.Unsupported("UPDATE of column " + name + " with partial upsert strategy " + string(how[c])).At(at).
+				WithHint("Insert a row with the key and the value to merge instead.")
+		}
+		return nil
+	})
+}
+
+func (s upsertStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
+	name := s.table.Config.Upsert.Deleted
+	if name == "" {
+		return nil, 0, sqlerr.Unsupported("DELETE from a stream table without the deleted_by option").
+			WithHint("Use WITH (deleted_by = column) to name a BOOLEAN column that marks a key as deleted.")
+	}
+	values := s.unchanged()
+	values[s.table.Schema.Index(name)] = sql.True()
+	return values, schema.OpPut, nil
+}
+
+// nullOmittedColumns replaces the defaults of omitted columns with NULL in a partial upsert stream
+// table, so that the stored values remain.
+func (ins *insertPlan) nullOmittedColumns() {
+	if c := ins.table.Config; c.Model() != schema.ModelUpsert || c.Upsert == nil || !c.Upsert.Partial {
+		return
+	}
+	for i, how := range ins.table.MergedBy() {
+		if f := &ins.table.Schema.Fields[i]; how != "" && ins.from[i] < 0 && !f.NotNull {
+			if ins.fixed == nil {
+				ins.fixed = map[int]column.Value{}
+			}
+			ins.fixed[i] = column.NullValue(f.Type)
+		}
+	}
+}
+
+// checkMerge rejects MERGE into a partial upsert stream table.
+func checkMerge(t *schema.Table) error {
+	if t.Model() == schema.ModelUpsert && t.Config.Upsert.Partial {
+		return sqlerr.Unsupported("MERGE into a partial upsert stream table").WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
+	}
+	return nil
+}

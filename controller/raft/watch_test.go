@@ -1,0 +1,40 @@
+package raft
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// Without WithinMillis, a client cannot detect a controller that falls silent after its first event.
+func TestFirstWatchEventHasDeadline(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := open(t, Config{ID: "a"})
+		lead(t, n)
+		set(t, n, "a")
+		for _, from := range []uint64{0, n.State().Index} {
+			var got *pb.WatchEvent
+			err := n.Watch(t.Context(), from, state.Interest{}, func(ev *pb.WatchEvent) error { got = ev; return errors.New("stop") })
+			if got.GetWithinMillis() == 0 {
+				t.Errorf("from index %d: got %v, %v", from, got, err)
+			}
+		}
+	})
+}
+
+// A query waits three seconds for its server's view, in which the watch must reach another controller.
+func TestLaggingFollowerRejectsWatchPromptly(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := open(t, Config{ID: "a"}) // not elected yet
+		began := time.Now()
+		_, err := n.watchFrom(t.Context(), 1000)
+		if waited := time.Since(began); !errors.Is(err, api.ErrUnavailable) || waited > time.Second {
+			t.Errorf("got %v after %v", err, waited)
+		}
+	})
+}

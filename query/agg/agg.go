@@ -33,5 +33,5 @@ func (s *Spec) checkStates(groups []uint32, n int, states []*column.Vector) erro
 	return accum.CheckStates(s.Name, s.StateTypes(), groups, n, states)
 }
 
-// flat returns v with one value per row.
+// flat expands a constant vector to one value per row.
 func flat(v *column.Vector) *column.Vector { return v.Flatten() }

@@ -340,7 +340,7 @@ func TestSplitEqualsWhole(t *testing.T) {
 			}
 			gids := make([]uint32, n)
 			for i := range gids {
-				gids[i] = uint32(r.IntN(groups - 1)) // the last stays empty
+				gids[i] = uint32(r.IntN(groups - 1)) // the last group stays empty
 			}
 			part := s.New()
 			part.Grow(groups)

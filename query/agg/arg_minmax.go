@@ -13,11 +13,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// arg_min(x, by) and arg_max(x, by) are x of the row with the least or the
-// greatest by; Pinot's FIRSTWITHTIME(x, time, 'type') and LASTWITHTIME are the
-// same. Rows in which either is NULL are skipped. Of several such rows arg_min
-// takes the least x and arg_max the greatest, so that the result doesn't depend
-// on how the rows are split. States: x and by, NULL for no rows.
+// arg_min(x, by) and arg_max(x, by) return x from the row with the smallest or largest value of the
+// second argument. Pinot's FIRSTWITHTIME(x, time, 'type') and LASTWITHTIME are equivalent. Rows
+// with a NULL argument are skipped. On a tie, arg_min picks the smallest x and arg_max the largest,
+// so the result does not depend on how the rows are partitioned. The state has one column per
+// argument, which is NULL for an empty group.
 var (
 	argMinDef        = argDef(idArgMin, "arg_min", -1)
 	argMaxDef        = argDef(idArgMax, "arg_max", 1)
@@ -69,7 +69,7 @@ func typeParam(s *Spec, params []column.Value) ([]column.Value, error) {
 	return []column.Value{column.TextValue(string(params[0].B))}, nil
 }
 
-// argExtreme keeps the best row per group.
+// argExtreme implements arg_min (sign -1) and arg_max (sign 1). It stores one row per group.
 type argExtreme struct {
 	spec  *Spec
 	sign  int
@@ -111,7 +111,8 @@ func (a *argExtreme) Update(groups []uint32, n int, args []*column.Vector) error
 	return nil
 }
 
-// take replaces the row when the new one is better.
+// take replaces r with row i of x if that row has a more extreme ordering value. Ties are broken by
+// x.
 func (a *argExtreme) take(r *argRow, x *column.Vector, i int, by column.Value) {
 	if r.seen {
 		c := compareValues(by, r.by) * a.sign

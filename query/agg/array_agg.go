@@ -19,7 +19,8 @@ var arrayAggDef = definition{
 	open:   func(s *Spec) accum.Accumulator { return &arrayAgg{spec: s, vals: column.New(s.Args[0], 0)} },
 }
 
-// arrayAgg keeps all values in one vector and a chain of rows per group.
+// arrayAgg stores the values of all groups in one vector. The rows of each group form a linked
+// list.
 type arrayAgg struct {
 	spec        *Spec
 	first, last []uint32 // per group: 1 + a row of vals, 0 for none

@@ -40,7 +40,7 @@ func benchGroups(n int) []uint32 {
 	return out
 }
 
-// benchSpecs is every aggregation once, over float64 or what it takes.
+// benchSpecs returns one spec per aggregate, over float64 if the aggregate accepts it.
 func benchSpecs(tb testing.TB) []*Spec {
 	tb.Helper()
 	var out []*Spec

@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
-// boolAndDef (also every) and boolOrDef. State: the boolean, NULL for no rows.
+// boolAndDef and boolOrDef define bool_and (alias every) and bool_or. The state is a boolean, which
+// is NULL for an empty group.
 var (
 	boolAndDef = boolDef(idBoolAnd, false, "bool_and", "every")
 	boolOrDef  = boolDef(idBoolOr, true, "bool_or")
@@ -28,7 +29,7 @@ func boolDef(id accum.ID, decides bool, names ...string) definition {
 type boolean struct {
 	spec    *Spec
 	decides bool
-	st      []uint8 // 0 no rows, 1 undecided, 2 decided
+	st      []uint8 // per group: 0 empty, 1 more rows may change the result, 2 the result is final
 }
 
 func (a *boolean) Grow(n int)   { a.st = accum.Extend(a.st, n) }

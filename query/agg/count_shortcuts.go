@@ -10,7 +10,8 @@ type RowSource interface {
 	Rows(rows []uint32)
 }
 
-// RowCounter is the Accumulator of a Spec that CountsRows.
+// RowCounter accepts row counts in place of rows. An accumulator implements it if Spec.CountsRows
+// is true.
 type RowCounter interface {
 	// AddRows adds rows[g] rows to each group g.
 	AddRows(rows []uint32)

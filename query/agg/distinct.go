@@ -27,8 +27,8 @@ type distinct struct {
 	n     []uint32 // values per group
 	// fresh is true while incoming values are known not to be duplicates.
 	fresh bool
-	// intern numbers the values of wide kinds and tuples by their key bytes;
-	// vals holds them, one vector per argument.
+	// intern assigns IDs to tuples and to values that do not fit in 64 bits. vals holds the values
+	// by ID, with one vector per argument.
 	intern *kernel.KeyTable
 	vals   []*column.Vector
 	key    []byte
@@ -172,7 +172,7 @@ func (a *distinct) ensureIntern() {
 	}
 }
 
-// internRow returns the number of a tuple of values.
+// internRow returns the ID of the tuple in row i, and assigns one if the tuple is new.
 func (a *distinct) internRow(args []*column.Vector, i int) uint32 {
 	a.key = a.key[:0]
 	for _, v := range args {
@@ -221,7 +221,7 @@ func (a *distinct) list(from, to int) (words []uint64, starts []int) {
 	return words, starts
 }
 
-// values returns the values of words as argument vectors.
+// values decodes set members, which are 64-bit keys or interned IDs, into argument vectors.
 func (a *distinct) values(words []uint64) []*column.Vector {
 	out := make([]*column.Vector, len(a.spec.Args))
 	if a.intern == nil {
@@ -237,7 +237,7 @@ func (a *distinct) values(words []uint64) []*column.Vector {
 	return out
 }
 
-// wordVector turns words back into values.
+// wordVector decodes results of kernel.WordKey into a vector.
 func wordVector(t schema.Type, words []uint64) *column.Vector {
 	v := column.New(t, len(words))
 	switch t.Kind() {

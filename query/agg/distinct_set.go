@@ -12,7 +12,7 @@ type groupWords struct {
 	hashed kernel.PairSet
 	groups []uint32 // group of each listed word, or tombstone once hashed
 	words  []uint64
-	left   int // listed words that were not hashed
+	left   int // entries of words that have not moved to hashed
 	// first is 1 + the start of each group's contiguous run in words, or 0 if it has none.
 	first []uint32
 	// mixed is true if groups are interleaved in the list.
@@ -52,7 +52,8 @@ func (s *groupWords) Insert(g uint32, w uint64) bool {
 	return s.hashed.Insert(g, w)
 }
 
-// hash hashes the listed words of a group, or all if they are mixed.
+// hash moves the words of group g from the list to the hash set. If groups are interleaved in the
+// list, it moves all words.
 func (s *groupWords) hash(g uint32) {
 	from, to := 0, len(s.groups)
 	if !s.mixed {

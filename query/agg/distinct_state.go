@@ -25,7 +25,7 @@ const (
 	distinctBitmap = 1
 )
 
-// wordWidth is the number of bytes of a value in form 0.
+// wordWidth returns the size in bytes of a value in the fixed-width state encoding (form 0).
 func (a *distinct) wordWidth() int {
 	switch a.spec.Args[0].Kind() {
 	case schema.KindBool:

@@ -30,24 +30,24 @@ func tiesDef(id accum.ID, name string, sign int) *definition {
 type ties struct {
 	spec  *Spec
 	sign  int
-	st    []tied
+	st    []tiedRows
 	bytes int64
 }
 
-// tied are the best rows of a group.
-type tied struct {
-	by     []column.Value // nil: no rows
+// tiedRows holds the rows of a group that tie for the minimum or maximum.
+type tiedRows struct {
+	by     []column.Value // the ordering values; nil for an empty group
 	values *column.Vector
 }
 
-// tiedBytes estimates the overhead of a tied, excluding its values.
+// tiedBytes estimates the overhead of a tiedRows, excluding its values.
 const tiedBytes = 512
 
 func (a *ties) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *ties) Bytes() int64 { return int64(cap(a.st))*32 + a.bytes }
 
 // admits reports whether row i ties or beats the group's best. A better row resets the group.
-func (a *ties) admits(t *tied, by []*column.Vector, i int) bool {
+func (a *ties) admits(t *tiedRows, by []*column.Vector, i int) bool {
 	order := 0
 	for k, v := range by {
 		if v.IsNull(i) {
@@ -70,7 +70,7 @@ func (a *ties) admits(t *tied, by []*column.Vector, i int) bool {
 	return order >= 0
 }
 
-func (a *ties) add(t *tied, v *column.Vector, from, to int) {
+func (a *ties) add(t *tiedRows, v *column.Vector, from, to int) {
 	a.bytes -= t.values.MemoryBytes()
 	for i := from; i < to; i++ {
 		t.values.AppendFrom(v, i)

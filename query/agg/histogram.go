@@ -59,7 +59,7 @@ func histogramParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	}, nil
 }
 
-// histogram holds bins counts per group.
+// histogram stores a fixed number of bin counts for each group.
 type histogram struct {
 	spec         *Spec
 	lower, upper float64

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TestHLLError allows four standard errors.
+// TestHLLError checks that estimates are within four standard errors.
 func TestHLLError(t *testing.T) {
 	f := func(n, precision int) {
 		t.Helper()

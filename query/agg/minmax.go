@@ -80,7 +80,7 @@ type numericExtreme[T number] struct {
 	sign  int
 	float bool
 	of    func(*column.Vector) *[]T
-	fold  func([]T) (lo, hi T) // of a non-empty slice; nil for floats
+	fold  func([]T) (lo, hi T) // computes min and max of a non-empty slice; nil for floats
 	val   []T
 	seen  []bool
 }
@@ -140,8 +140,8 @@ func (a *numericExtreme[T]) maxGroups(groups []uint32, vals []T) {
 	}
 }
 
-// take folds one value. cmp.Compare puts NaN below all; PostgreSQL puts it
-// above, so NaN is handled apart.
+// take updates group g with x. NaN needs a special case, because cmp.Compare sorts it first and
+// PostgreSQL sorts it last.
 func (a *numericExtreme[T]) take(g uint32, x T) {
 	cur := a.val[g]
 	switch {

@@ -11,7 +11,7 @@ import (
 type bytesExtreme struct {
 	spec  *Spec
 	sign  int
-	val   [][]byte // nil: none yet
+	val   [][]byte // current extreme per group; nil for an empty group
 	bytes int64
 }
 

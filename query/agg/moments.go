@@ -21,7 +21,8 @@ func momentDef(id accum.ID, name string, final func(powerSums) float64) *definit
 	}
 }
 
-// powerSums are a count, a mean, and the sums of the 2nd to 4th powers of the distances from it.
+// powerSums holds a count, a mean, and the sums of the 2nd to 4th powers of the deviations from the
+// mean.
 type powerSums struct{ n, mean, m2, m3, m4 float64 }
 
 // add merges the moments of two samples, using Pébay's formulas.
@@ -63,7 +64,7 @@ func (a powerSums) kurtosis() float64 {
 	return (a.n*(a.n+1)*a.m4 - 3*a.m2*a.m2*(a.n-1)) / ((a.n - 1) * (a.n - 2) * (a.n - 3) * variance * variance)
 }
 
-// momentSums has the sums of each group.
+// momentSums accumulates the powerSums of each group.
 type momentSums struct {
 	spec  *Spec
 	final func(powerSums) float64

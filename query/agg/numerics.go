@@ -11,7 +11,7 @@ import (
 // results are read.
 type numerics struct {
 	spec   *Spec
-	open   func(*Spec) accum.Accumulator // for Decimals
+	open   func(*Spec) accum.Accumulator // creates the accumulator for Decimal input
 	groups int
 	parts  []scaledPart
 	all    accum.Accumulator // Decimal accumulator, created lazily
@@ -40,7 +40,7 @@ func (s *Spec) AcceptsScaled() bool {
 	return false
 }
 
-// part returns the accumulator of a scale.
+// part returns the accumulator for integers with the given scale, creating it on first use.
 func (a *numerics) part(scale uint8) accum.Accumulator {
 	for i := range a.parts {
 		if a.parts[i].spec.Args[0].Scale == scale {
@@ -55,7 +55,7 @@ func (a *numerics) part(scale uint8) accum.Accumulator {
 	return p.acc
 }
 
-// decimals returns the accumulator of Decimals.
+// decimals returns the accumulator for input that is not in scaled integer form.
 func (a *numerics) decimals() accum.Accumulator {
 	if a.all == nil {
 		a.all = a.open(a.spec)
@@ -155,7 +155,7 @@ func (a *numerics) Final(from, to int, dst *column.Vector) error {
 	return all.Final(from, to, dst)
 }
 
-// only returns the part that holds everything, if one does.
+// only returns the sole part if all input was scaled integers of one scale, and otherwise nil.
 func (a *numerics) only() *scaledPart {
 	if a.all != nil || len(a.parts) != 1 {
 		return nil
@@ -175,7 +175,7 @@ func (a *numerics) consolidate() (accum.Accumulator, error) {
 	return all, nil
 }
 
-// foldInto folds the first n groups into an accumulator of Decimals.
+// foldInto merges the states of the first n groups into all, which accumulates Decimals.
 func (p *scaledPart) foldInto(all accum.Accumulator, spec *Spec, n int) error {
 	ids := make([]uint32, 0, min(n, foldGroups))
 	for from := 0; from < n; from += foldGroups {

@@ -20,7 +20,7 @@ func TestScaledInput(t *testing.T) {
 	for _, name := range []string{"count", "sum", "avg", "min", "max"} {
 		s := resolve(t, name, false, fn.Postgres, schema.Numeric)
 		if !s.AcceptsScaled() {
-			t.Fatalf("%s takes no scaled numbers", name)
+			t.Fatalf("%s does not accept scaled integers", name)
 		}
 		for round := range 60 {
 			scales := []uint8{uint8(r.IntN(6))}
@@ -42,7 +42,7 @@ func TestScaledInput(t *testing.T) {
 				}
 				gids := make([]uint32, n)
 				for i := range gids {
-					gids[i] = uint32(r.IntN(groups - 1)) // the last stays empty
+					gids[i] = uint32(r.IntN(groups - 1)) // the last group stays empty
 				}
 				part := s.New()
 				part.Grow(groups)

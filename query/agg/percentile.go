@@ -85,7 +85,7 @@ func numberTypes(args []schema.Type) []schema.Type {
 	return []schema.Type{schema.Float64}
 }
 
-// bindFloats takes numbers as floats.
+// bindFloats binds an aggregate whose numeric arguments are cast to float64.
 func bindFloats(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
 	return []schema.Type{schema.Float64}, len(args) == 1 && args[0].IsNumeric()
 }
@@ -136,7 +136,8 @@ func fractions(s *Spec, v column.Value, limit float64) (column.Value, error) {
 	return out, nil
 }
 
-// pickAll is the result of one fraction, or of each of an array.
+// pickAll computes the percentile for the aggregate's fraction, or an array of percentiles for an
+// array of fractions.
 func pickAll(s *Spec, t schema.Type, r rank.Ranking, pick func(rank.Ranking, float64) column.Value) column.Value {
 	p := s.Params[0]
 	switch {

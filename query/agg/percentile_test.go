@@ -157,8 +157,7 @@ func FuzzMergeCounted(f *testing.F) {
 	})
 }
 
-// fuzzMerge merges a state that may be corrupt; an accepted one must come out
-// the same again.
+// fuzzMerge merges a possibly corrupt state. A state that is accepted must round-trip.
 func fuzzMerge(t *testing.T, s *Spec, b []byte) {
 	t.Helper()
 	acc, again := s.New(), s.New()

@@ -113,12 +113,12 @@ func overElements(id accum.ID, name string, of *definition, distinct bool) *defi
 // elements unnests list arguments and passes their elements to an accumulator.
 type elements struct {
 	accum.Accumulator
-	had    int      // number of groups
-	groups []uint32 // group of each element in the current batch
+	numGroups int      // number of groups
+	groups    []uint32 // group of each element in the current batch
 }
 
 func (a *elements) Grow(n int) {
-	a.had = max(a.had, n)
+	a.numGroups = max(a.numGroups, n)
 	a.Accumulator.Grow(n)
 }
 
@@ -126,7 +126,7 @@ func (a *elements) Bytes() int64 { return a.Accumulator.Bytes() + int64(cap(a.gr
 
 // Growth implements Grower.
 func (a *elements) Growth(groups, rows int) int64 {
-	return accum.Growth(a.Accumulator, a.had, groups, rows)
+	return accum.Growth(a.Accumulator, a.numGroups, groups, rows)
 }
 
 // Entries implements Grower.
@@ -134,7 +134,7 @@ func (a *elements) Entries() int {
 	if g, ok := a.Accumulator.(accum.Grower); ok {
 		return g.Entries()
 	}
-	return a.had
+	return a.numGroups
 }
 
 func (a *elements) Update(groups []uint32, n int, args []*column.Vector) error {

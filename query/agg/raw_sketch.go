@@ -113,7 +113,8 @@ func sizeParams(what string, lo, hi int) func(*Spec, []column.Value) ([]column.V
 	}
 }
 
-// plusParams takes the precision, then that of the sparse form or 0.
+// plusParams validates the parameters of HyperLogLog++: the precision, and an optional sparse
+// precision for which 0 means none.
 func plusParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	if len(params) != 2 {
 		return sizeParams("precision", raw.MinLog2m, raw.MaxLog2m)(s, params)
@@ -219,14 +220,15 @@ func (k *rawKind) def(id accum.ID, name string, result rawResult) *definition {
 	}
 }
 
-// rawSketches has a sketch for each group with rows.
+// rawSketches is the accumulator for the sketches of package sketch. It allocates a sketch for each
+// non-empty group.
 type rawSketches struct {
-	spec   *Spec
-	open   func([]column.Value) raw.Sketch
-	result rawResult
-	st     []raw.Sketch
-	made   int // non-nil entries in st
-	bytes  int64
+	spec      *Spec
+	open      func([]column.Value) raw.Sketch
+	result    rawResult
+	st        []raw.Sketch
+	allocated int // non-nil entries in st
+	bytes     int64
 }
 
 func (a *rawSketches) Grow(n int)   { a.st = accum.Extend(a.st, n) }
@@ -235,14 +237,14 @@ func (a *rawSketches) Bytes() int64 { return int64(cap(a.st))*16 + a.bytes }
 // Growth implements Grower. Some sketches allocate their full size on creation.
 func (a *rawSketches) Growth(groups, rows int) int64 {
 	n := accum.ExtendGrowth(cap(a.st), groups, 16)
-	if fresh := min(rows, max(groups, len(a.st))-a.made); fresh > 0 {
+	if fresh := min(rows, max(groups, len(a.st))-a.allocated); fresh > 0 {
 		n += int64(fresh) * a.open(a.spec.Params).Bytes()
 	}
 	return n
 }
 
 // Entries implements Grower.
-func (a *rawSketches) Entries() int { return a.made }
+func (a *rawSketches) Entries() int { return a.allocated }
 
 func (a *rawSketches) Update(groups []uint32, n int, args []*column.Vector) error {
 	if err := a.fold(groups, n, args[0], a.spec.Args[0] == schema.Bytea); err != nil {
@@ -280,7 +282,7 @@ func (a *rawSketches) fold(groups []uint32, n int, v *column.Vector, encoded boo
 		s := &a.st[accum.Group(groups, i)]
 		if *s == nil {
 			*s = a.open(a.spec.Params)
-			a.made++
+			a.allocated++
 		} else {
 			a.bytes -= (*s).Bytes()
 		}

@@ -142,14 +142,14 @@ type definition struct {
 	open            func(s *Spec) accum.Accumulator
 	// orderedSet marks an aggregation that is called WITHIN GROUP.
 	orderedSet bool
-	// withinGroup marks one that may be called WITHIN GROUP.
+	// withinGroup is true if the aggregate accepts an optional WITHIN GROUP clause.
 	withinGroup bool
-	// rowArgs is the number of arguments per row before constant ones, 0 when
-	// no argument is constant.
+	// rowArgs is the number of leading arguments that are evaluated per row. The rest are constant
+	// parameters. 0 means that all arguments are evaluated per row.
 	rowArgs int
 	// paramTypes are the default types of untyped constant arguments, such as statement parameters.
 	paramTypes []schema.Type
-	// params converts and checks constant arguments; nil takes none.
+	// params converts and validates the constant arguments. It is nil if the aggregate has none.
 	params func(s *Spec, params []column.Value) ([]column.Value, error)
 	// pinotOnly marks an aggregation that PostgreSQL's dialect does not know.
 	pinotOnly bool

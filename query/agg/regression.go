@@ -68,8 +68,8 @@ func bindPair(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
 	return []schema.Type{schema.Float64, schema.Float64}, len(args) == 2 && args[0].IsNumeric() && args[1].IsNumeric()
 }
 
-// pairSums are the moments of both sides, whose counts are equal, and the sum
-// of products of deviations from the means.
+// pairSums holds the moments of x and y over the same rows, and the sum of the products of their
+// deviations from the means.
 type pairSums struct {
 	x, y moments
 	sxy  float64
@@ -77,10 +77,10 @@ type pairSums struct {
 
 func (p *pairSums) count() float64 { return float64(p.x.n) }
 
-// add follows Youngs and Cramer, as moments does.
+// add adds a pair using the numerically stable update of Youngs and Cramer.
 func (p *pairSums) add(y, x float64) {
 	if p.x.n == 0 {
-		p.sxy = x * 0 * y // NaN or infinity makes it NaN
+		p.sxy = x * 0 * y // 0, or NaN if x or y is not finite
 	}
 	p.x.add(x)
 	p.y.add(y)

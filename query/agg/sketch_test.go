@@ -41,8 +41,8 @@ func distinctOf(t *testing.T, s *Spec, n, parts int) int64 {
 	return out.Int64s[0]
 }
 
-// TestDistinctSketchError allows four standard errors, and demands that the
-// split of the rows changes nothing.
+// TestDistinctSketchError checks that estimates are within four standard errors and do not depend
+// on how the rows are partitioned.
 func TestDistinctSketchError(t *testing.T) {
 	f := func(name string, param, n int, sigma float64) {
 		t.Helper()
@@ -275,7 +275,7 @@ func TestSketchCorruptStates(t *testing.T) {
 				}
 			}
 			if err := mergeBytes(s, append(b, 0)); !errors.Is(err, accum.ErrCorruptState) {
-				t.Fatalf("%s with a byte more: %v", name, err)
+				t.Fatalf("%s with a trailing byte: %v", name, err)
 			}
 		}
 	}

@@ -64,7 +64,7 @@ type moments struct {
 
 func (m *moments) add(x float64) {
 	if m.n == 0 {
-		*m = moments{n: 1, sx: x, sxx: x * 0} // NaN or infinity makes it NaN
+		*m = moments{n: 1, sx: x, sxx: x * 0} // sxx is NaN if x is not finite
 		return
 	}
 	n := float64(m.n)
@@ -193,7 +193,7 @@ func (a *exactVariance) Update(groups []uint32, n int, args []*column.Vector) er
 	return nil
 }
 
-// sumsOf returns the sums of one value.
+// sumsOf returns the state of a group that contains a single value.
 func sumsOf(x column.Value) exactSums {
 	if x.Type.Kind() == schema.KindDecimal && x.D.IsWide() {
 		return exactSums{n: 1, wide: squareOf(x.Numeric())}

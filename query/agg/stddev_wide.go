@@ -13,7 +13,7 @@ type wideSums struct {
 	scale   int
 }
 
-// squareOf is the sums of one value, which is not NaN.
+// squareOf returns the sum and sum of squares of the single value n, which must not be NaN.
 func squareOf(n column.Numeric) *wideSums {
 	return &wideSums{sum: n.Coef, sq: new(big.Int).Mul(n.Coef, n.Coef), scale: n.Scale}
 }
@@ -44,7 +44,7 @@ func (w *wideSums) bytes() int64 {
 	return int64(wideNumberBytes + w.sum.BitLen()/8 + w.sq.BitLen()/8)
 }
 
-// widened returns the sums in their wide form.
+// widened returns the sums with arbitrary precision.
 func (s *exactSums) widened() *wideSums {
 	if s.wide != nil {
 		return s.wide

@@ -36,7 +36,7 @@ func fixedByArg(s *Spec) schema.Type { return s.Args[0] }
 // stringAgg concatenates per group.
 type stringAgg struct {
 	spec  *Spec
-	text  [][]byte // nil: no values
+	text  [][]byte // per group; nil for an empty group
 	sep   []int64  // length of the leading separator
 	bytes int64
 	// longest is the largest capacity in text.

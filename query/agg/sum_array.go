@@ -27,7 +27,7 @@ func sumArrayDef[T int64 | float64](id accum.ID, name string, elem schema.Type, 
 type arraySum[T int64 | float64] struct {
 	spec  *Spec
 	of    func(*column.Vector) *[]T
-	sums  [][]T // nil: no rows
+	sums  [][]T // per group; nil for an empty group
 	total int64 // total capacity of sums
 }
 

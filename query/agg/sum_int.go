@@ -18,9 +18,9 @@ import (
 type intSum struct {
 	spec  *Spec
 	avg   bool
-	scale uint8 // of the argument's values
+	scale uint8 // decimal scale of the input
 	st    []kernel.SumCount
-	// bound is at least the absolute value of every 64-bit sum.
+	// bound is an upper bound on the absolute value of every sum in st.
 	bound uint64
 	// spill holds the overflow of the 64-bit sums.
 	spill map[uint32]column.Int128

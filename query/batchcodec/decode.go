@@ -34,8 +34,8 @@ func Decode(data []byte) (b *column.Batch, err error) {
 	return decodeRecord(r.Record(), len(data))
 }
 
-// boundedAllocator fails instead of taking more memory than a well-formed
-// stream of the same length needs. The garbage collector frees.
+// boundedAllocator rejects allocations beyond what a well-formed stream of the same length needs.
+// It leaves freeing to the garbage collector.
 type boundedAllocator struct {
 	memory.GoAllocator
 	left int

@@ -71,7 +71,7 @@ func validity(v *column.Vector) *memory.Buffer {
 	return buffer(arrow.Uint64Traits.CastToBytes(valid))
 }
 
-// rebase returns the offsets from zero, as int32.
+// rebase shifts offsets to start at zero and converts them to int32.
 func rebase(v *column.Vector) ([]int32, error) {
 	first := v.Offsets[0]
 	if v.Offsets[v.N]-first > math.MaxInt32 {

@@ -161,7 +161,8 @@ func (v *verifier) slot(t, i, n int) int {
 	return t + off
 }
 
-// child checks the table that a field refers to; a missing one is bad.
+// child verifies the table that field i of table t refers to, and returns its position.
+// Verification fails if the field is absent.
 func (v *verifier) child(t, i int) int {
 	p := v.slot(t, i, 4)
 	if p == 0 {

@@ -82,6 +82,6 @@ func TestStale(t *testing.T) {
 		}
 	}
 	if q, err = plantest.PrepareSQL(t, "select count(*) from orders", plan.Options{Catalog: c, Statistics: s}); err != nil || q.Stale(times(100)) {
-		t.Errorf("a plan that no statistics change ages: %v", err)
+		t.Errorf("a plan that does not depend on statistics can become stale: %v", err)
 	}
 }

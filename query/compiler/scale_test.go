@@ -62,7 +62,7 @@ var scaleShapes = []struct {
 	{"subqueries", 75, func(n int) string { return "SELECT " + list(n, "(SELECT %d)") }},
 }
 
-// rep prints a format for 1..n.
+// rep formats a string once for each number from 1 to n and concatenates the results.
 func rep(n int, f string) string {
 	var b strings.Builder
 	for i := range n {

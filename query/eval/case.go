@@ -126,7 +126,7 @@ func (x *caseWhen) frame(fr *frame, sel column.Bitmap) *frame {
 	return &frame{ctx: fr.ctx, in: fr.in, n: fr.n, sel: sel}
 }
 
-// take computes a branch for the rows of hit.
+// take evaluates a THEN or ELSE expression for the rows in x.hit, and assigns them to that branch.
 func (x *caseWhen) take(fr *frame, then node) error {
 	if !x.hit.Any() {
 		return nil

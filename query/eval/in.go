@@ -61,7 +61,7 @@ func (x *in) truth(fr *frame, t, null column.Bitmap) error {
 	return nil
 }
 
-// constTruth is the case of one value for all rows.
+// constTruth evaluates IN for a constant vector with a single lookup.
 func (x *in) constTruth(v *column.Vector, fr *frame, t, null column.Bitmap) {
 	hit := !v.IsNull(0) && x.contains(v, 0)
 	switch {

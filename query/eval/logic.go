@@ -9,7 +9,7 @@ import (
 // logic holds the arguments and bitmaps common to all boolean nodes.
 type logic struct {
 	args           []node
-	t, null        column.Bitmap // the result when a vector is asked for
+	t, null        column.Bitmap // TRUE and NULL rows, from which the result vector is built
 	t2, null2, sel column.Bitmap // scratch
 	out            column.Vector
 }

@@ -14,8 +14,8 @@ import (
 // in by calling scaled and must accept both forms; eval always returns Decimals.
 type scaledNode interface {
 	node
-	// scaled is eval, but the result may be of type schema.ScaledNumeric. It is
-	// valid until the next call of either.
+	// scaled is like eval, but may return numerics as scaled integers (schema.ScaledNumeric). The
+	// result is valid until the next call of either method.
 	scaled(fr *frame) (*column.Vector, error)
 }
 
@@ -47,7 +47,7 @@ func scaledConst(v *column.Vector) *column.Vector {
 // scaledCast casts integers and NUMERIC(p,s) to numeric without converting them to Decimals.
 type scaledCast struct {
 	cast
-	whole column.Vector // shares the argument's memory, unless that has 32 bits
+	whole column.Vector // scaled result; aliases the argument unless it is int32
 	wide  column.Vector
 }
 

@@ -202,7 +202,7 @@ func TestScaledExpressions(t *testing.T) {
 		}
 	}
 	if scaledResults < 100 {
-		t.Errorf("only %d results came as whole numbers", scaledResults)
+		t.Errorf("only %d results were scaled integers", scaledResults)
 	}
 }
 

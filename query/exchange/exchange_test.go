@@ -97,7 +97,7 @@ func TestPortSpillsBeforeFirstRead(t *testing.T) {
 		t.Errorf("left: %d bytes in files, %d in memory, %d stages", spill.Used(), memory.Used(), h.Running())
 	}
 	if _, err := h.Inlet(t.Context(), "s", 0, "x"); !errors.Is(err, ErrReceiverDone) {
-		t.Errorf("a stage that is over: %v", err)
+		t.Errorf("finished stage: %v", err)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestPortBackpressure(t *testing.T) {
 			t.Fatal(b, err)
 		}
 		if n := memory.Peak(); n > maxQueuedBytes+rows*16 {
-			t.Fatalf("%d bytes wait", n)
+			t.Fatalf("%d bytes are buffered", n)
 		}
 	}
 	cancel()
@@ -144,7 +144,7 @@ func TestPortBackpressure(t *testing.T) {
 	}
 	s.Close()
 	if memory.Used() != 0 {
-		t.Errorf("%d bytes are left", memory.Used())
+		t.Errorf("%d bytes were not released", memory.Used())
 	}
 }
 
@@ -272,7 +272,7 @@ func TestPartitionerByHash(t *testing.T) {
 			total += n
 			for _, other := range outs[i+1:] {
 				if other.rows[k] > 0 {
-					t.Errorf("rows of %q are apart", k)
+					t.Errorf("rows of %q are not adjacent", k)
 				}
 			}
 		}
@@ -324,6 +324,6 @@ func TestPartitionerFlushesWideRows(t *testing.T) {
 		t.Errorf("%d and %d rows of %d", to[0].rows, to[1].rows, rows)
 	}
 	if most := max(to[0].most, to[1].most); most > 4*maxBatchBytes {
-		t.Errorf("%d bytes were sent together", most)
+		t.Errorf("%d bytes were sent in one batch", most)
 	}
 }

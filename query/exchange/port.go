@@ -47,9 +47,9 @@ type Port struct {
 
 	mu      sync.Mutex // guards the fields below
 	changed *sync.Cond
-	senders int // number still active
+	senders int // senders that have not finished
 	waiting []Rows
-	bytes   int64               // size of waiting
+	bytes   int64               // memory used by the batches in waiting
 	file    *resource.SpillFile // rows spilled before the first read, or nil
 	reading bool                // the first read has begun, after which nothing is written to file
 	closed  bool
@@ -116,7 +116,7 @@ func (p *Port) write(r *Rows) (err error) {
 	return err
 }
 
-// end counts a sender that is done.
+// end records that a sender has finished, with an optional error, and wakes the reader.
 func (p *Port) end(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -67,7 +67,7 @@ func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.GroupP
 	ok := texts(batchRowsOf([]*column.Batch{kept}))
 	for _, row := range got {
 		if !slices.Contains(ok, row) {
-			t.Fatalf("%s: group %s was given", what, row)
+			t.Fatalf("%s: unexpected group %s", what, row)
 		}
 	}
 	k := want.OrderBy[0]

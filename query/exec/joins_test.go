@@ -88,7 +88,7 @@ func (x *joinFixture) addJoin(t *testing.T) {
 		j.Keys = append(j.Keys, sideRef(x.seen(), c))
 		j.BuildKeys = append(j.BuildKeys, c)
 	}
-	if g.chance(0.4) { // no key twice
+	if g.chance(0.4) { // unique keys
 		build = distinctBy(build, j.BuildKeys)
 	}
 	if j.Kind == plan.JoinAnti && len(j.Keys) == 1 && g.chance(0.5) {

@@ -105,11 +105,11 @@ func TestMetadataAnswers(t *testing.T) {
 func TestEmptyInput(t *testing.T) {
 	leaf := &plan.Leaf{Cols: twoCols, Aggregate: true, Limit: -1, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", refA)}}
 	if got := merged(t, New(Config{}), leaf, nil); len(got) != 1 || got[0] != "0 | NULL" {
-		t.Errorf("aggregates of nothing: %v", got)
+		t.Errorf("aggregates of empty input: %v", got)
 	}
 	leaf.GroupBy = []plan.Expr{refB}
 	if got := merged(t, New(Config{}), leaf, nil); len(got) != 0 {
-		t.Errorf("groups of nothing: %v", got)
+		t.Errorf("groups of empty input: %v", got)
 	}
 }
 

@@ -27,7 +27,7 @@ var seeds = flag.Int("seeds", 2, "random tables per metamorphic test")
 // seedCount returns the number of random tables of a metamorphic test in the current tier.
 func seedCount() int { return testutil.ScaleFlag("seeds", 1, *seeds) }
 
-// eager is an engine that uses helpers for the smallest leaf.
+// eager returns an engine that parallelizes even the smallest leaf.
 func eager() *Engine {
 	e := New(Config{Workers: 3})
 	e.helpers.Inline = 0

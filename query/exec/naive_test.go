@@ -20,7 +20,7 @@ import (
 // This file is the reference: expressions and leaves evaluated one row at a
 // time over plain values, with no regard to speed and no code of the engine.
 
-// scalar computes one value of values that are not NULL.
+// scalar is the reference implementation of a function, for non-NULL arguments.
 type scalar func(args []column.Value) (column.Value, error)
 
 // scalars gives the naive form of each test function.
@@ -109,7 +109,7 @@ func naiveEval(e plan.Expr, row []column.Value) (column.Value, error) {
 	return column.Value{}, fmt.Errorf("naive: %T", e)
 }
 
-// naiveLogic is AND (decides 0) or OR (decides 1).
+// naiveLogic evaluates AND, which short-circuits on 0, or OR, which short-circuits on 1.
 func naiveLogic(args []plan.Expr, row []column.Value, decides int64) (column.Value, error) {
 	out := column.BoolValue(decides == 0)
 	for _, a := range args {

@@ -56,7 +56,7 @@ func TestPartitionedGroups(t *testing.T) {
 		}
 	}
 	if divided < seedCount() {
-		t.Errorf("only %d leaves divided their groups", divided)
+		t.Errorf("only %d leaves used partitioned aggregation", divided)
 	}
 }
 

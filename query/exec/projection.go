@@ -87,7 +87,7 @@ type rowSink struct {
 	limit int
 	// helper is set if the sink runs on a helper goroutine, which holds a pool token.
 	helper bool
-	turn   *resource.Worker // nil when all rows are read
+	turn   *resource.Worker // CPU scheduler handle; nil after the scan
 }
 
 // reset starts a batch with the given capacity.

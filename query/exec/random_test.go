@@ -35,7 +35,7 @@ const (
 	colTime
 	colMoney
 	colDecimal
-	colName // text of many values
+	colName // high-cardinality text
 	colDate
 	colReal
 	colList

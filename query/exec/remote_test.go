@@ -90,7 +90,7 @@ func TestRemoteMetamorphic(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for range 2 { // the result cache takes part the second time
+			for range 2 { // the second run uses the result cache
 				compareTexts(t, fmt.Sprintf("seed %d query %d (%s)", seed, q, leafText(leaf)), merged(t, e, leaf, segs), want)
 			}
 			trees += treesUsed(t, e, leaf, segs[0], map[string]string{"result_cache": "off"})
@@ -107,7 +107,7 @@ func checkRemoteRows(t *testing.T, g *gen, rows [][]column.Value, segs []segment
 	t.Helper()
 	leaf := &plan.Leaf{Cols: leafCols(), Filter: g.filter(), Limit: -1, Output: []plan.Expr{g.key()}}
 	for c := range tableTypes {
-		if c != colDecimal { // dictionaries merge equal ones of different scales
+		if c != colDecimal { // dictionaries merge equal decimals of different scales
 			leaf.Output = append(leaf.Output, ref(c))
 		}
 	}
@@ -182,7 +182,7 @@ func TestRemoteReads(t *testing.T) {
 		}
 		return texts(batchRowsOf(batches))
 	}
-	// A block of the numbers has 320 kB, one of the times 170.
+	// A block takes 320 kB in the random number column and 170 kB in the time column.
 	f := func(what string, leaf *plan.Leaf, requests, kB int64) {
 		t.Helper()
 		far := newRemoteStore(t, 256<<20, local...)

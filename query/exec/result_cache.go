@@ -68,7 +68,7 @@ type cacheEntry struct {
 
 // runHistory records the last uncached run of a leaf, for cache admission.
 type runHistory struct {
-	leaf uint64 // hash of its key
+	leaf uint64 // hash of the leaf's cache key
 	took time.Duration
 	rows int // groups, or rows emitted
 	segs int

@@ -35,9 +35,9 @@ type cachedRun struct {
 	// key encodes partLeaf and the settings that affect it; wanted encodes Options.Pushdown. Both are
 	// valid only during the run.
 	key, wanted []byte
-	hash        uint64 // of key
+	hash        uint64 // hash of key
 	sealed      []segment.Segment
-	segs        segmentSet // of sealed, in its order
+	segs        segmentSet // identifies the segments of sealed, in the same order
 	tail        []segment.Segment
 }
 

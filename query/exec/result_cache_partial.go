@@ -187,7 +187,7 @@ func addBase(s *stats.Leaf, b *stats.Leaf) {
 type memColumn struct {
 	meta  segment.ColumnMeta
 	all   *column.Vector // all rows
-	vals  *column.Vector // of the dictionary
+	vals  *column.Vector // dictionary values
 	ids   []uint32
 	dict  *memDict
 	nulls *roaring.Bitmap

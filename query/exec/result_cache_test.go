@@ -187,7 +187,7 @@ func TestResultCacheSurvivesChange(t *testing.T) {
 	runCached(t, e, leaf, segs[:3], opt)
 	for _, step := range [][]segment.Segment{segs[1:4], segs[2:5]} {
 		if _, st := runCached(t, e, leaf, step, opt); st.SegmentsCached != 0 {
-			t.Errorf("%d segments known of a set that changed", st.SegmentsCached)
+			t.Errorf("%d segments were cache hits after the segment set changed", st.SegmentsCached)
 		}
 	}
 	if _, st := runCached(t, e, leaf, segs[3:6], opt); st.SegmentsCached != 2 {
@@ -227,7 +227,7 @@ func TestResultCacheIsBounded(t *testing.T) {
 		runCached(t, small, large, segs, opt)
 	}
 	if st := results(small); st.Entries != 0 {
-		t.Errorf("a large result was kept: %+v", st)
+		t.Errorf("a large result was cached: %+v", st)
 	}
 }
 
@@ -288,7 +288,7 @@ func TestResultCacheBackoff(t *testing.T) {
 	f("seen", 0)
 	e := &cacheEntry{part: &partialResult{}}
 	if !c.put([]byte("key"), e) {
-		t.Fatal("not kept")
+		t.Fatal("not cached")
 	}
 	c.rejectPartial(9, e)
 	f("refused", backoffRuns)
@@ -337,7 +337,7 @@ func TestResultCacheWindow(t *testing.T) {
 		cached += st.SegmentsCached
 	}
 	if cached < 25 {
-		t.Errorf("%d segments of 12 windows were known", cached)
+		t.Errorf("%d segments were cache hits over 12 windows", cached)
 	}
 }
 

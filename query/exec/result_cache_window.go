@@ -24,7 +24,7 @@ func (r *cachedRun) window() *cachedRun {
 	if !r.leaf.Aggregate || len(conds) == 0 || len(conds) > maxConditions {
 		return nil
 	}
-	held := make([]uint64, len(r.sealed)) // a bit per condition
+	held := make([]uint64, len(r.sealed)) // per segment: bit k is set if all rows satisfy conds[k]
 	all := uint64(0)
 	for i, s := range r.sealed {
 		ranges := pruning.MetadataRanges(s.Metadata())

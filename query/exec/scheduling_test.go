@@ -45,7 +45,7 @@ func TestLongLeavesYieldCPU(t *testing.T) {
 		_, stopped := run(ctx, sum(), none)
 		stop()
 		if err := <-stopped; err == nil {
-			t.Error("the leaf runs on though its time is over")
+			t.Error("the leaf is still running after its deadline")
 		}
 		other.Leave()
 		if err := <-result; err != nil {

@@ -53,7 +53,7 @@ func withoutNulls(rows [][]column.Value, c int) {
 	}
 }
 
-// repeat makes most rows equal the one before in one column.
+// repeat creates runs in one column by copying most values from the previous row.
 func (g *gen) repeat(rows [][]column.Value, c int) {
 	for i := 1; i < len(rows); i++ {
 		if !g.chance(0.15) {
@@ -62,7 +62,7 @@ func (g *gen) repeat(rows [][]column.Value, c int) {
 	}
 }
 
-// follow makes the names a function of the long numbers.
+// follow makes colName functionally dependent on colLong.
 func (g *gen) follow(rows [][]column.Value) {
 	for _, row := range rows {
 		k := g.r.IntN(300)
@@ -137,13 +137,13 @@ func TestSelectiveQueriesSkipGlobalDictionary(t *testing.T) {
 	numbered := func(e *Engine) int { return e.domains.Dictionaries() }
 	key := konst(column.BytesValue(tableTypes[colName], []byte("key 0004242")))
 	if n := numbered(f(call(compareFunc("=", tableTypes[colName]), ref(colName), key), 1)); n != 0 {
-		t.Errorf("a query for one key numbered %d dictionaries", n)
+		t.Errorf("a query for one key built %d global dictionaries", n)
 	}
 	few := call(compareFunc("<", tableTypes[colInt]), ref(colInt), konst(column.IntValue(tableTypes[colInt], 50)))
 	if n := numbered(f(few, 100)); n != 0 {
-		t.Errorf("a query for few rows numbered %d dictionaries", n)
+		t.Errorf("a query for few rows built %d global dictionaries", n)
 	}
 	if n := numbered(f(nil, 2*n)); n != 2 {
-		t.Errorf("a query for all rows numbered %d dictionaries", n)
+		t.Errorf("a query for all rows built %d global dictionaries", n)
 	}
 }

@@ -26,8 +26,8 @@ const (
 
 // flightGroup tracks in-flight leaves by cache key. It is safe for concurrent use.
 type flightGroup struct {
-	rows  int   // flightRows
-	bytes int64 // flightBytes
+	rows  int   // row threshold; see flightRows
+	bytes int64 // result size limit; see flightBytes
 
 	mu    sync.Mutex
 	byKey map[string]*flight

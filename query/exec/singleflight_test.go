@@ -81,7 +81,7 @@ func TestEqualLeavesAreComputedOnce(t *testing.T) {
 				}
 			}
 			if len(e.flights.byKey) > 0 {
-				t.Error("a flight is left")
+				t.Error("a singleflight call is still registered")
 			}
 		}
 	})

@@ -20,10 +20,10 @@ import (
 
 // treeScan holds the star-tree records selected in one segment.
 type treeScan struct {
-	number int // of the tree in its segment, from 0
+	number int // index of the tree in its segment
 	raw    *segPlan
 	runs   []segment.DocRange
-	rows   int           // in runs
+	rows   int           // total number of records in runs
 	sets   []*filter.IDs // predicates applied during traversal
 }
 
@@ -72,7 +72,7 @@ func (q *query) starTree(raw *segPlan) (*segPlan, error) {
 	return best, nil
 }
 
-// treeMatch compares a leaf with one tree.
+// treeMatch determines whether one star-tree can serve a leaf.
 type treeMatch struct {
 	q    *query
 	op   *group.Operator
@@ -103,7 +103,7 @@ func (m *treeMatch) recordCost() float64 {
 
 // dimension returns the dimension index of leaf column c, or -1.
 func (m *treeMatch) dimension(c int) int {
-	if c >= len(m.q.Leaf.Cols) { // truncated times
+	if c >= len(m.q.Leaf.Cols) { // a hidden date_trunc column
 		if hidden := m.raw.Cols[c].Meta; hidden != nil {
 			return slices.Index(m.meta.Dimensions, hidden.ID)
 		}
@@ -292,7 +292,7 @@ func (w *worker) treeFilter(b scan.Block) error {
 	return w.filtered(b, sel)
 }
 
-// within returns the runs that have records in a block.
+// within returns the selected record ranges that overlap block b.
 func (t *treeScan) within(b scan.Block) []segment.DocRange {
 	lo, _ := slices.BinarySearchFunc(t.runs, b.From, func(r segment.DocRange, from uint32) int {
 		if r.To <= from {
@@ -307,7 +307,7 @@ func (t *treeScan) within(b scan.Block) []segment.DocRange {
 	return t.runs[lo:hi]
 }
 
-// smallTree is the number of records up to which one worker reads them all.
+// smallTree is the largest number of star-tree records that is scanned without parallelism.
 const smallTree = 1 << 15
 
 // morselBlocks returns the number of blocks per morsel for the segment.

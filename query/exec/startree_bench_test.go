@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// starTreeSegs builds, or opens, a table of ssbRows rows with star-trees, in ssbSegments
-// segments; ALLUVIUM_BENCH_ROWS and ALLUVIUM_BENCH_DIR are as for the other.
+// starTreeSegs builds or opens a table with star-trees that has ssbRows rows in ssbSegments
+// segments. Like ssbSegs, it honors ALLUVIUM_BENCH_ROWS and ALLUVIUM_BENCH_DIR.
 var starTreeSegs = sync.OnceValues(func() ([]segment.Segment, error) {
 	dir := os.Getenv("ALLUVIUM_BENCH_DIR")
 	if dir == "" {

@@ -146,7 +146,7 @@ func TestStarTreeMetamorphic(t *testing.T) {
 			compareTexts(t, what+" by cost", merged(t, eager(), leaf, []segment.Segment{first[1], second[1]}), want)
 			used += treesUsed(t, force, leaf, second[1], nil)
 			if n := treesUsed(t, force, leaf, second[1], map[string]string{"star_tree": "off"}); n > 0 {
-				t.Errorf("%s: a star-tree was used against the setting", what)
+				t.Errorf("%s: a star-tree was used although star-trees are disabled", what)
 			}
 		}
 	}
@@ -171,7 +171,7 @@ func treesUsed(t *testing.T, e *Engine, leaf *plan.Leaf, seg segment.Segment, se
 	return n
 }
 
-// mergedFromRows is merged without star-trees.
+// mergedFromRows is like merged, but disables star-trees.
 func mergedFromRows(t *testing.T, e *Engine, leaf *plan.Leaf, seg segment.Segment) []string {
 	t.Helper()
 	return mergedWith(t, e, leaf, []segment.Segment{seg}, Options{Settings: map[string]string{"star_tree": "off"}})

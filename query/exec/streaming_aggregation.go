@@ -17,15 +17,15 @@ const (
 	// spanPieces limits the average number of segments per span. With more overlap, fragmented
 	// reads cost more than streaming saves.
 	spanPieces = 8
-	// spanWorkers is the number of spans that each worker should get at least.
-	spanWorkers = 4
+	// minSpansPerWorker is the target minimum number of spans per worker.
+	minSpansPerWorker = 4
 )
 
 // spans range-partitions the rows by a sorted group key. It returns nil if streaming aggregation is
 // impossible or unprofitable.
 func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span, error) {
 	expr, rows := op.SpanRows()
-	if rows == 0 || q.remote != nil { // a span has rows of all segments
+	if rows == 0 || q.remote != nil { // every span reads all segments
 		return nil, nil
 	}
 	passing := 0.0
@@ -41,7 +41,7 @@ func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span,
 		s.docs += int(sp.Docs)
 		passing += sp.Rows()
 	}
-	s.step = min(int(float64(rows)*float64(s.docs)/max(passing, 1)), s.docs/(spanWorkers*workers)) + 1
+	s.step = min(int(float64(rows)*float64(s.docs)/max(passing, 1)), s.docs/(minSpansPerWorker*workers)) + 1
 	if !s.findBounds() {
 		return nil, s.err
 	}
@@ -61,7 +61,7 @@ func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span,
 	return out, s.err
 }
 
-// spanner finds spans of about step documents.
+// spanner splits the range of the sort column into spans of about step documents each.
 type spanner struct {
 	segs   []sortedSegment
 	docs   int

@@ -90,6 +90,6 @@ func TestStreamingAggregation(t *testing.T) {
 		}
 	}
 	if made < 3 {
-		t.Errorf("only %d leaves made their groups span by span", made)
+		t.Errorf("only %d leaves used streaming aggregation", made)
 	}
 }

@@ -75,7 +75,8 @@ func b2i(b bool) int {
 	return 0
 }
 
-// best returns the best value of the first key in a morsel by its zone map.
+// best uses zone maps to find the value of the first sort key that sorts earliest in a morsel. It
+// returns false if a block's range is unknown.
 func (op *topN) best(m *morsel) (int64, bool) {
 	best, ok := int64(0), false
 	for _, b := range m.blocks {
@@ -373,7 +374,7 @@ func (op *topN) fetch(r *scan.Reader, rows []topRow) (*column.Batch, error) {
 	for _, i := range op.out {
 		found.Cols = append(found.Cols, column.New(op.q.Exprs[i].Expr.Type(), len(rows)))
 	}
-	place := make([]uint32, len(rows)) // of each row in found
+	place := make([]uint32, len(rows)) // position of each row in found
 	next := uint32(0)
 	groups := bySegment(rows)
 	ahead := op.planFetch(rows, groups)

@@ -45,7 +45,7 @@ func TestPartitionTopNMetamorphic(t *testing.T) {
 			got := map[string]int{}
 			for _, row := range texts(batchRowsOf(batches)) {
 				if got[row]++; got[row] > left[row] {
-					t.Fatalf("seed %d %s: a row %s too many", seed, x.text(), row)
+					t.Fatalf("seed %d %s: unexpected row %s", seed, x.text(), row)
 				}
 				given++
 			}
@@ -54,7 +54,7 @@ func TestPartitionTopNMetamorphic(t *testing.T) {
 		}
 	}
 	if given >= all {
-		t.Errorf("%d of %d rows were given", given, all)
+		t.Errorf("%d of %d rows were returned", given, all)
 	}
 }
 

@@ -36,7 +36,7 @@ type morsel struct {
 type worker struct {
 	q       *query
 	sink    scan.Sink
-	reader  *scan.Reader // of the sink's expressions
+	reader  *scan.Reader // evaluates the sink's expressions
 	run     *filter.Run
 	sp      *segPlan
 	sel     column.Bitmap
@@ -155,7 +155,7 @@ func (w *worker) block(b scan.Block) error {
 		return w.treeBlock(b)
 	}
 	if w.sp.All() {
-		if w.counted(b, nil) {
+		if w.tryCountBlock(b, nil) {
 			return nil
 		}
 		return w.wholeRange(b.From, b.N)
@@ -181,7 +181,7 @@ func (w *worker) filtered(b scan.Block, sel column.Bitmap) error {
 
 // selected forwards the rows of sel without modifying sel.
 func (w *worker) selected(b scan.Block, sel column.Bitmap) error {
-	if w.counted(b, sel) {
+	if w.tryCountBlock(b, sel) {
 		return nil
 	}
 	for from := 0; from < b.N; from += scan.ChunkRows {
@@ -347,8 +347,9 @@ type blockCounter interface {
 	CountBlock(b scan.Block, sel column.Bitmap) (int, bool)
 }
 
-// counted lets the sink count the rows of a block.
-func (w *worker) counted(b scan.Block, sel column.Bitmap) bool {
+// tryCountBlock lets the sink count the selected rows of a block without reading them. It returns false
+// if the block must be scanned.
+func (w *worker) tryCountBlock(b scan.Block, sel column.Bitmap) bool {
 	s, ok := w.sink.(blockCounter)
 	if !ok || w.joins != nil {
 		return false

@@ -32,8 +32,8 @@ func (d directIndex) bytes() int64 { return int64(len(d)) * 4 }
 // bitmapIndex has one bit per possible key. The rank of a set bit indexes rows.
 type bitmapIndex struct {
 	bits []rank // ends with an empty sentinel for out-of-range keys
-	// rows has 1 + the first row per set bit; nil if that is the bit's rank, as for rows
-	// in the order of a unique key.
+	// rows holds 1 + the first build row of each key, indexed by the rank of the key's bit. It is
+	// nil if the rank equals the row, as when the rows are sorted by a unique key.
 	rows []uint32
 }
 
@@ -66,12 +66,12 @@ func (b *builder) ranked(last uint64) packedIndex {
 	return r
 }
 
-// rank is the number of set bits before that of w.
+// rank returns the number of set bits that precede the bit of key w.
 func (k rank) rank(w uint64) uint32 {
 	return k.before + uint32(bits.OnesCount64(k.set&(1<<(w&63)-1)))
 }
 
-// none is None unless the bit of w is set, then 0.
+// none returns a mask for branch-free lookups: 0 if key w is present, and otherwise None.
 func (k rank) none(w uint64) uint32 { return uint32(k.set>>(w&63)&1) - 1 }
 
 func (r *bitmapIndex) find(keys []uint64, dst []uint32) {

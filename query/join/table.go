@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// None stands for no row.
+// None is the row index that means no match.
 const None = kernel.NoRow
 
 // chunk is the number of rows that are looked up together.

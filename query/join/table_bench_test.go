@@ -19,7 +19,7 @@ func BenchmarkTable(b *testing.B) {
 	for _, c := range []struct {
 		name string
 		rows int
-		step int64 // between keys
+		step int64 // distance between consecutive keys
 		typ  schema.Type
 		of   func(int64) column.Value
 	}{

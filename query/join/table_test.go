@@ -100,7 +100,7 @@ func TestTableEqualsMap(t *testing.T) {
 		}
 	}
 	if len(forms) != 4 && !testing.Short() { // one form is too rare for the fast tier
-		t.Errorf("not every form of table was met: %v", forms)
+		t.Errorf("not every table representation was covered: %v", forms)
 	}
 }
 

@@ -30,7 +30,7 @@ func AddInt64(dst, a, b []int64) (suspect bool) {
 	return addInt64(dst, a, b, n) || suspect
 }
 
-// addInt64 adds from row i on.
+// addInt64 is the scalar loop of AddInt64, starting at row i.
 func addInt64(dst, a, b []int64, i int) (suspect bool) {
 	sa, sb := stepOf(a), stepOf(b)
 	var over int64 // negative if any row overflowed

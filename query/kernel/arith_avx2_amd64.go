@@ -4,7 +4,7 @@ package kernel
 
 import "simd/archsimd"
 
-// operand4 is operand for registers of four numbers.
+// operand4 is a column or a broadcast scalar for AVX2, which has four 64-bit lanes.
 type operand4 struct {
 	v []int64
 	x archsimd.Int64x4

@@ -62,7 +62,8 @@ func eightPositions(m uint8, base archsimd.Uint32x8) archsimd.Uint32x8 {
 	return archsimd.LoadUint64x2((*[2]uint64)(setBits[m:])).AsUint8x16().ExtendLo8ToUint32().Add(base)
 }
 
-// positionsAVX2 is positionsAVX512 with a table in place of compression.
+// positionsAVX2 is like positionsAVX512, but uses a lookup table because AVX2 has no compress
+// instruction.
 func positionsAVX2(b column.Bitmap, base uint32, dst []uint32) []uint32 {
 	dst = slices.Grow(dst, b.Count()+8)
 	out, n := dst[:cap(dst)], len(dst)

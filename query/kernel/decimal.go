@@ -103,7 +103,7 @@ func DivDecimal(a, b column.Decimal) (column.Decimal, error) {
 	return q, nil
 }
 
-// divSmall is the case in which everything fits 128 bits.
+// divSmall is the fast path of DivDecimal. It returns false if the division needs big integers.
 func divSmall(a, b column.Decimal) (column.Decimal, bool) {
 	if !a.Coef.IsInt64() || !b.Coef.IsInt64() {
 		return column.Decimal{}, false

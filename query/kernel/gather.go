@@ -72,12 +72,12 @@ func gatherSmall[T any](dst, src []T, pos []uint32) int {
 	return 0
 }
 
-// words32 returns the same memory as words.
+// words32 reinterprets a slice as 32-bit words without copying.
 func words32[T int32 | float32](v []T) []uint32 {
 	return unsafe.Slice((*uint32)(unsafe.Pointer(unsafe.SliceData(v))), len(v))
 }
 
-// words64 returns the same memory as words.
+// words64 reinterprets a slice as 64-bit words without copying.
 func words64[T int64 | float64](v []T) []uint64 {
 	return unsafe.Slice((*uint64)(unsafe.Pointer(unsafe.SliceData(v))), len(v))
 }
@@ -263,7 +263,7 @@ func SetTable(dst, ids, table []uint32) {
 	}
 }
 
-// NoRow at a position of GatherOuter stands for a row of NULLs.
+// NoRow is the position for which GatherOuter produces NULL.
 const NoRow = ^uint32(0)
 
 // GatherOuter is Gather where positions may be NoRow.

@@ -296,7 +296,7 @@ func TestGatherAndConcat(t *testing.T) {
 	}
 }
 
-// The quotients are PostgreSQL's.
+// The expected quotients come from PostgreSQL.
 func TestDivDecimal(t *testing.T) {
 	f := func(a, b, want string) {
 		t.Helper()
@@ -357,13 +357,13 @@ func TestSets(t *testing.T) {
 	for range 5000 {
 		p := [2]uint64{r.Uint64N(5), r.Uint64N(500)}
 		if pairs.Insert(uint32(p[0]), p[1]) == seen[p] {
-			t.Fatal("Insert told the wrong thing")
+			t.Fatal("Insert returned the wrong result")
 		}
 		seen[p] = true
 		k := string(AppendKey(nil, column.NewConst(column.TextValue(string(rune(p[1]))), 1), 0))
 		id, isNew := table.Find([]byte(k))
 		if old, ok := keys[k]; ok == isNew || ok && old != id || string(table.Key(int(id))) != k {
-			t.Fatal("Find told the wrong thing")
+			t.Fatal("Find returned the wrong result")
 		}
 		keys[k] = id
 	}
@@ -450,7 +450,7 @@ func TestExactArithmetic(t *testing.T) {
 	}
 }
 
-// TestDecimalsLikeNumerics compares what Decimals do within 128 bits with Numerics.
+// TestDecimalsLikeNumerics checks 128-bit Decimal arithmetic against arbitrary-precision Numerics.
 func TestDecimalsLikeNumerics(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
 	random := func() column.Decimal {

@@ -67,7 +67,7 @@ func matchFloat32AVX512(v []float32, lo, hi float32, dst column.Bitmap) int {
 	return n * 64
 }
 
-// matchFloat64AVX512 does what matchFloat32AVX512 does.
+// matchFloat64AVX512 is the float64 variant of matchFloat32AVX512.
 func matchFloat64AVX512(v []float64, lo, hi float64, dst column.Bitmap) int {
 	least, most := archsimd.BroadcastFloat64x8(lo), archsimd.BroadcastFloat64x8(hi)
 	var all uint8

@@ -14,7 +14,8 @@ type PairSet struct {
 	// finding an empty slot reads only this array.
 	groups []uint32
 	words  []uint64
-	// blocks is used instead when not nil.
+	// blocks is the hash table of bitmaps. If it is not nil, it holds all pairs, and groups and
+	// words are unused.
 	blocks []pairBlock
 	used   int    // blocks in use
 	last   uint32 // most recently used block
@@ -113,7 +114,7 @@ func (s *PairSet) trySwitchToBlocks() bool {
 	return true
 }
 
-// dense reports whether a set of blocks has enough pairs in each.
+// dense reports whether the bitmaps average at least minPerBlock pairs.
 func (s *PairSet) dense() bool { return s.n >= s.used*minPerBlock }
 
 // blocksOf converts a 1/fraction sample of the set to blocks.
@@ -127,7 +128,7 @@ func (s *PairSet) blocksOf(fraction uint32) *PairSet {
 	return b
 }
 
-// insertBlock is Insert for a set of blocks.
+// insertBlock implements Insert for the bitmap representation.
 func (s *PairSet) insertBlock(g uint32, w uint64) bool {
 	b := &s.blocks[s.last]
 	if b.group != g+1 || b.prefix != w>>8 {

@@ -17,7 +17,7 @@ func TestPairSetShapes(t *testing.T) {
 			for range 20_000 {
 				p := [2]uint64{r.Uint64N(3), next()}
 				if s.Insert(uint32(p[0]), p[1]) == seen[p] {
-					t.Fatalf("%s: Insert of %v told the wrong thing", name, p)
+					t.Fatalf("%s: Insert of %v returned the wrong result", name, p)
 				}
 				seen[p] = true
 			}

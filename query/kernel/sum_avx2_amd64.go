@@ -36,7 +36,7 @@ func sumInt32AVX2(v []int32) int64 {
 // legacy SSE instruction, which incurs the AVX-SSE transition penalty.
 type halves struct{ hi, lo archsimd.Int64x4 }
 
-// halving holds the constants of halves.
+// halving holds the vector constants for splitting 64-bit values into 32-bit halves.
 type halving struct {
 	sign, low archsimd.Int64x4
 	half      archsimd.Uint64x4
@@ -51,7 +51,7 @@ func (c *halving) add(h *halves, x archsimd.Int64x4) {
 	h.lo = h.lo.Add(x.And(c.low))
 }
 
-// total returns the sum of n numbers.
+// total combines the sums of the high and low halves of n values, and removes the sign bias.
 func (h *halves) total(n int) column.Int128 {
 	return halves128(total4(h.hi)-int64(n)<<31, uint64(total4(h.lo)))
 }

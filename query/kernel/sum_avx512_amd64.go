@@ -35,7 +35,8 @@ func halves128(hi int64, lo uint64) column.Int128 {
 	return column.Int128{Hi: hi >> 32, Lo: uint64(hi) << 32}.Add(column.Int128{Lo: lo})
 }
 
-// sumPart is a number of values whose halves can be added up in 64 bits.
+// sumPart is the number of values per pass. It keeps the sums of their 32-bit halves from
+// overflowing.
 const sumPart = 1 << 30
 
 func sumInt64AVX512(v []int64) column.Int128 {

@@ -49,7 +49,8 @@ func code(dst []uint64, v *column.Vector) {
 	}
 }
 
-// floatCode orders floats as PostgreSQL does: one zero, and one NaN above all.
+// floatCode maps a float to an integer that sorts in PostgreSQL's order: -0 equals 0, and all NaNs
+// are equal and sort last.
 func floatCode(f float64) uint64 {
 	b := uint64(kernel.FloatKey(f))
 	if b>>63 != 0 {

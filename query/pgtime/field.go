@@ -126,15 +126,16 @@ func DateField(f Field, day int64) int64 {
 	case FieldDecade:
 		return FloorDiv(y, 10)
 	case FieldCentury:
-		return displayCount(y, 100)
+		return centuryOrMillennium(y, 100)
 	case FieldMillennium:
-		return displayCount(y, 1000)
+		return centuryOrMillennium(y, 1000)
 	}
 	return displayYear(y)
 }
 
-// displayCount numbers centuries and millennia, which have no number 0.
-func displayCount(y, size int64) int64 {
+// centuryOrMillennium returns the century (size 100) or millennium (size 1000) of year y. The result is
+// never 0.
+func centuryOrMillennium(y, size int64) int64 {
 	if y > 0 {
 		return (y + size - 1) / size
 	}

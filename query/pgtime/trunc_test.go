@@ -22,7 +22,7 @@ func TestTruncCursor(t *testing.T) {
 				}
 			}
 			if c.Trunc(TimestampInfinity) != TimestampInfinity {
-				t.Error("infinity is cut")
+				t.Error("infinity was truncated")
 			}
 		}
 	}

@@ -84,7 +84,7 @@ type Virtual struct {
 // Relation is a resolved name in FROM: a stored table, a virtual table or a view.
 type Relation struct {
 	Table   *schema.Table
-	Offline *schema.Table // as in Leaf
+	Offline *schema.Table // see Leaf.Offline
 	OID     uint32
 	RowType uint32 // OID of the row type, or 0
 	Virtual *Virtual

@@ -135,8 +135,7 @@ func FinishedColumns(l *Leaf) []LeafCol {
 	return out
 }
 
-// LeafColumns describes the output of a leaf by its types; names come from
-// OutNames where there are any.
+// LeafColumns returns the output columns of a leaf. They are named by OutNames, if present.
 func LeafColumns(l *Leaf) []OutCol {
 	var out []OutCol
 	add := func(t schema.Type) {

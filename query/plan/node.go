@@ -209,7 +209,7 @@ const (
 	RightSide
 )
 
-// Kind is short for JoinKind in Join.
+// Kind is the type of Join.Kind.
 type Kind = JoinKind
 
 // SetOpKind is UNION, INTERSECT or EXCEPT.

@@ -59,8 +59,8 @@ type Receiver struct {
 // Inputs lists the build sides that a server receives from other servers. It builds their hash
 // tables before it runs the leaf.
 type Inputs struct {
-	ID    string  // as Stage.ID
-	Sides []Input // by port
+	ID    string  // identifies the receiver, like Stage.ID
+	Sides []Input // indexed by port number
 }
 
 // Input is a build side that other servers send.

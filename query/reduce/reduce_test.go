@@ -139,7 +139,7 @@ func TestSortAndMergeSorted(t *testing.T) {
 		all := Concat(parts)
 		if all == nil {
 			if MergeSorted(parts, keys, limit) != nil {
-				t.Fatal("rows from nothing")
+				t.Fatal("empty input produced rows")
 			}
 			continue
 		}

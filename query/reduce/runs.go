@@ -16,7 +16,7 @@ type Runs struct {
 	all   []*run
 }
 
-// run is one source with its current batch.
+// run is a cursor over one sorted input of a k-way merge.
 type run struct {
 	number int
 	next   func() (*column.Batch, error)
@@ -82,7 +82,7 @@ func (r *Runs) start() error {
 	return nil
 }
 
-// picked is a row of a batch.
+// picked identifies an input row that the merge has chosen for output.
 type picked struct {
 	batch *column.Batch
 	row   int

@@ -18,8 +18,8 @@ type linear struct {
 type linearStep struct {
 	kind    linearKind
 	literal []byte     // linearLiteral, linearOptional
-	class   *[256]bool // linearRun
-	least   int        // linearRun: 0 or 1
+	class   *[256]bool // linearRun: the bytes that match
+	least   int        // linearRun: minimum length, 0 or 1
 	except  int        // linearRun: the only byte outside the class, or -1
 	slot    int        // linearMark: the capture slot
 }

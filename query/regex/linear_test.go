@@ -31,7 +31,7 @@ func TestLinear(t *testing.T) {
 	}
 	for _, pattern := range []string{`a`, `^a|b`, `^(a+)a`, `^(a|b)c`, `^a+?b`, `^(?i)a`, `^[é]+x`, `^(a+)(a*)$`, `^(.*)/`, `^(?:ab)?a`, `^\bx`} {
 		if newLinear(pattern) != nil {
-			t.Errorf("%s is taken for linear", pattern)
+			t.Errorf("%s unexpectedly has a linear matcher", pattern)
 		}
 	}
 }

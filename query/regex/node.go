@@ -29,11 +29,11 @@ const (
 // node is a node of the syntax tree.
 type node struct {
 	kind     nodeKind
-	goText   string // atom
+	goText   string // atom: the pattern in Go's syntax
 	anchor   bool   // atom: a zero-width assertion
-	number   int    // group
+	number   int    // group: the capture index
 	parts    []*node
-	min, max int // repeated; max -1 is no bound
+	min, max int // repeated: the bounds; max is -1 if unbounded
 	// exact is true for {m}, which inherits the greediness of its operand.
 	exact, lazy bool
 

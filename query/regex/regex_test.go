@@ -58,7 +58,7 @@ func TestFind(t *testing.T) {
 func TestCompileRejectsInvalidPatterns(t *testing.T) {
 	for _, pattern := range []string{"(a", "a)", "*a", "a**", "a{2", "a{300}", "a{2,1}", "[a", `a\`, "a(?=b)", `(a)\1`, "[[.x.]]", strings.Repeat("(", 600)} {
 		if _, err := Compile(pattern, ""); err == nil {
-			t.Errorf("%s is taken", pattern)
+			t.Errorf("%s was accepted", pattern)
 		}
 	}
 }

@@ -493,7 +493,7 @@ func (a *aggregate) add(b *column.Batch) error {
 	return a.fold(b, a.grouped)
 }
 
-// fold adds a batch to some of the groupings.
+// fold evaluates the keys and arguments for b, and updates the given grouping sets.
 func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	groups, err := flow.EvalAll(a.q.Ctx, a.groupBy, b)
 	if err != nil {

@@ -12,17 +12,17 @@ import (
 
 // grouping is the groups of one grouping set and their accumulators.
 type grouping struct {
-	a     *aggregate
-	set   []int
-	table *kernel.RowTable      // group keys; unused for the empty set
-	parts *flow.SpillPartitions // spilled rows, or nil
-	accs  []accum.Accumulator
-	kept  []*flow.Buffer // per aggregation with ORDER BY: group, arguments, keys
-	n     int
-	grown int
-	ids   []uint32
-	sub   []uint32
-	cols  []*column.Vector // key columns of the current batch
+	a            *aggregate
+	set          []int
+	table        *kernel.RowTable      // group keys; unused for the empty set
+	parts        *flow.SpillPartitions // spilled rows, or nil
+	accs         []accum.Accumulator
+	orderedInput []*flow.Buffer // buffered input of each aggregate with ORDER BY: group, arguments, sort keys
+	n            int
+	grown        int
+	ids          []uint32
+	sub          []uint32
+	cols         []*column.Vector // key columns of the current batch
 }
 
 func newGrouping(a *aggregate, set []int) *grouping {
@@ -44,7 +44,7 @@ func newGrouping(a *aggregate, set []int) *grouping {
 			kept = flow.NewBuffer(a.q, append([]schema.Type{schema.Int64}, c.types...))
 		}
 		g.accs = append(g.accs, spec.New())
-		g.kept = append(g.kept, kept)
+		g.orderedInput = append(g.orderedInput, kept)
 	}
 	if len(set) == 0 {
 		g.n = 1
@@ -85,8 +85,8 @@ func (g *grouping) resultBytes() int64 {
 		if kernel.IsVariable(t) {
 			n += a.Bytes()
 		}
-		if g.kept[i] != nil {
-			n += flow.SortBytes(g.kept[i].Batch)
+		if g.orderedInput[i] != nil {
+			n += flow.SortBytes(g.orderedInput[i].Batch)
 		}
 	}
 	return n
@@ -94,7 +94,7 @@ func (g *grouping) resultBytes() int64 {
 
 func (g *grouping) free() {
 	g.parts.Close()
-	for _, k := range g.kept {
+	for _, k := range g.orderedInput {
 		if k != nil {
 			k.Free()
 		}
@@ -111,9 +111,9 @@ func (g *grouping) grow() {
 	}
 }
 
-// add folds n rows in.
+// add aggregates n input rows.
 func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error {
-	g.number(groups, n)
+	g.assignGroups(groups, n)
 	g.grow()
 	for i, acc := range g.accs {
 		in := inputs[i]
@@ -124,7 +124,7 @@ func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error 
 		if rows == 0 {
 			continue
 		}
-		if g.kept[i] != nil {
+		if g.orderedInput[i] != nil {
 			if err := g.keep(i, ids, in.vecs, rows); err != nil {
 				return err
 			}
@@ -146,8 +146,8 @@ func (g *grouping) columns(groups []*column.Vector) []*column.Vector {
 	return g.cols
 }
 
-// number fills ids with the group of each row.
-func (g *grouping) number(groups []*column.Vector, n int) {
+// assignGroups sets g.ids to the group index of each row, creating groups as needed.
+func (g *grouping) assignGroups(groups []*column.Vector, n int) {
 	g.ids = rowsOf(g.ids, n)
 	if len(g.set) == 0 {
 		clear(g.ids)
@@ -157,7 +157,7 @@ func (g *grouping) number(groups []*column.Vector, n int) {
 	g.n = g.table.Len()
 }
 
-// pick returns the groups of some of the rows.
+// pick returns the group indexes of the given rows. The next call reuses the slice.
 func (g *grouping) pick(rows []uint32) []uint32 {
 	g.sub = g.sub[:0]
 	for _, r := range rows {
@@ -173,7 +173,7 @@ func (g *grouping) keep(i int, ids []uint32, vecs []*column.Vector, n int) error
 		group.Int64s = append(group.Int64s, int64(id))
 	}
 	group.N = n
-	return g.kept[i].Add(&column.Batch{N: n, Cols: append([]*column.Vector{group}, vecs...)})
+	return g.orderedInput[i].Add(&column.Batch{N: n, Cols: append([]*column.Vector{group}, vecs...)})
 }
 
 // finish returns the groups with their results, in the order of Aggregate.Out:
@@ -181,7 +181,7 @@ func (g *grouping) keep(i int, ids []uint32, vecs []*column.Vector, n int) error
 func (g *grouping) finish() (*column.Batch, error) {
 	out := reduce.SetRows(&column.Batch{N: g.n, Cols: g.table.Rows()}, g.a.keyTypes(), g.set)
 	for i, acc := range g.accs {
-		if g.kept[i] != nil {
+		if g.orderedInput[i] != nil {
 			if err := g.replay(i); err != nil {
 				return nil, err
 			}
@@ -215,7 +215,7 @@ func statesOf(s *agg.Spec, n int) []*column.Vector {
 // replay sorts the buffered rows of aggregate i and feeds them to its accumulator.
 func (g *grouping) replay(i int) error {
 	c := &g.a.calls[i]
-	b := reduce.Sort(g.kept[i].Batch, c.order, -1)
+	b := reduce.Sort(g.orderedInput[i].Batch, c.order, -1)
 	if b.N == 0 {
 		return nil
 	}

@@ -24,7 +24,7 @@ type joiner struct {
 	rightKeys []*eval.Program
 	residual  *eval.Program
 	read      []int         // columns of a pair that residual reads
-	either    *disjunctKeys // may be nil
+	either    *disjunctKeys // key pushdown for an OR predicate, or nil
 
 	side    *buildSide // nil until the right side is read
 	matcher matcher
@@ -390,7 +390,7 @@ func (j *joiner) applyResidual() error {
 	return nil
 }
 
-// pairs returns the joined rows.
+// pairs builds the output batch from the current pairs of matching rows.
 func (j *joiner) pairs() *column.Batch {
 	j.allocOutput()
 	j.out.N = len(j.lpos)

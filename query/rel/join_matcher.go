@@ -37,7 +37,7 @@ func (b *builder) matcher(j *joiner) (matcher, error) {
 type hashMatcher struct {
 	j     *joiner
 	first []uint32
-	key   *column.Vector // the first of the left keys
+	key   *column.Vector // first key column of the left batch
 	at    join.Cursor
 }
 

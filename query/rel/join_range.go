@@ -31,7 +31,8 @@ type rangeMatcher struct {
 	to   int
 }
 
-// limit is an expression of left rows that bounds a value of right ones.
+// limit is a bound of a range join. It is evaluated for each left row and restricts the matching
+// right rows.
 type limit struct {
 	prog  *eval.Program
 	vec   *column.Vector
@@ -145,7 +146,7 @@ func (p *rangeMatcher) start(b *column.Batch) error {
 	return nil
 }
 
-// enter finds the range of left row p.l.
+// enter finds the range of sorted right rows that can match left row p.l.
 func (p *rangeMatcher) enter() {
 	p.at, p.to = 0, 0
 	if p.lo.null(p.l) || p.hi.null(p.l) || p.least.null(p.l) {

@@ -172,7 +172,7 @@ var joinConds = []struct{ keys, rest []pairCond }{
 	{rest: []pairCond{{3, 3, ">="}}},
 	{rest: []pairCond{{1, 1, "<"}, {1, 1, ">="}}}, // never true
 	{rest: []pairCond{{2, 2, ">="}, {3, 3, "<"}}}, // a point in intervals
-	{rest: []pairCond{{2, 2, "<="}, {3, 3, ">"}}}, // the other way round
+	{rest: []pairCond{{2, 2, "<="}, {3, 3, ">"}}}, // the same with the comparisons reversed
 	{rest: []pairCond{{2, 2, ">="}, {3, 3, "<"}, {0, 0, ">"}}},
 	{rest: []pairCond{{1, 1, ">"}, {2, 2, "<>"}}},
 }

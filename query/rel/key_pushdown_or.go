@@ -11,7 +11,7 @@ import (
 type disjunctKeys struct {
 	col    int // left column
 	values []*eval.Program
-	lists  []bool // which of values are lists
+	lists  []bool // lists[i] is true if values[i] returns a list
 }
 
 // disjunctKeys finds a suitable OR among the conjuncts of n, or returns nil.

@@ -24,7 +24,7 @@ type prefetcher struct {
 	mu      sync.Mutex // guards the fields below
 	changed *sync.Cond
 	waiting []*column.Batch
-	bytes   int64 // size of waiting
+	bytes   int64 // memory used by the batches in waiting
 	done    bool
 	err     error
 }

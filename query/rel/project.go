@@ -56,7 +56,8 @@ type projectSet struct {
 	row   int
 }
 
-// setColumn is an output column: prog for a plain one, fn for a set.
+// setColumn is an output column of a projection with set-returning functions. A scalar column uses
+// prog, and a set-returning column uses call and args.
 type setColumn struct {
 	prog *eval.Program
 	call *plan.Call

@@ -24,7 +24,7 @@ type replayState uint8
 
 const (
 	replayFresh replayState = iota // nothing was read
-	replayWhole                    // kept has all rows
+	replayWhole                    // the entire input is cached
 	replayLarge                    // the input is too large to cache
 )
 

@@ -28,7 +28,7 @@ type sortItem struct {
 	group, row uint32
 }
 
-// sortRows sorts the rows of a build side by the value.
+// sortRows sorts the build rows by value, which has one entry per row.
 func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	n := s.rows.N
 	if err := s.hold(s.held + int64(n)*sortedRowBytes); err != nil {

@@ -23,7 +23,7 @@ func newSpill(t *testing.T, limit int64) *resource.Spill {
 	}
 	t.Cleanup(func() {
 		if names, _ := os.ReadDir(dir); len(names) > 0 || s.Used() != 0 {
-			t.Errorf("%d files and %d bytes are left behind", len(names), s.Used())
+			t.Errorf("leaked %d files and %d bytes", len(names), s.Used())
 		}
 	})
 	return s

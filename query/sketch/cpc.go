@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// The logarithms of the number of rows of a CPC.
+// Sizes of a CPC, as the base-2 logarithm of the number of rows in its bit matrix.
 const (
 	DefaultLgK = 12
 	MinLgK     = 4
@@ -23,10 +23,10 @@ const (
 // exclude all three, so other calls ignore its errors.
 type CPC struct {
 	lgK   int
-	added *cpc.CpcSketch // nil without values
+	added *cpc.CpcSketch // receives the values of Add; nil until the first one
 	union cpc.CpcUnion
 	word  [8]byte
-	// coupons bounds the bits that are set.
+	// coupons is an upper bound on the number of set bits in the sketch's matrix.
 	coupons int64
 }
 

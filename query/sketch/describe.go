@@ -12,7 +12,7 @@ import (
 // report builds a summary in the Java libraries' format.
 type report struct {
 	text   []byte
-	format string // of a label
+	format string // fmt format for the label of a line
 }
 
 func (r *report) line(label string, value any) {

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The logarithms of the number of registers of an HLL.
+// Sizes of an HLL, as the base-2 logarithm of the number of registers.
 const (
 	DefaultLog2m = 8
 	MinLog2m     = 4
@@ -139,7 +139,7 @@ func (s *HLL) Estimate() int64 {
 	return int64(math.Round(estimate))
 }
 
-// alpha is the correction of the harmonic mean.
+// alpha returns the bias correction factor of the HyperLogLog estimator.
 func (s *HLL) alpha() float64 {
 	if s.log2m <= 6 {
 		return [...]float64{0.673, 0.697, 0.709}[s.log2m-MinLog2m]

@@ -46,7 +46,7 @@ type IDSetOptions struct {
 	FalsePositives float64
 }
 
-// DefaultIDSetOptions are Pinot's.
+// DefaultIDSetOptions matches the defaults of Pinot's IDSET.
 var DefaultIDSetOptions = IDSetOptions{8 << 20, 5_000_000, 0.03}
 
 func (o IDSetOptions) bits() float64 {
@@ -108,7 +108,7 @@ func appendBitmaps(dst []byte, v *column.Vector, rows []int) []byte {
 		if wide {
 			dst = binary.BigEndian.AppendUint32(dst, high)
 		}
-		b, _ := bitmaps[high].ToBytes() // it writes to memory
+		b, _ := bitmaps[high].ToBytes() // writing to memory cannot fail
 		dst = append(dst, b...)
 	}
 	return dst

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// The logarithms of the number of registers of a ULL.
+// Sizes of a ULL, as the base-2 logarithm of the number of registers.
 const (
 	DefaultULLPrecision = 12
 	MinULLPrecision     = 3

@@ -8,7 +8,7 @@ package sql
 // wherever the grammar could read that keyword as a name.
 type chainCounter struct {
 	levels []chainLevel // the top level, then each open parenthesis, bracket and CASE
-	sum    int          // of the levels' tokens
+	sum    int          // total of tokens over all levels
 	// joins counts the joins and set operations of the current statement. No separator ends them.
 	joins int
 	// bodies counts BEGIN ATOMIC bodies, which nest across semicolons.
@@ -17,7 +17,7 @@ type chainCounter struct {
 }
 
 type chainLevel struct {
-	tokens   int // since the last separator
+	tokens   int // tokens since the last separator
 	betweens int // BETWEEN keywords whose AND has not been seen
 	isCase   bool
 }

@@ -48,7 +48,7 @@ type comparisonFinder struct {
 	// list holds consecutive comparisons, and before is the connective that precedes them.
 	list   []comparison
 	before connective
-	depth  int   // of parentheses and CASE
+	depth  int   // nesting depth of parentheses and CASE
 	ranges []int // the depths at which an AND belongs to a BETWEEN
 	found  []comparisonRun
 }
@@ -194,7 +194,7 @@ func (f *comparisonFinder) constant(text string, t token) comparisonState {
 	return compareDone
 }
 
-// flush ends the list and keeps the long runs in it.
+// flush ends the current list of comparisons, and records the runs that are long enough to extract.
 func (f *comparisonFinder) flush() {
 	f.state = compareNone
 	if len(f.list) < minIntegers {

@@ -92,7 +92,7 @@ func escape(s string) (r rune, n int, isByte bool) {
 	return rune(s[1]), 2, true
 }
 
-// digits reads a number of least to most digits; n is 0 if there is none.
+// digits parses a number whose digit count is in [least, most]. n is 0 on failure.
 func digits(s string, base, least, most int) (r rune, n int) {
 	for n < most && n < len(s) {
 		if _, err := strconv.ParseUint(s[n:n+1], base, 8); err != nil {

@@ -12,8 +12,8 @@ import (
 // minIntegers is the minimum length of a list that moves to the side table.
 const minIntegers = 64
 
-// integerList is a list of numbers: text[start:end], of which the first ends at
-// first.
+// integerList locates an IN list of integers at text[start:end]. The first integer is
+// text[start:first].
 type integerList struct{ start, first, end int }
 
 // listFinder recognises IN (number, number, …) in a stream of tokens.

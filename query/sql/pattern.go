@@ -69,7 +69,7 @@ type patternFinder struct {
 	found  []Constant
 	begun  bool // the first token was seen
 	ended  bool // a semicolon was seen
-	depth  int  // of parentheses
+	depth  int  // nesting depth of parentheses
 	where  bool // the token is part of WHERE
 	// compares is true if the previous token is a comparison operator.
 	compares bool

@@ -11,8 +11,8 @@ import (
 // qualifyClause locates a QUALIFY clause in the SQL text.
 type qualifyClause struct {
 	target     int // offset of the first item of the select list
-	at         int // of QUALIFY
-	start, end int // of the condition
+	at         int // offset of the QUALIFY keyword
+	start, end int // byte range of the condition
 }
 
 // wordsAfterAlias are keywords that show a preceding "qualify" to be an identifier.

@@ -23,7 +23,7 @@ type shaper struct {
 	last string // the token that was written last, "" for none
 	// constants is the length of the current comma-separated list of constants.
 	constants int
-	commas    int // since the last constant
+	commas    int // commas since the last constant
 	space     bool
 }
 

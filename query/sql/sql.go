@@ -210,7 +210,7 @@ type source struct {
 	minuses []int
 	// users is true if Pinot SQL contains the word USER.
 	users bool
-	// qualifies are in the order of the text.
+	// qualifies lists the QUALIFY clauses in source order.
 	qualifies []qualifyClause
 	// points holds the unparsed expressions of temporal clauses. For the latest clause, timesOf is
 	// the first token of its table and timesEnd is the token after the clause.

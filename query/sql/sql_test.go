@@ -381,7 +381,7 @@ func TestPinotForms(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 		if _, err := Parse(text, false); err == nil {
-			t.Errorf("%s is taken as PostgreSQL's", text)
+			t.Errorf("%s was accepted in the PostgreSQL dialect", text)
 		}
 	}
 	if _, err := Parse(`CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'`, true); err != nil {

@@ -147,7 +147,7 @@ func TestParseHold(t *testing.T) {
 		t.Errorf("the hold is %+v", c)
 	}
 	if e.Name != "ERASE" || e.Where != "k = 2" {
-		t.Errorf("what is erased is %+v", e)
+		t.Errorf("ERASE was parsed as %+v", e)
 	}
 	for text, want := range map[string]string{
 		"alter table px retain system_time '7 years'":                     "7 years -",

@@ -96,7 +96,7 @@ func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, e
 		switch {
 		case !took:
 			kept = true
-		case kept: // with the comma before it
+		case kept: // also blank the preceding comma
 			s.blank(toks[at-1].start, toks[end-1].end)
 		default:
 			s.blank(toks[at].start, toks[min(end, last-1)].end)

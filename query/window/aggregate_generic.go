@@ -77,7 +77,7 @@ func (m *merger) checkLimits(acc accum.Accumulator) error {
 	return m.limits.CheckMemory(acc.Bytes() + 2*m.out.MemoryBytes())
 }
 
-// all folds every row of every frame.
+// all aggregates each frame from scratch, without sharing work between frames.
 func (m *merger) all() error {
 	for from := 0; from < m.f.n; {
 		to, rows := from, 0

@@ -52,7 +52,7 @@ func TestAnomalyScoreOfSine(t *testing.T) {
 		t.Errorf("the highest score is at %d; where the value is -17 it is %.2f, elsewhere up to %.2f", peak, odd, normal)
 	}
 	if again := scoresOf(t, vals, 628, 1); !slices.Equal(again.Float64s, scores.Float64s) {
-		t.Error("other scores the second time")
+		t.Error("scores are not deterministic")
 	}
 }
 
@@ -62,11 +62,11 @@ func TestAnomalyScoreOfPattern(t *testing.T) {
 	for i := range vals {
 		vals[i] = float64(i % 4)
 	}
-	vals[2500] = 3 // after 3, and before 1
+	vals[2500] = 3 // breaks the cycle 0, 1, 2, 3 with a value in the normal range
 	scores := scoresOf(t, vals, 256, 4).Float64s
 	for i := 100; i < 3000; i++ {
 		if (i < 2500 || i > 2503) && scores[i] >= scores[2500] {
-			t.Fatalf("score %.2f at %d, %.2f at the odd place", scores[i], i, scores[2500])
+			t.Fatalf("score %.2f at %d, %.2f at the anomaly", scores[i], i, scores[2500])
 		}
 	}
 	if out := scoresOf(t, vals[:3], 256, 4); out.Nulls.Count() != 3 {
@@ -103,7 +103,7 @@ func checkNode(t *testing.T, tree *cutTree, n int32) (points int, low, high []fl
 	b, lowB, highB := checkNode(t, tree, x.right)
 	for d := range low {
 		if low[d] != min(lowA[d], lowB[d]) || high[d] != max(highA[d], highB[d]) {
-			t.Fatal("a box that is not that of its points")
+			t.Fatal("a node's bounding box does not match its points")
 		}
 	}
 	if highA[x.dim] > x.cut || lowB[x.dim] <= x.cut || a+b != int(x.points) {

@@ -77,7 +77,7 @@ type span struct{ lo, hi []uint32 }
 type frames struct {
 	n     int
 	spans []span
-	// of is the frame of each row; nil if row i has frame i.
+	// of maps each row to the index of its frame. It is nil if row i has frame i.
 	of []uint32
 }
 
@@ -226,7 +226,7 @@ func (r *run) exclude(s span) []span {
 		return []span{s}
 	}
 	n := r.rows.N
-	from, to := make([]uint32, n), make([]uint32, n) // what is excluded
+	from, to := make([]uint32, n), make([]uint32, n) // excluded range for each row
 	if r.Frame.Exclude == ExcludeCurrentRow {
 		for i := range from {
 			from[i], to[i] = uint32(i), uint32(i+1)

@@ -11,7 +11,7 @@ import (
 // rowSubset is the rows that remain after FILTER and NULL skipping. It translates frames and
 // offsets to positions within the subset.
 type rowSubset struct {
-	rows   []uint32 // nil: all
+	rows   []uint32 // selected rows; nil means all
 	before []uint32 // before[i] counts the selected rows before row i; has n+1 entries
 }
 
@@ -62,7 +62,7 @@ func (k *rowSubset) frames(f frames) frames {
 	return f
 }
 
-// none stands for no row.
+// none is the row index that means no row.
 const none = ^uint32(0)
 
 // Pick gathers rows of v. Position math.MaxUint32 yields NULL.

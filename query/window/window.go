@@ -38,7 +38,7 @@ type Call struct {
 	// IgnoreNulls skips rows whose first argument is NULL.
 	IgnoreNulls bool
 	Frame       Frame
-	Type        schema.Type // of the result
+	Type        schema.Type // result type
 }
 
 // Limits provides cancellation and memory checks. It must be safe for concurrent use.
@@ -77,7 +77,8 @@ func (c *Call) Compute(rows *Rows, limits Limits) (*column.Vector, error) {
 	return out, nil
 }
 
-// section computes the rows from..to, whole partitions that rows describes.
+// section evaluates the call for rows [from, to), which must consist of whole partitions. rows
+// holds their partition and peer boundaries.
 func (c *Call) section(rows *Rows, from, to int, limits Limits) (*column.Vector, error) {
 	if err := limits.Check(); err != nil {
 		return nil, err
@@ -96,7 +97,7 @@ func (c *Call) section(rows *Rows, from, to int, limits Limits) (*column.Vector,
 	return functions[s.Func].compute(&r)
 }
 
-// run is the computation of a section.
+// run holds the state for evaluating one call over a range of whole partitions.
 type run struct {
 	*Call
 	rows   *Rows

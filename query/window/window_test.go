@@ -50,7 +50,8 @@ func randomSample(r *rand.Rand, n int) *sample {
 	return s
 }
 
-// inFrame says by definition whether row j is in the frame of row i.
+// inFrame is the reference implementation of frames: it reports whether row j is in the frame of
+// row i.
 func (s *sample) inFrame(f *Frame, i, j int) bool {
 	if s.part[i] != s.part[j] {
 		return false
@@ -306,7 +307,7 @@ func BenchmarkSlidingMax(b *testing.B)    { benchmark(b, "max", schema.Int64) }
 func BenchmarkSlidingAvg(b *testing.B)    { benchmark(b, "avg", schema.Float64) }
 func BenchmarkSlidingStddev(b *testing.B) { benchmark(b, "stddev", schema.Float64) }
 
-// benchmark aggregates a frame of 1000 rows over a million.
+// benchmark aggregates a 1000-row frame over a million rows.
 func benchmark(b *testing.B, name string, t schema.Type) {
 	const n = 1 << 20
 	spec, _, err := agg.Resolve(name, []schema.Type{t}, false, fn.Postgres)

@@ -75,7 +75,7 @@ func MergeGrowth(a, other Accumulator) int64 {
 	return min(g.Growth(0, other.(Grower).Entries()), 3*other.Bytes())
 }
 
-// ExtendGrowth bounds what extend allocates.
+// ExtendGrowth returns an upper bound on what Extend allocates.
 func ExtendGrowth(capacity, n int, size int64) int64 {
 	if n <= capacity {
 		return 0

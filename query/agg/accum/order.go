@@ -28,7 +28,8 @@ func OrderBool(b bool) uint64 {
 	return OrderInt(0)
 }
 
-// OrderFloat orders floats as PostgreSQL does: one zero, and one NaN above all.
+// OrderFloat maps a float to an integer that sorts in PostgreSQL's order: -0 equals 0, and all NaNs
+// are equal and sort last.
 func OrderFloat(f float64) uint64 {
 	bits := uint64(kernel.FloatKey(f))
 	if bits&SignBit != 0 {

@@ -14,7 +14,7 @@ import (
 const (
 	cpcSparse   = 0
 	cpcWindowed = 1
-	cpcWindow   = 8 // columns
+	cpcWindow   = 8 // columns of the bit matrix that the encoded state stores densely
 )
 
 // NewCPC returns a distinct-count accumulator with CPC sketches with lgK = cfg.Size.
@@ -28,7 +28,7 @@ const (
 //     set below the window, and those that are set above it.
 func NewCPC(cfg Config) accum.Accumulator { return &cpc{sketches: newSketches[cpcSketch](cfg)} }
 
-// cpc is a sketch per group.
+// cpc is an accumulator with one CPC sketch per group.
 type cpc struct {
 	sketches[cpcSketch, *cpcSketch]
 	hasher hasher
@@ -63,7 +63,7 @@ func couponOf(h uint64, lgK int) uint32 {
 	return row<<6 | col
 }
 
-// cpcColumns is the number of columns that occur.
+// cpcColumns returns the number of columns of the bit matrix that a hash can select.
 func cpcColumns(lgK int) int { return 65 - lgK }
 
 func (s *cpcSketch) insert(at int, c uint32, lgK int) {
@@ -188,7 +188,8 @@ func (s *cpcSketch) decodeWindow(d *accum.Decoder, lgK int) {
 	}
 }
 
-// eachCoupon reads ascending coupons.
+// eachCoupon decodes a delta-encoded list of coupons and calls f for each. A coupon identifies one
+// bit of the matrix as row × 64 + column.
 func eachCoupon(d *accum.Decoder, lgK int, f func(uint32)) {
 	next := uint64(0)
 	for range d.Length() {

@@ -24,7 +24,7 @@ const (
 // and its value (u8); for form 1, dense, all registers (u8 each).
 func NewHLL(cfg Config) accum.Accumulator { return &hll{cfg: cfg, p: uint8(cfg.Size)} }
 
-// hll is a sketch per group.
+// hll is an accumulator with one HyperLogLog sketch per group.
 type hll struct {
 	cfg    Config
 	p      uint8
@@ -57,7 +57,7 @@ func (a *hll) addHash(g uint32, h uint64) {
 	a.raise(&a.st[g], register, uint8(rank))
 }
 
-// raise makes a register at least rank.
+// raise sets a register to the maximum of its value and rank.
 func (a *hll) raise(s *hllSketch, register uint32, rank uint8) {
 	if s.dense != nil {
 		s.dense[register] = max(s.dense[register], rank)
@@ -193,7 +193,7 @@ func (s *hllSketch) estimate(registers int) float64 {
 	return raw
 }
 
-// hllAlpha is the correction of the harmonic mean.
+// hllAlpha returns the bias correction factor of the HyperLogLog estimator.
 func hllAlpha(registers int) float64 {
 	switch registers {
 	case 16:

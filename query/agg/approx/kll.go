@@ -118,7 +118,7 @@ func (s *kllSketch) coin(l []uint64, h int) int {
 	return int(kernel.HashWord(x+uint64(h)) & 1)
 }
 
-// mergeWords merges b into a; both ascend.
+// mergeWords merges the sorted slice b into the sorted slice a.
 func mergeWords(a, b []uint64) []uint64 {
 	i, j := len(a)-1, len(b)-1
 	a = append(a, b...)
@@ -212,7 +212,7 @@ func readWord(d *accum.Decoder) uint64 {
 	return w
 }
 
-// readWords reads ascending words within bounds.
+// readWords decodes a list of words. It fails d unless they are sorted and in [least, greatest].
 func readWords(d *accum.Decoder, least, greatest uint64) []uint64 {
 	n := d.Length()
 	if d.Failed = d.Failed || n > len(d.Rest)/8; d.Failed {
@@ -257,7 +257,7 @@ func NewKLL(cfg Config, fraction float64) accum.Accumulator {
 	return &kll{newSketches[kllSketch](cfg), fraction}
 }
 
-// kll is a sketch per group.
+// kll is an accumulator with one KLL quantile sketch per group.
 type kll struct {
 	sketches[kllSketch, *kllSketch]
 	fraction float64

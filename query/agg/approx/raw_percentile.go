@@ -64,7 +64,8 @@ func mapLevels[A, B any](levels [][]A, f func(A) B) [][]B {
 }
 
 func (s *rawKLL) Append(dst []byte) []byte {
-	// The library rounds the capacities of levels to the nearest, where they are rounded up here.
+	// DataSketches rounds level capacities to the nearest integer, whereas kllSketch rounds them
+	// up. Compact until the items fit the smaller capacity.
 	for k := s.k; len(slices.Concat(s.levels...)) > raw.KLLCapacity(s.k, len(s.levels)); k-- {
 		s.compact(k)
 	}

@@ -19,7 +19,7 @@ type digest struct {
 	pending         []float64
 	n               int64 // values in centroids
 	least, greatest float64
-	low, high, nan  int64 // -Infinity, Infinity, NaN
+	low, high, nan  int64 // counts of -Infinity, Infinity and NaN
 }
 
 // centroid is the mean of n values.
@@ -28,7 +28,7 @@ type centroid struct {
 	n    int64
 }
 
-// pendingPerCentroid bounds the values that wait to be folded in.
+// pendingPerCentroid limits the buffer of unmerged values, relative to the size of the digest.
 const pendingPerCentroid = 5
 
 // centroidLists pools scratch slices for merging.
@@ -128,7 +128,8 @@ func (s *digest) compress(in []centroid, size int) {
 	s.centroids = append(out, cur)
 }
 
-// nextQuantile is the quantile at which k is one greater than at q.
+// nextQuantile returns the quantile at which the t-digest scale function is one greater than at q.
+// It limits the size of a centroid that starts at q.
 func nextQuantile(q float64, size int) float64 {
 	angle := math.Asin(2*q-1) + 2*math.Pi/float64(size)
 	return (math.Sin(min(angle, math.Pi/2)) + 1) / 2
@@ -277,7 +278,7 @@ func NewTDigest(cfg Config, result func(Quantiler) column.Value) accum.Accumulat
 	return &tdigest{newSketches[digest](cfg), result}
 }
 
-// tdigest is a digest per group.
+// tdigest is an accumulator with one t-digest per group.
 type tdigest struct {
 	sketches[digest, *digest]
 	result func(Quantiler) column.Value

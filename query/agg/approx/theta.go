@@ -18,7 +18,7 @@ import (
 // to 0).
 func NewTheta(cfg Config) accum.Accumulator { return &theta{sketches: newSketches[thetaSketch](cfg)} }
 
-// theta is a theta sketch per group.
+// theta is an accumulator with one theta sketch per group.
 type theta struct {
 	sketches[thetaSketch, *thetaSketch]
 	hasher hasher
@@ -113,7 +113,7 @@ func (s *thetaSketch) rehash(size int) {
 	}
 }
 
-// trim keeps the k least hashes and makes theta the one after them.
+// trim retains the k smallest hashes and sets theta to the next larger hash.
 func (s *thetaSketch) trim(k int) {
 	if s.n <= k {
 		return
@@ -174,7 +174,7 @@ func (s *thetaSketch) decode(d *accum.Decoder, k int) {
 	}
 }
 
-// lower makes theta at most limit.
+// lower reduces theta to limit if it is larger, and drops the hashes that no longer qualify.
 func (s *thetaSketch) lower(limit uint64) {
 	if limit < s.limit() {
 		s.theta = limit
@@ -182,7 +182,7 @@ func (s *thetaSketch) lower(limit uint64) {
 	}
 }
 
-// drop removes the hashes from theta on.
+// drop rebuilds the table without the hashes that are >= theta.
 func (s *thetaSketch) drop() {
 	old := s.slots
 	s.slots, s.n = make([]uint64, len(old)), 0

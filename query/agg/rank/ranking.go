@@ -15,7 +15,7 @@ type Ranking struct {
 	counts   []int64
 	N        int64 // number of values, including duplicates
 	unsorted [][]uint64
-	desc     bool // applies to unsorted
+	desc     bool // rank the values of unsorted in descending order
 }
 
 // reversed is the ranking in descending order.

@@ -41,7 +41,7 @@ func (a *valueCounts) Absorb(groups []uint32, other accum.Accumulator) error {
 	return nil
 }
 
-// absorb folds a group of o into t.
+// absorb merges from, which is a group of the accumulator o, into t.
 func (a *valueCounts) absorb(t, from *tally, o *valueCounts) {
 	before := t.size()
 	words := from.words
@@ -102,7 +102,7 @@ func (a *valueCounts) Merge(groups []uint32, n int, states []*column.Vector) err
 	return nil
 }
 
-// decode reads counted words, in the order of the words.
+// decode parses a state into sorted words and their counts.
 func (a *valueCounts) decode(b []byte) (words []uint64, counts []int64, err error) {
 	b, err = accum.ReadHeader(b, a.cfg.ID)
 	if err != nil {

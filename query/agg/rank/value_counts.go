@@ -43,7 +43,7 @@ type tally struct {
 	uncounted bool
 }
 
-// internTable numbers values by their key bytes.
+// internTable assigns a dense ID to each distinct value.
 type internTable struct {
 	ids  *kernel.KeyTable
 	vals *column.Vector
@@ -149,7 +149,7 @@ func countWords[T any](a *valueCounts, groups []uint32, v *column.Vector, vals [
 	}
 }
 
-// addAll adds a word per row.
+// addAll adds words[i] to group groups[i], or to group 0 if groups is nil.
 func (a *valueCounts) addAll(groups []uint32, words []uint64) {
 	if groups == nil {
 		for len(words) > 0 {
@@ -177,7 +177,7 @@ func (a *valueCounts) addAll(groups []uint32, words []uint64) {
 	}
 }
 
-// orderedValue is the value of a word.
+// orderedValue decodes w, which is an order-preserving encoding of a number or an interned ID.
 func (a *valueCounts) orderedValue(w uint64) column.Value {
 	t := a.cfg.Type
 	switch {
@@ -226,7 +226,7 @@ func (t *tally) size() int64 {
 	return int64(n) * 8
 }
 
-// fold counts the pending words.
+// fold sorts the buffered words and merges them into the frequency table.
 func (t *tally) fold() {
 	for _, part := range t.full {
 		t.pending = append(t.pending, part...)
@@ -249,7 +249,7 @@ func (t *tally) fold() {
 	t.pending = t.pending[:0]
 }
 
-// mergeRuns adds counted words in ascending order.
+// mergeRuns merges sorted words and their counts into the frequency table.
 func (t *tally) mergeRuns(words []uint64, counts []int64) {
 	outW := make([]uint64, 0, len(t.words)+len(words))
 	outC := make([]int64, 0, len(t.words)+len(words))
@@ -270,7 +270,7 @@ func (t *tally) mergeRuns(words []uint64, counts []int64) {
 	t.words, t.counts = outW, outC
 }
 
-// selection returns the values of a group in any order.
+// selection returns an unsorted Ranking of group g, which finds ranks by selection.
 func (a *valueCounts) selection(g int) Ranking {
 	t := &a.st[g]
 	for i, w := range t.words {

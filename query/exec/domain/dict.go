@@ -30,7 +30,7 @@ type Dict struct {
 	Word   bool
 	words  []uint64
 	enc    *column.Vector
-	hashes []uint32 // of bytes, per code-1
+	hashes []uint32 // hashes of byte values, indexed by code-1
 	seed   maphash.Seed
 	buf    []byte
 }
@@ -85,7 +85,7 @@ func (d *Dict) Borrow(v *column.Vector) []uint32 {
 	return out
 }
 
-// own copies and indexes borrowed values; their codes stay.
+// own replaces borrowed values with an indexed private copy. Codes do not change.
 func (d *Dict) own() {
 	v := d.Values
 	d.Values, d.borrowed, d.held = column.New(v.Type, v.N), false, false

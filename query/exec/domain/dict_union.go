@@ -20,7 +20,7 @@ type dictUnion struct {
 	tables     []*Codes
 	starts     []uint32 // offset of each dictionary in their concatenation
 	at         []uint32 // by code-1: position in the concatenation
-	bytes      int64    // of all values together
+	bytes      int64    // total size of the values
 	// ordered is true if all source dictionaries are sorted.
 	ordered bool
 }
@@ -89,8 +89,8 @@ func (m *dictUnion) values(like *segment.Values) *column.Vector {
 // valueStream is a dictionary whose values are read in ascending order.
 type valueStream struct {
 	vals   *segment.Values
-	order  []uint32 // the ids in order of their values; nil: ids ascend
-	codes  []uint32 // of each id
+	order  []uint32 // IDs sorted by value; nil if the dictionary is sorted
+	codes  []uint32 // merged code of each ID
 	start  uint32
 	n      int // values read, the current one included
 	id     uint32
@@ -275,7 +275,7 @@ func (m *dictMerge) advance() {
 	m.sift(0)
 }
 
-// sift moves the stream at i down to its place.
+// sift restores the heap order by sifting down the stream at index i.
 func (m *dictMerge) sift(i int) {
 	h := m.heap
 	for {

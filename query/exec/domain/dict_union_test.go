@@ -100,7 +100,7 @@ func TestDomainsStayWithinTheirBound(t *testing.T) {
 	ds, mem := New(cache.New(2<<20)), &pool.Memory{}
 	key := Key{Type: schema.Text}
 	if dict, _ := ds.Share(key, dicts, true, never); dict != nil {
-		t.Error("a domain beyond the bound was given")
+		t.Error("a domain above the size limit was returned")
 	}
 	if d := ds.byKey[key]; d != nil && d.bytes() > 1<<19 {
 		t.Errorf("%d bytes are held", d.bytes())
@@ -112,11 +112,11 @@ func TestDomainsStayWithinTheirBound(t *testing.T) {
 	}
 	again, _ := ds.Merge(mem, key, dicts[3:4], never)
 	if again == nil || &again.merged.at[0] != &dict.merged.at[0] {
-		t.Error("the numbering was made again")
+		t.Error("the global dictionary was rebuilt")
 	}
 	small := &pool.Memory{Limit: 1000}
 	if dict, _ := New(cache.New(-1)).Merge(small, key, dicts, never); dict != nil || small.Used() != 0 {
-		t.Errorf("a numbering beyond the query's limit was made, or is held: %d bytes", small.Used())
+		t.Errorf("a global dictionary above the query's limit was built or retained: %d bytes", small.Used())
 	}
 }
 

@@ -59,7 +59,7 @@ type Codes struct {
 	open bool
 }
 
-// ids returns the codes without that of NULL.
+// ids returns the code of each dictionary ID, without the trailing entry for NULL.
 func (t *Codes) ids() []uint32 {
 	if t.open {
 		return t.ByID
@@ -226,7 +226,7 @@ func (d *domain) table(of *Source) *Codes {
 	return NewCodes(append(t.ByID[:n:n], 0))
 }
 
-// lookUp appends the codes of the values from len(codes) on.
+// lookUp extends codes, which covers a prefix of vals, with the codes of the remaining values.
 func (d *domain) lookUp(codes []uint32, vals *segment.Values) []uint32 {
 	_ = vals.Each(len(codes), vals.N, func(_ int, v *column.Vector) error { // never fails
 		for i := range v.N {

@@ -44,16 +44,16 @@ func TestDomainOfCanceledQuery(t *testing.T) {
 		a := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 10)), Ordered: ordered}
 		b := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(1000, 120_000)), Ordered: true}
 		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
-			t.Fatal("a canceled query got numbers")
+			t.Fatal("a canceled query got a global dictionary")
 		}
 		ds.shared.SetCapacity(512 << 20)
 		dict, tables := ds.Share(key, []Source{a}, true, never)
 		checkCodes(t, dict, tables[0], a.Values)
 		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
-			t.Fatal("a canceled query got numbers")
+			t.Fatal("a canceled query got a global dictionary")
 		}
 		if dict, _ := ds.Share(key, []Source{a}, false, never); dict == nil {
-			t.Fatal("a canceled query put out what others use")
+			t.Fatal("a canceled query evicted a shared entry")
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestDomainCodesAreShared(t *testing.T) {
 	a := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 500))}
 	b := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(250, 1000))}
 	if dict, _ := ds.Share(key, []Source{a, b}, false, never); dict != nil {
-		t.Fatal("an unknown domain was given without building it")
+		t.Fatal("an uncached domain was returned without being built")
 	}
 	first, _ := ds.Share(key, []Source{a}, true, never)
 	dict, tables := ds.Share(key, []Source{a, b}, true, never)
@@ -75,7 +75,7 @@ func TestDomainCodesAreShared(t *testing.T) {
 	}
 	checkCodes(t, first, tables[0], a.Values) // older snapshots stay valid
 	if dict, _ := ds.Share(key, []Source{b}, false, never); dict == nil || dict.Size() != 1001 {
-		t.Error("the domain was not kept")
+		t.Error("the domain was not cached")
 	}
 }
 
@@ -92,7 +92,7 @@ func TestDomainFollowsGrowingDictionaries(t *testing.T) {
 		checkCodes(t, dict, tables[0], views[i].Values)
 	}
 	if dict, _ := ds.Share(key, views[3:], false, never); dict == nil {
-		t.Error("the longest view was forgotten for an older one")
+		t.Error("an older view evicted the longest view")
 	}
 }
 
@@ -102,7 +102,7 @@ func TestDomainsAreBounded(t *testing.T) {
 		key := Key{Table: 1, Column: uint32(i), Type: schema.Text}
 		d := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 1000))}
 		if dict, _ := ds.Share(key, []Source{d}, true, never); dict == nil {
-			t.Fatalf("domain %d was refused", i)
+			t.Fatalf("domain %d was rejected", i)
 		}
 		if st := ds.shared.Stats()[cache.Dictionaries]; st.Bytes > 400<<10 || int(st.Entries) != len(ds.byKey) {
 			t.Fatalf("%d domains, counted as %+v", len(ds.byKey), st)

@@ -33,7 +33,7 @@ func BloomsMatch(t *scan.Task, seg segment.Segment) (bool, error) {
 	return pruning.CanMatch(t.Leaf, bloomRanges(t, seg.Metadata(), filters)), nil
 }
 
-// hasBlooms reports whether a column of the leaf has a filter in the segment.
+// hasBlooms reports whether any column of the leaf has a Bloom filter in the segment.
 func hasBlooms(t *scan.Task, m *segment.Metadata) bool {
 	return slices.ContainsFunc(t.Leaf.Cols, func(c plan.LeafCol) bool {
 		meta := m.Column(c.ID)

@@ -27,7 +27,7 @@ type docsKey struct {
 // cachedDocs is the document bitmap of an ID set. It is read-only.
 type cachedDocs struct {
 	ids      column.Bitmap
-	joinKeys *scan.IntSet // instead of ids where key.joined is set
+	joinKeys *scan.IntSet // replaces ids for a set of join key values
 	docs     column.Bitmap
 	share    float64 // selectivity
 	item     *cache.Item

@@ -30,7 +30,7 @@ type Run struct {
 	pos     []uint32
 	chunk   scan.Chunk
 	part    column.Bitmap // selected rows of the chunk; nil means all
-	hit     column.Bitmap // of a chunk
+	hit     column.Bitmap // matching rows of the current chunk
 	read    int64         // values scanned
 }
 
@@ -125,7 +125,7 @@ func (x *orNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 type candidate struct {
 	p     predicate
 	share float64
-	cost  float64 // per row
+	cost  float64 // estimated cost per row
 }
 
 // build chooses the access path of p, given the estimated number of input rows.

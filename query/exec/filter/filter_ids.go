@@ -247,7 +247,7 @@ type idNode struct {
 // IDs are gathered individually below these numbers of selected rows per miniblock.
 const (
 	gatherBelow     = 32
-	gatherBelowWide = 8 // ranges with vector instructions
+	gatherBelowWide = 8 // for ranges that are compared with SIMD
 )
 
 func (x *idNode) gatherBelow() int {

@@ -82,7 +82,7 @@ func TestMatchesOfGrowingDictionaries(t *testing.T) {
 		}
 	}
 	if len(cached.byKey) == 0 {
-		t.Error("nothing was kept")
+		t.Error("nothing was cached")
 	}
 }
 
@@ -114,12 +114,12 @@ func TestMatchCacheIsBounded(t *testing.T) {
 		}
 	}
 	if n := len(c.byKey); n < 20 {
-		t.Errorf("only %d entries are kept", n)
+		t.Errorf("only %d entries are cached", n)
 	}
 	key := matchKey{dict: new(segment.Identity)}
 	c.put(key, set(1_000_000))
 	if _, ok := c.get(key); ok {
-		t.Error("an entry beyond the limit was kept")
+		t.Error("an entry above the size limit was cached")
 	}
 	c.put(key, set(5000))
 	c.put(key, set(4000))
@@ -183,7 +183,7 @@ func TestMatchKeys(t *testing.T) {
 		key("UTC", fn.Postgres, textCondition(t, "~~", "%b%")), key("UTC", fn.Postgres, &plan.Not{Arg: a}),
 	} {
 		if k == "" || seen[k] {
-			t.Errorf("key %q is empty or not the only one", k)
+			t.Errorf("key %q is empty or not unique", k)
 		}
 		seen[k] = true
 	}
@@ -195,7 +195,7 @@ func TestMatchKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		if k := key("UTC", fn.Postgres, &plan.Call{Fn: eq, Args: []plan.Expr{&plan.ColRef{Typ: schema.Text}, user}, Typ: schema.Bool}); k != "" {
-			t.Error("a condition on the user has a key")
+			t.Error("a user-dependent predicate has a cache key")
 		}
 	}
 }

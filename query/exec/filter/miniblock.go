@@ -27,7 +27,7 @@ func anyInMiniblock(sel column.Bitmap, at int) bool {
 
 // isSparse reports whether the non-empty miniblocks of sel average fewer than below rows.
 func isSparse(sel column.Bitmap, below int) bool {
-	spare := 0 // rows beyond that average
+	spare := 0 // running surplus of rows over the threshold
 	for at := 0; at < len(sel); at += miniblockWords {
 		if n := sel[at:min(at+miniblockWords, len(sel))].Count(); n > 0 {
 			if spare += n - below; spare >= (len(sel)-at)/miniblockWords*below {

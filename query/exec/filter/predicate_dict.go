@@ -175,7 +175,7 @@ func lookupIn(c *scan.Column, i int, in *plan.In, neg bool) (idSet, bool) {
 	size := uint32(c.Values.N)
 	miss := in.Negated != neg
 	if miss && in.HasNull {
-		return rangeSet(size, 0, 0), true // a miss is NULL, a hit FALSE
+		return rangeSet(size, 0, 0), true // NOT IN with a NULL in the list is never TRUE
 	}
 	b := column.NewBitmap(int(size))
 	for k := range in.List.N {

@@ -16,7 +16,7 @@ import (
 // index.
 type predDocs struct {
 	docs   *roaring.Bitmap
-	method string // the index, for the trace
+	method string // name of the index in the trace
 	about  string // trace text if src is nil
 	src    plan.Expr
 	neg    bool

@@ -55,7 +55,7 @@ func geoRegion(col int, e plan.Expr) *geo.Region {
 	if op != "<" && op != "<=" && op != ">" && op != ">=" {
 		return nil
 	}
-	from, ok := measuredFrom(col, l)
+	from, ok := distanceOrigin(col, l)
 	if !ok {
 		return nil
 	}
@@ -84,8 +84,8 @@ func withinRegion(col int, point, polygon plan.Expr) *geo.Region {
 	return geo.Within(g)
 }
 
-// measuredFrom returns the constant point of a distance from the column.
-func measuredFrom(col int, e plan.Expr) ([]byte, bool) {
+// distanceOrigin matches st_distance between column col and a constant, and returns the constant.
+func distanceOrigin(col int, e plan.Expr) ([]byte, bool) {
 	call, ok := e.(*plan.Call)
 	if !ok || call.Fn.Name != "st_distance" || len(call.Args) != 2 {
 		return nil, false

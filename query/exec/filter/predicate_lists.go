@@ -139,7 +139,7 @@ func (s *listSearch) matching(ctx *fn.Context, call *plan.Call, col int) (idSet,
 	return bitSet(uint32(n), t), true
 }
 
-// evalSingles computes the condition for lists of one dictionary value each.
+// evalSingles evaluates call once for each dictionary value, wrapped in a single-element list.
 func (s *listSearch) evalSingles(ctx *fn.Context, call *plan.Call, col int) (*column.Vector, error) {
 	vals := s.dict.Values().Whole()
 	lists := column.New(s.c.Type, 0)

@@ -30,7 +30,7 @@ func TestScaledRanges(t *testing.T) {
 				for name, args := range map[string][]plan.Expr{op: {col, k}, mirrored[op]: {k, col}} {
 					ranges, ok := scaledRanges(typ, &plan.Call{Fn: &fn.Func{Name: name}, Args: args}, neg)
 					if !ok {
-						t.Fatalf("%s %v is no range", op, d)
+						t.Fatalf("%s %v was not converted to a range", op, d)
 					}
 					for x := int64(-400); x <= 400; x++ {
 						got := slices.ContainsFunc(ranges, func(r segment.ValueRange) bool { return r.LoInt <= x && x <= r.HiInt })

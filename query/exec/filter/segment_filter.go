@@ -13,7 +13,7 @@ import (
 // Filter is the filter of a leaf in one segment.
 type Filter struct {
 	*scan.Segment
-	// matches may be nil.
+	// matches caches predicate results across queries. It may be nil.
 	matches *MatchCache
 	// pred is nil if the filter is constant; None is set if no row matches.
 	pred predicate

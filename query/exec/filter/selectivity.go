@@ -11,10 +11,10 @@ import (
 // bitmaps from scanning millions of IDs.
 const (
 	costScanID        = 1.0  // compare one packed id, in order
-	costScanWide      = 0.15 // the same for a range, with vector instructions
+	costScanWide      = 0.15 // compare one packed ID with a range, using SIMD
 	costGatherID      = 6.0  // read and compare one ID by random access
 	costScanValue     = 1.0  // compare one raw value
-	costScanValueWide = 0.3  // the same with vector instructions
+	costScanValueWide = 0.3  // compare one raw value, using SIMD
 	costBucketDoc     = 1.5  // set the bit of a document of a range index
 	costRecheckDoc    = 25   // recheck one document of a boundary bucket
 	costBucketBlock   = 150  // a block of a range index

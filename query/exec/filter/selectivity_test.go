@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A share that is NaN makes every comparison of costs false, so the filter could choose an index
-// that the column does not have.
+// A NaN selectivity makes every cost comparison false, so the filter could choose an index that the
+// column does not have.
 func TestRangeShareWithInfiniteBounds(t *testing.T) {
 	bounds := []float64{math.Inf(-1), -math.MaxFloat64, 0, math.MaxFloat64, math.Inf(1), math.NaN()}
 	for i, lo := range bounds {

@@ -30,8 +30,8 @@ func hasSet(sets []*IDs, col int) bool {
 	return slices.ContainsFunc(sets, func(p *IDs) bool { return p.Col == col })
 }
 
-// readsOnly reports whether a predicate reads nothing but columns that need
-// allows.
+// readsOnly reports whether need accepts every column that p reads. It returns false for volatile
+// predicates and for predicates that it cannot analyze.
 func readsOnly(p predicate, need func(cols []int) bool) bool {
 	other := func(x predicate) bool { return !readsOnly(x, need) }
 	switch p := p.(type) {
@@ -44,5 +44,5 @@ func readsOnly(p predicate, need func(cols []int) bool) bool {
 	case predOr:
 		return !slices.ContainsFunc(p, other)
 	}
-	return false // over raw values
+	return false // for example, a range on a raw column
 }

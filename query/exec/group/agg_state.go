@@ -329,7 +329,7 @@ func (d *idCollector) add(groups, ids []uint32) {
 	}
 }
 
-// drain folds the values of all pairs into a.
+// drain decodes the collected IDs through vals and adds the values to their groups in a.
 func (d *idCollector) drain(vals *segment.Values, a *aggState) error {
 	f := idFolder{ids: d.ids, vals: vals, a: a, pos: make([]uint32, 0, scan.ChunkRows), groups: make([]uint32, 0, scan.ChunkRows)}
 	if d.width == 0 {
@@ -342,11 +342,11 @@ func (d *idCollector) drain(vals *segment.Values, a *aggState) error {
 	return f.flush()
 }
 
-// idFolder turns pairs into batches of values.
+// idFolder decodes (group, dictionary ID) pairs and passes them to an accumulator in batches.
 type idFolder struct {
 	ids         int // IDs >= ids mean NULL
 	vals        *segment.Values
-	dict        *domain.Dict // instead of vals, nil for none
+	dict        *domain.Dict // global dictionary; replaces vals if set
 	a           *aggState
 	fresh       bool // the pairs are distinct
 	pos, groups []uint32
@@ -385,7 +385,7 @@ func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) err
 	return a.acc.Update(groups, v.N, []*column.Vector{v})
 }
 
-// gather reads the values of pos.
+// gather decodes the buffered IDs in f.pos into f.buf.
 func (f *idFolder) gather() {
 	if f.dict == nil {
 		scan.Gather(f.vals, f.pos, &f.buf)

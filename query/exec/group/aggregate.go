@@ -64,9 +64,9 @@ type input struct {
 // Call is an aggregate call. Args and Filter index scan.Task.Exprs.
 type Call struct {
 	Call   *plan.AggCall
-	index  int // in the leaf
+	index  int // position among the leaf's aggregates
 	Args   []int
-	Filter int // -1: none
+	Filter int // -1 without a FILTER clause
 	// space encodes the argument of a duplicate-insensitive aggregate. It is nil if no global
 	// encoding exists.
 	space *codeSpace
@@ -259,16 +259,16 @@ type Sink struct {
 	aggs  []*aggState
 	mem   *pool.Share
 	sp    *scan.Segment
-	runs  *runCounter // of the open segment, nil when rows must be read
+	runs  *runCounter // counts the current segment without a scan; nil if impossible
 	grown int         // group capacity of the accumulators
 	// partitioner is nil until the sink switches to radix partitioning. The sink of a partition
 	// charges its memory to parent.
 	partitioner *partitioner
 	parent      *Sink
-	rows        int        // added to the table
+	rows        int        // input rows added to the table
 	keyFilter   *keyFilter // nil until the table is frozen
 	helper      bool
-	turn        *resource.Worker // while rows are read
+	turn        *resource.Worker // CPU scheduler handle; set during the scan
 }
 
 // Done implements scan.Sink.

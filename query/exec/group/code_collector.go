@@ -140,7 +140,7 @@ func (c *codeCollector) add(groups, ids []uint32) {
 // addValues adds n integers when there is no global dictionary.
 func (c *codeCollector) addValues(groups []uint32, n int, v *column.Vector) {
 	if v.HasNulls() || v.Const || c.mode == collectPairs {
-		c.addSome(groups, n, v)
+		c.addValuesSlow(groups, n, v)
 		return
 	}
 	width := c.size
@@ -168,8 +168,9 @@ func setValueBits[T int32 | int64](b column.Bitmap, groups []uint32, width int, 
 	}
 }
 
-// addSome is addValues for chunks with NULLs and for pairs.
-func (c *codeCollector) addSome(groups []uint32, n int, v *column.Vector) {
+// addValuesSlow is the row-at-a-time fallback of addValues. It handles NULLs and the hash set
+// representation.
+func (c *codeCollector) addValuesSlow(groups []uint32, n int, v *column.Vector) {
 	for i := range n {
 		if v.IsNull(i) {
 			continue
@@ -262,7 +263,7 @@ func (c *codeCollector) counts(n int, dst *column.Vector) {
 	}
 }
 
-// drain folds the values of all pairs into a.
+// drain decodes the collected codes and adds the values to their groups in a.
 func (c *codeCollector) drain(a *aggState) error {
 	if c.dict == nil {
 		return c.drainInts(a)

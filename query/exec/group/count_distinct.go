@@ -26,7 +26,7 @@ func (op *Operator) countGroups(rows float64) bool {
 	return true
 }
 
-// emitCount emits the one row of countGroups.
+// emitCount emits n as the result of a count(DISTINCT) that countGroups rewrote to GROUP BY.
 func (op *Operator) emitCount(n int, emit func(*column.Batch) error) error {
 	op.Found = 1
 	v := column.NewConst(column.IntValue(op.counts.Call.Spec.ResultType(), int64(n)), 1)

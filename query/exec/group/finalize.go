@@ -269,7 +269,7 @@ func (f *finalizer) emitRows(rows []uint32, emit func(*column.Batch) error) erro
 	return nil
 }
 
-// column returns column k of some groups.
+// column returns output column k, a key or an aggregate result, for the groups in rows.
 func (f *finalizer) column(k int, rows []uint32) (*column.Vector, error) {
 	if v := f.in.Cols[k]; v != nil {
 		dst := &column.Vector{}

@@ -37,9 +37,9 @@ type tablePlan struct {
 	kind    tableKind
 	keys    []*Key
 	size    int      // tableDense: number of slots
-	strides []uint64 // tableDense
-	// rowsFrom is the aggregation that counts the rows of tableSlots, -1 for the
-	// table itself.
+	strides []uint64 // tableDense: multiplier of each key's code
+	// rowsFrom is the index of the aggregate that supplies per-group row counts for tableSlots, or
+	// -1 if the table counts rows itself.
 	rowsFrom int
 	// A packed key has width words. fields locates each key's code and marks its NULL bit; order is
 	// the order in which they are written.
@@ -100,7 +100,7 @@ func (p *tablePlan) planDense(rows float64) bool {
 type groupTable struct {
 	p    *tablePlan
 	keys []*keyReader
-	n    int // groups
+	n    int // number of groups
 	gids []uint32
 	// frozen stops group creation; unknown keys map to the overflow group n.
 	frozen bool

@@ -153,7 +153,7 @@ func (t *wideTable) find(row []uint64, h uint64, keys []uint64) (group uint32, a
 	return 0, at
 }
 
-// sameWords reports whether keys begin with a row.
+// sameWords reports whether row is a prefix of keys.
 func sameWords(keys, row []uint64) bool {
 	keys = keys[:len(row)]
 	for i, w := range row {

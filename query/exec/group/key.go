@@ -29,8 +29,8 @@ type Key struct {
 	Expr int
 	Type schema.Type
 	kind keyKind
-	// keyShared: the dictionary, and per segment the code of each dictionary
-	// id, with that of NULL rows last.
+	// For keyShared, dict is the global dictionary, and tables maps each segment's dictionary IDs
+	// to global codes. The last entry of a table is the code of NULL.
 	dict   *domain.Dict
 	tables map[*scan.Segment]*domain.Codes
 	// side is the 1-based join whose build row index is the key, or 0 for an expression. sideRows
@@ -38,7 +38,7 @@ type Key struct {
 	side, sideRows int
 	// classes maps build rows to codes if several rows form one group, and is nil otherwise.
 	classes []uint32
-	// keyNumber: the range, and the scale of numerics.
+	// For keyNumber, numbers holds the range of the values and their decimal scale.
 	numbers numberRange
 	// nullable is set for a keyWord that needs a NULL bit.
 	nullable bool

@@ -18,7 +18,7 @@ const maxDependencyRows = 1 << 18
 // by one key, the first build row with that ID, which avoids hashing strings.
 func (s *buildRowKeys) findDependencies(j int, groupBy []plan.Expr) {
 	t := s.op.q.Leaf.Joins[j].Table
-	var cols []int // of the leaf
+	var cols []int // indexes into Leaf.Cols
 	for _, e := range groupBy {
 		if c, ok := e.(*plan.ColRef); ok && int(s.op.q.Leaf.Cols[c.Index].Join) == j+1 && kernel.EqualImpliesIdentical(c.Typ) {
 			cols = append(cols, c.Index)

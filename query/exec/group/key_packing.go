@@ -55,7 +55,7 @@ func (f field) add(rows []uint64, width int, codes []uint64) {
 // planFields packs the keys into words using first-fit decreasing.
 func (p *tablePlan) planFields() {
 	p.fields, p.marks = make([]field, len(p.keys)), make([]field, len(p.keys))
-	var free []int // bits of each word
+	var free []int // unused bits in each word
 	put := func(bits int) field {
 		w := slices.IndexFunc(free, func(n int) bool { return n >= bits })
 		if w < 0 {
@@ -118,7 +118,7 @@ func (t *groupTable) scratch(n int) []uint64 {
 	return t.packed[:n*t.p.width]
 }
 
-// clear removes the codes.
+// clear zeroes the field in each packed key. A key occupies width words of rows.
 func (f field) clear(rows []uint64, width int) {
 	for at := f.word; at < len(rows); at += width {
 		rows[at] &^= f.mask << f.shift

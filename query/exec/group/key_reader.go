@@ -14,7 +14,7 @@ import (
 type keyReader struct {
 	k    *Key
 	r    *scan.Reader
-	dict *domain.Dict // the shared one, or the table's own for keyLazy
+	dict *domain.Dict // global dictionary, or the group table's own for keyLazy
 	// table maps the current segment's dictionary IDs to codes. For keyLazy it is filled on demand,
 	// and IDs not yet seen map to domain.UnsetCode.
 	table  []uint32

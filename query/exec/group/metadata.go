@@ -50,12 +50,12 @@ func (op *Operator) openKnown() {
 	}
 }
 
-// knownStates returns the states of all aggregations over a whole segment, if
-// they are known.
+// knownStates derives the states of all aggregates over a whole segment from its metadata, if
+// possible.
 func (op *Operator) knownStates(sp *filter.Filter) ([][]*column.Vector, bool) {
 	var out [][]*column.Vector
 	for i := range op.Calls {
-		v, ok := knownState(sp, op.Calls[i].Call)
+		v, ok := stateFromMetadata(sp, op.Calls[i].Call)
 		if !ok {
 			return nil, false
 		}
@@ -64,8 +64,9 @@ func (op *Operator) knownStates(sp *filter.Filter) ([][]*column.Vector, bool) {
 	return out, true
 }
 
-// knownState returns the one state of an aggregation over a whole segment.
-func knownState(sp *filter.Filter, call *plan.AggCall) (column.Value, bool) {
+// stateFromMetadata derives the state of one aggregate over a whole segment from its metadata, if
+// possible.
+func stateFromMetadata(sp *filter.Filter, call *plan.AggCall) (column.Value, bool) {
 	if call.Filter != nil || call.Spec.Distinct {
 		return column.Value{}, false
 	}

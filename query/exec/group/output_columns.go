@@ -15,9 +15,9 @@ import (
 // dependent on the keys.
 type Column struct {
 	typ  schema.Type
-	Key  int       // -1: derived
-	expr plan.Expr // derived: over the leaf's columns
-	cols []int     // derived: the columns that it reads, ascending
+	Key  int       // index of the key, or -1 for a column derived from the keys
+	expr plan.Expr // computes a derived column from the leaf's columns
+	cols []int     // leaf columns that expr reads, in ascending order
 }
 
 // splitKeys separates the GROUP BY expressions into keys and functionally dependent columns.

@@ -32,7 +32,7 @@ const (
 type partitioner struct {
 	s         *Sink
 	parts     [numPartitions]partition
-	buffered  int // rows
+	buffered  int // number of buffered rows
 	nextCheck int // row count at which memory is checked next
 	budget    int64
 	// expected estimates the buffered rows per partition.
@@ -55,7 +55,7 @@ type bufferedColumn struct {
 	scaled bool
 	// of, if not nil, restricts evaluation to the rows that satisfy this aggregate's FILTER.
 	of  *aggState
-	vec *column.Vector // of the chunk
+	vec *column.Vector // values for the current chunk
 	buf column.Vector
 }
 

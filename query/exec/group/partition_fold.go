@@ -162,7 +162,7 @@ func (d *partitioner) mergeGroups(p *partition, words []uint64, rows []uint32, s
 	return nil
 }
 
-// lazyValues returns the values of lazy keys that were read last.
+// lazyValues returns the current chunk's values of the keys that are buffered by value.
 func (d *partitioner) lazyValues() []*column.Vector {
 	out := make([]*column.Vector, len(d.lazy))
 	for i := range out {

@@ -18,7 +18,7 @@ type topNThreshold struct {
 	last  atomic.Uint64 // groups with a greater key are dropped
 
 	mu         sync.Mutex
-	first      []uint64 // ascending
+	first      []uint64 // smallest sort keys so far, in ascending order
 	byEncoding map[kernel.PrefixEncoding]*topNThreshold
 }
 

@@ -35,7 +35,7 @@ func TestBlockedHelperReleasesToken(t *testing.T) {
 		t.Error(err)
 	}
 	if len(h.tokens) != 0 {
-		t.Errorf("%d tokens are lost", len(h.tokens))
+		t.Errorf("leaked %d tokens", len(h.tokens))
 	}
 }
 
@@ -48,10 +48,10 @@ func TestMemoryBelongsToTheStatement(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := b.Set(500); sqlerr.Code(err) != sqlerr.OutOfMemory {
-		t.Errorf("beyond the account: %v", err)
+		t.Errorf("above the account's limit: %v", err)
 	}
 	if err := m.Reserve(200); err == nil {
-		t.Error("beyond the account: no error")
+		t.Error("above the account's limit: no error")
 	}
 	if err := errors.Join(a.Set(0), b.Set(0)); err != nil || m.Account.Used() != 0 {
 		t.Errorf("%v, %d bytes are left over", err, m.Account.Used())

@@ -11,12 +11,12 @@ import (
 // Memory enforces a byte limit on the total usage that a leaf's workers report. It is safe for
 // concurrent use.
 type Memory struct {
-	Limit int64 // 0: none
+	Limit int64 // in bytes; 0 means unlimited
 	// Account is the statement's account, which is also charged.
 	Account *resource.Account
 	used    atomic.Int64
 	peak    atomic.Int64
-	taken   atomic.Int64 // from Account
+	taken   atomic.Int64 // bytes reserved from Account
 }
 
 // MinReserve is the size in bytes below which an allocation needs no advance reservation.

@@ -70,7 +70,7 @@ func (h *Helpers) ParallelThen(n, maxWorkers int, work func(worker, task int) er
 		}
 		safego.Go(&wg, func() error { run(w); return nil }, func(err error) {
 			h.release()
-			if err != nil { // leave panicked
+			if err != nil { // the leave callback panicked
 				failed.CompareAndSwap(nil, &err)
 			}
 		})

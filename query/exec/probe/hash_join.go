@@ -20,7 +20,7 @@ type Run struct {
 type stage struct {
 	*step
 	index    int
-	resolved bool     // in the open segment
+	resolved bool     // see Segment.resolved
 	byID     []uint32 // first matching build row by dictionary ID, or nil
 	first    []uint32 // first matching build row of each probe row
 	keys     []*column.Vector

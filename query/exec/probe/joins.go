@@ -16,11 +16,11 @@ type Joins struct {
 	after int // the expression of Leaf.After, -1 for none
 }
 
-// step is one join.
+// step is one join in a leaf's sequence of hash joins.
 type step struct {
 	*plan.LeafJoin
-	keys     []int // expressions of the task
-	residual int   // -1: none
+	keys     []int // probe keys, as indexes into Task.Exprs
+	residual int   // residual predicate in Task.Exprs, or -1
 	none     uint32
 	// repeats is true if a document can occur more than once after this step.
 	repeats bool

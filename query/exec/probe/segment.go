@@ -23,7 +23,7 @@ type Segment struct {
 	// first maps, per step, dictionary IDs to their first matching build row, followed by None for
 	// NULL. It is nil for steps that probe per row.
 	first    [][]uint32
-	resolved []bool // by step
+	resolved []bool // per step: a runtime filter or JoinIndex replaces the probe
 	all      bool   // all steps are resolved and there is no post-join filter
 }
 

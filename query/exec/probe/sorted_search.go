@@ -72,7 +72,7 @@ type searcher struct {
 	c     *scan.Column
 	docs  int
 	buf   column.Vector
-	vals  []int64 // of the documents from first on
+	vals  []int64 // values of consecutive documents, starting at first
 	first int
 	err   error
 }

@@ -25,7 +25,7 @@ type Chunk struct {
 	at    int
 	// gen is a generation number that invalidates the readers' cached vectors.
 	gen uint64
-	r   *Reader // which reads the chunk
+	r   *Reader // the reader that started the chunk
 }
 
 // First returns the first n rows and leaves the others in c.

@@ -23,13 +23,13 @@ type Column struct {
 	Const      *column.Vector // the value of a constant column
 	first      int64          // offset added to the stored sequence number or document ID
 	Seq        bool           // the column is _seq or _row; see openSeq
-	seqs       segment.Column // _seq where the rows were reordered, else nil
-	Cast       bool           // stored with another type
-	StoredType schema.Type    // the stored type
+	seqs       segment.Column // stored _seq column if the rows were reordered, else nil
+	Cast       bool           // values must be cast from StoredType
+	StoredType schema.Type    // type of the column in this segment
 	Meta       *segment.ColumnMeta
-	Dict       segment.Dictionary // nil without one
-	Ranges     segment.RangeIndex // nil without one
-	Values     *segment.Values    // of the dictionary, cast to Type
+	Dict       segment.Dictionary // nil if the column is not dictionary-encoded
+	Ranges     segment.RangeIndex // nil if the column has no range index
+	Values     *segment.Values    // dictionary values, cast to Type
 	// Side is the 1-based join whose build side has the column, or 0 for a table column. outer is
 	// true if rows may be unmatched.
 	Side  int

@@ -15,7 +15,7 @@ import (
 // expressions and reuses its buffers across segments.
 type ColumnReader struct {
 	c    *Column
-	docs uint32 // of the segment
+	docs uint32 // number of documents in the segment
 	mem  *pool.Buffers
 	// entries counts the values read.
 	entries int64

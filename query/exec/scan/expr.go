@@ -40,15 +40,15 @@ type Mode uint8
 // The modes of an expression.
 const (
 	ModeEval   Mode = iota // evaluated per row
-	ModeColumn             // it is a column
-	ModeDict               // of one dictionary column: computed once per value
+	ModeColumn             // a bare column reference
+	ModeDict               // reads one dictionary column; evaluated once per dictionary value
 	ModeConst              // the same for all rows of the segment
 )
 
 // ExprPlan is an expression in one segment, shared by all workers.
 type ExprPlan struct {
 	Mode Mode
-	Col  int // ModeColumn and ModeDict
+	Col  int // input column for ModeColumn and ModeDict
 	// x is the expression rewritten for this segment, or nil.
 	x *Expr
 

@@ -25,7 +25,7 @@ type Finder interface {
 type buildRowReader struct {
 	gen  uint64
 	rows []uint32
-	key  [1]*column.Vector // for JoinIndex.Table
+	key  [1]*column.Vector // reusable probe key for JoinIndex.Table
 }
 
 // hasJoinIndex reports whether the current segment has a JoinIndex for join.

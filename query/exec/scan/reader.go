@@ -16,9 +16,9 @@ import (
 type Reader struct {
 	Ctx     *fn.Context
 	Buf     *pool.Buffers
-	Mem     *pool.Share // of the worker that reads, nil for none
+	Mem     *pool.Share // the worker's memory reservation, or nil
 	Segment *Segment
-	width   int            // columns
+	width   int            // number of columns
 	Cols    []ColumnReader // empty until a segment is opened
 	opened  bool
 	exprs   []exprReader
@@ -40,7 +40,7 @@ type exprReader struct {
 	gen uint64
 	vec *column.Vector
 	buf lookup
-	// number is what Number returned for the chunk numberGen.
+	// number caches the result of Number for the chunk whose generation is numberGen.
 	number    *column.Vector
 	numberGen uint64
 	numberBuf lookup
@@ -200,7 +200,7 @@ func (r *Reader) compute(x *exprReader, c *Chunk) (*column.Vector, error) {
 	return prog.Eval(r.Ctx, in, nil)
 }
 
-// prepare returns an expression's program with its input.
+// prepare compiles x on first use, and returns the program and its input batch for c.
 func (r *Reader) prepare(x *exprReader, c *Chunk) (*eval.Program, *column.Batch, error) {
 	e, prog := x.x, &x.prog
 	if r.Segment.records && x.s.x != nil {

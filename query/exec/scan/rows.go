@@ -69,5 +69,5 @@ func (r *Rows) AddRow(doc uint32, buildRows []uint32) {
 	r.N++
 }
 
-// Chunk returns the rows.
+// Chunk returns the buffered rows as a Chunk that shares their memory.
 func (r *Rows) Chunk() Chunk { return Chunk{N: r.N, Docs: r.docs[:r.N], sides: r.sides} }

@@ -12,7 +12,7 @@ type Segment struct {
 	Source segment.Segment
 	Meta   *segment.Metadata
 	Docs   uint32
-	Cols   []*Column // the leaf's, then those of Task.Truncs
+	Cols   []*Column // the leaf's columns, then the hidden columns of Task.Truncs
 	// hasTruncs is true if the segment has a hidden column for any of Task.Truncs.
 	hasTruncs bool
 	// records is true if the documents are star-tree records, whose only columns are dimensions.

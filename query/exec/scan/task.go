@@ -19,7 +19,7 @@ type Task struct {
 	Exprs   []*Expr
 	// Truncs lists the leaf's uses of date_trunc on columns.
 	Truncs []truncSlot
-	sides  []*Column // by the leaf's columns, nil for the table's own
+	sides  []*Column // build-side columns by leaf column index; nil for the table's own
 	// Extra is the number of additional columns for cached partial results.
 	Extra int
 

@@ -138,7 +138,7 @@ func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
 			t.Errorf("%s(%s) allocated %s: %v", f.Name, argText(args), resource.Bytes(n), err)
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("%s(%s) does not end", f.Name, argText(args))
+			t.Fatalf("%s(%s) does not terminate", f.Name, argText(args))
 		}
 		if account.Used() != 0 {
 			t.Errorf("%s keeps %d bytes of the account", f.Name, account.Used())

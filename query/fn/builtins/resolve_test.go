@@ -124,7 +124,7 @@ func TestRegistry(t *testing.T) {
 		for _, d := range []fn.Dialect{fn.Postgres, fn.Pinot} {
 			for _, o := range lookup(builtinRegistry(), name, d) {
 				if (o.Func.Eval == nil) == (o.Func.EvalSet == nil) || o.Func.Set != (o.Func.EvalSet != nil) {
-					t.Errorf("%s: a function has one of Eval and EvalSet", name)
+					t.Errorf("%s: exactly one of Eval and EvalSet must be set", name)
 				}
 				if name != strings.ToLower(name) {
 					t.Errorf("%s is not in lower case", name)

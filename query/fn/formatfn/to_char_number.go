@@ -197,7 +197,7 @@ func roundedText(c *fn.Call, i int, f *numFormat) (text string, neg bool, err er
 	return n.Rescale(f.fracs).String(), neg, nil
 }
 
-// specialText is roundedText for NaN and the infinities.
+// specialText formats NaN and the infinities, which roundedText does not handle.
 func specialText(x float64, f *numFormat) (text string, neg bool, err error) {
 	switch {
 	case f.sci:
@@ -320,7 +320,7 @@ func (p *numPrinter) run() string {
 	return p.out.String()
 }
 
-// close ends the angle brackets of PR.
+// close ends a number with the PR pattern, which prints negative numbers in angle brackets.
 func (p *numPrinter) close() {
 	switch {
 	case p.neg:

@@ -267,7 +267,7 @@ func (p *timeParts) dayNumberField(t tplToken, week int) string {
 
 var romanMonths = [...]string{"I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"}
 
-// name prints the name of a month or day in the case of the template.
+// name formats a month or day name with the capitalization of the template field.
 func (p *timeParts) name(t tplToken) string {
 	var s string
 	width := 9

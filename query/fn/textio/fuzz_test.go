@@ -31,7 +31,7 @@ func FuzzParseText(f *testing.F) {
 		text := FormatValue(ctx, v)
 		again, err := ParseText(ctx, []byte(text), typ)
 		if err != nil {
-			t.Fatalf("%s: %q reads, but its text %q does not: %v", typ, s, text, err)
+			t.Fatalf("%s: %q parses, but its output %q does not: %v", typ, s, text, err)
 		}
 		if back := FormatValue(ctx, again); back != text {
 			t.Fatalf("%s: %q prints as %q and then as %q", typ, s, text, back)

@@ -38,7 +38,7 @@ func TestCyclicFields(t *testing.T) {
 		}
 		got := &column.Vector{}
 		if !scaledField(args, times.N, got) {
-			t.Fatalf("%s is not computed as whole numbers", name)
+			t.Fatalf("%s is not computed with scaled integers", name)
 		}
 		for i, x := range got.Int64s {
 			if d := want.Decimals[i]; d != column.DecimalFromInt64(x, scale) || x < least || x > most {

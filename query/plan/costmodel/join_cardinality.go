@@ -6,7 +6,7 @@ import "github.com/alluviumdb/alluvium/query/plan"
 // inputs. It assumes that the smaller key set is contained in the larger (Selinger et al., 1979).
 func JoinSelectivity(left, right float64) float64 { return 1 / max(left, right, 1) }
 
-// leafJoin applies join i of a leaf to p.
+// leafJoin updates the estimate p with the effect of the leaf's join i.
 func (e *Estimator) leafJoin(p *Cardinality, l *plan.Leaf, i int) {
 	j := &l.Joins[i]
 	if j.Build == nil {

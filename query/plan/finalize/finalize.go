@@ -19,7 +19,7 @@ import (
 type finalizer struct {
 	z      norm.Normalizer
 	params []column.Value
-	bound  bool // params are the values of one execution
+	bound  bool // replace parameters with the values in params
 	ctes   map[*plan.CTE]*plan.CTE
 	subs   map[*plan.Subquery]*plan.Subquery
 	err    error

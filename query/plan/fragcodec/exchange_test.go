@@ -68,7 +68,7 @@ func TestStagesRoundTrip(t *testing.T) {
 			}
 			again, err := Encode(back)
 			if err != nil || !bytes.Equal(raw, again) {
-				t.Errorf("%s: written otherwise after reading: %v", text, err)
+				t.Errorf("%s: the encoding does not round-trip: %v", text, err)
 			}
 			if f.Stage == nil {
 				continue
@@ -85,7 +85,7 @@ func TestStagesRoundTrip(t *testing.T) {
 			}
 			for n := range raw { // must fail, not panic
 				if _, err := Decode(raw[:n]); err == nil {
-					t.Fatalf("%s: %d of %d bytes are a fragment", text, n, len(raw))
+					t.Fatalf("%s: a fragment truncated to %d of %d bytes was accepted", text, n, len(raw))
 				}
 			}
 		}

@@ -44,7 +44,7 @@ func TestRecordedFragments(t *testing.T) {
 				continue
 			}
 			if again, err := Encode(f); err != nil || !bytes.Equal(again, b) {
-				t.Errorf("%s, fragment %d is written otherwise today: %v", name, i, err)
+				t.Errorf("%s, the encoding of fragment %d has changed: %v", name, i, err)
 			}
 		}
 	}

@@ -109,7 +109,8 @@ func (s *SemiJoinSpec) split(b *SelectBody, local RelSet, rules optrule.Config) 
 	return true
 }
 
-// keyed reports whether an equality connects the two sides.
+// keyed reports whether there is an equi-join predicate between the subquery and the relations in
+// local.
 func (s *SemiJoinSpec) keyed(local RelSet) bool {
 	for _, c := range s.Conds {
 		if _, _, ok := EquiJoinKeys(c, local, s.Rels); ok {

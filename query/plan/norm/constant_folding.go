@@ -329,7 +329,8 @@ func constParts(e plan.Expr) bool {
 	return false
 }
 
-// sameLogic returns e instead of its folded form if that is no different.
+// sameLogic returns the original AND or OR, e, if folding left its arguments unchanged. Otherwise
+// it returns folded.
 func sameLogic(e plan.Expr, args []plan.Expr, folded plan.Expr) plan.Expr {
 	var now []plan.Expr
 	switch x := folded.(type) {

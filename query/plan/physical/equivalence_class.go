@@ -76,7 +76,7 @@ func (j *joiner) classOf(v *logical.ColumnVar) *equivalenceClass {
 	return nil
 }
 
-// itemOf returns the item that a column belongs to.
+// itemOf returns the index of the FROM item that supplies a column, or -1.
 func (j *joiner) itemOf(v *logical.ColumnVar) int {
 	return slices.IndexFunc(j.rels, func(r logical.RelSet) bool { return r[v.Rel] })
 }

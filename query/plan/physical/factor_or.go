@@ -92,7 +92,7 @@ func (j *joiner) deriveOrFilters() {
 	}
 }
 
-// onlyOf reports whether an expression refers to relations of r and no others here.
+// onlyOf reports whether e reads at least one relation of r and no other relation of this join.
 func (j *joiner) onlyOf(e plan.Expr, r logical.RelSet) bool {
 	used := j.local.Used(e)
 	return len(used) > 0 && r.ContainsAll(used)

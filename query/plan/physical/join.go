@@ -107,7 +107,7 @@ func (j *joiner) keepsWrittenOrder() bool {
 	return !choice
 }
 
-// inOrder joins the items as they are written.
+// inOrder joins the FROM items without cost-based reordering.
 func (j *joiner) inOrder() (plan.Node, *layout, error) {
 	n, l := oneRow(), newLayout(nil, j.outer)
 	have := logical.RelSet{}
@@ -232,7 +232,7 @@ func (p *planner) join(kind plan.JoinKind, ln plan.Node, ll *layout, lrels logic
 	return out, both, nil
 }
 
-// item plans one item and the conditions on it alone.
+// item plans one FROM item with the predicates that refer only to that item.
 func (p *planner) item(it logical.FromItem, where []plan.Expr, outer *outerLink) (plan.Node, *layout, error) {
 	switch it := it.(type) {
 	case *logical.RelItem:

@@ -17,7 +17,7 @@ type subplan struct {
 	rels   logical.RelSet
 }
 
-// byCost plans the items and joins them in the order that costs least.
+// byCost plans the FROM items and joins them in the order with the lowest estimated cost.
 func (j *joiner) byCost() (plan.Node, *layout, error) {
 	if j.p.rules.Enabled(optrule.FactorOr) {
 		j.deriveOrFilters()
@@ -74,7 +74,7 @@ func (e *joinEdge) addKey(k joinKey) {
 	e.set |= k.set
 }
 
-// edge describes a condition between items.
+// edge converts a join predicate to an edge of the join graph.
 func (j *joiner) edge(c plan.Expr, parts []subplan) joinEdge {
 	e := joinEdge{set: j.itemsOf(c), selectivity: costmodel.RangeSelectivity}
 	eq, ok := c.(*plan.Call)

@@ -63,7 +63,7 @@ type joinKey struct {
 type orderer struct {
 	rows  []float64 // output rows of each item
 	reads []float64 // rows scanned for each item
-	leaf  []bool    // whether the item is a leaf that may take joins
+	leaf  []bool    // whether each item is a leaf into which joins can be pushed
 	edges []joinEdge
 	memo  map[itemSet]float64
 }

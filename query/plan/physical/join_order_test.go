@@ -26,7 +26,7 @@ func TestManyTablesJoinByKeys(t *testing.T) {
 	tree := o.order()
 	visit(tree)
 	if tree.set != 1<<len(o.rows)-1 {
-		t.Errorf("%b are joined of %d tables", tree.set, len(o.rows))
+		t.Errorf("the join covers the set %b of %d tables", tree.set, len(o.rows))
 	}
 }
 

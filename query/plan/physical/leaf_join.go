@@ -65,7 +65,8 @@ func leafKind(j *plan.Join) bool {
 	return false
 }
 
-// buildSide returns the right side of a join with its keys among its columns.
+// buildSide returns the right input of a join, extended with any computed keys, and the indexes of
+// the key columns.
 func (p *planner) buildSide(j *plan.Join) (plan.Node, []int) {
 	cols := j.Right.Columns()
 	exprs, out := plan.ColumnRefs(j.Right), slices.Clone(cols)
@@ -102,7 +103,8 @@ func (f *leafFuser) expr(e plan.Expr) plan.Expr {
 	})
 }
 
-// column returns column i of the join.
+// column returns output column i of the join as an expression over the leaf. It adds a build-side
+// column to the leaf on first use.
 func (f *leafFuser) column(i int) plan.Expr {
 	if i < len(f.left.Output) {
 		return f.left.Output[i]

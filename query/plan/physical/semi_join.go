@@ -11,11 +11,11 @@ import (
 // plannedSemi is a semi join with the plan of its subquery.
 type plannedSemi struct {
 	logical.SemiJoinSpec
-	node   plan.Node // once it is planned
+	node   plan.Node // nil until planSemi has run
 	layout *layout
 }
 
-// planSemi plans the subquery of a condition.
+// planSemi plans the subquery of a semi or anti join, unless it already has a plan.
 func (j *joiner) planSemi(s *plannedSemi) (err error) {
 	if s.node == nil {
 		s.node, s.layout, err = j.p.planFrom(s.Items, s.Inner, j.outer)

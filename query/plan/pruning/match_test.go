@@ -88,7 +88,7 @@ func TestCanMatchWithoutKnowledge(t *testing.T) {
 		leaf := &plan.Leaf{Cols: g.Cols, Filter: e}
 		row := g.Row()
 		if v := plantest.Truth(t, e, row); !v.Null && v.I != 0 && !CanMatch(leaf, func(*plan.LeafCol) Range { return Unbounded }) {
-			t.Fatalf("pruned without knowledge: %s", plan.ExprString(e))
+			t.Fatalf("pruned without statistics: %s", plan.ExprString(e))
 		}
 	}
 }

@@ -79,7 +79,7 @@ func (u *unnester) query(q *logical.Query) {
 	}
 }
 
-// subJoins replaces the subqueries of one SELECT.
+// subJoins decorrelates the subqueries of one SELECT by turning them into joins.
 type subJoins struct {
 	*unnester
 	body  *logical.SelectBody
@@ -94,7 +94,7 @@ type replacedSub struct {
 	by  plan.Expr
 }
 
-// subJoin is a relation to join.
+// subJoin is a decorrelated subquery and its join predicates.
 type subJoin struct {
 	rel *logical.Relation
 	on  []plan.Expr

@@ -149,7 +149,8 @@ func (c *correlation) extremes(e plan.Expr, d fn.Dialect) (x extremes, ok bool) 
 	return x, len(names) > 0
 }
 
-// condition compares with the results of aggs, which are columns of a relation.
+// condition returns the correlated comparison with its inner operand replaced by the results of
+// x.aggs. Those results are columns of rel, starting at first.
 func (x *extremes) condition(rel *logical.Relation, first int) plan.Expr {
 	var parts []plan.Expr
 	for i := range x.aggs {
@@ -269,7 +270,7 @@ func (j *subJoins) quantified(s *logical.SubqueryExpr) plan.Expr {
 	return some
 }
 
-// countsOf are count(*) and count(y).
+// countsOf returns the aggregates count(*) and count(y).
 func countsOf(y plan.Expr, d fn.Dialect) ([]plan.Expr, error) {
 	rows, err := countRows(d)
 	if err != nil {

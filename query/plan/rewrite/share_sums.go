@@ -15,7 +15,7 @@ import (
 // the types must rule it out: a smallint plus at most maxShift fits an integer, and the products
 // for fewer than 2^42 rows fit a bigint.
 
-// maxShift bounds the constants.
+// maxShift limits the constant c in sum(a + c), so that the rewrite cannot overflow.
 const maxShift = 1 << 20
 
 // ShareSumsClauses are the clauses of a query whose sums can be shared.
@@ -107,7 +107,7 @@ func intConstant(e plan.Expr) (int64, bool) {
 	return c.Value.I, true
 }
 
-// fromColumn is sum(a) + c * count(a).
+// fromColumn returns sum(a) + c * count(a), which replaces sum(a + c).
 func (s *shiftedSum) fromColumn(loc int, d fn.Dialect) (plan.Expr, error) {
 	sum, err := aggregateOf("sum", s.col, loc, d)
 	if err != nil {

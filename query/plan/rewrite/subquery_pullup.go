@@ -86,7 +86,7 @@ func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logica
 	for i, t := range b.Targets {
 		v, isVar := t.Expr.(*logical.ColumnVar)
 		switch {
-		case nullable && !(isVar && own[v.Rel]): // the join NULL-extends nothing else
+		case nullable && !(isVar && own[v.Rel]): // only plain columns become NULL in unmatched rows
 			return nil
 		case !isVar && pinned[i]:
 			return nil

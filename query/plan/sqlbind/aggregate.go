@@ -237,7 +237,7 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 	return call, spec.ResultType(), nil
 }
 
-// isArgument reports whether an expression is an argument, converted or not.
+// isArgument reports whether args contains e or a cast of e.
 func isArgument(args []plan.Expr, e plan.Expr) bool {
 	return slices.ContainsFunc(args, func(a plan.Expr) bool {
 		c, ok := a.(*plan.Cast)

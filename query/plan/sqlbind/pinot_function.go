@@ -70,7 +70,7 @@ func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (plan.Expr, error) {
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}
-	if t, isType := pinotfn.TypeByName(says); isType && len(args) == 4 { // the default
+	if t, isType := pinotfn.TypeByName(says); isType && len(args) == 4 { // the fourth argument is the default value
 		if t.List {
 			t = t.Elem()
 		}

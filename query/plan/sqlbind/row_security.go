@@ -26,7 +26,7 @@ import (
 // and masks. From then on the query is ordinary SQL, so indexes and caches need no special
 // handling. Package rls prevents errors from leaking hidden rows.
 
-// restricted is a relation of FROM with its restriction.
+// restricted is a FROM item with the row policies and column masks that apply to it.
 type restricted struct {
 	item *logical.RelItem
 	*plan.Restriction
@@ -36,8 +36,8 @@ type restricted struct {
 
 // securityState is the binder's access control state.
 type securityState struct {
-	inView             uint32   // as Use.View
-	definitions        []uint32 // as Use.Within
+	inView             uint32   // OID of the enclosing view; see plan.Use.View
+	definitions        []uint32 // OIDs of the enclosing views and functions; see plan.Use.Within
 	inPolicies         []uint32 // the tables whose policies are being bound
 	restricted         []restricted
 	barriers           []*logical.Query // queries of security_barrier views
@@ -45,7 +45,7 @@ type securityState struct {
 	unchecked          []plan.SideEffect // calls with side effects that no Guard checked
 	storedReads        int               // number of references to stored tables
 	leaks              rls.Analysis
-	hides, policyReads bool // as in Result
+	hides, policyReads bool // copied to Result
 }
 
 // allow checks a relation with the guard, and returns the relation to read and its restrictions.

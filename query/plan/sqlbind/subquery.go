@@ -20,9 +20,9 @@ import (
 type comparedRows struct {
 	query *logical.Query
 	body  *logical.SelectBody
-	cmp   plan.Expr // (a, b) op (x, y)
+	cmp   plan.Expr // the row comparison (a, b) op (x, y)
 	r     *logical.RecordExpr
-	row   *logical.RecordExpr // (x, y)
+	row   *logical.RecordExpr // the subquery's row, (x, y)
 }
 
 func (x *exprBinder) comparedRows(r *logical.RecordExpr, name string, q *logical.Query, loc int) (*comparedRows, error) {
@@ -68,7 +68,7 @@ func (x *exprBinder) asOuterValues(fields []plan.Expr, loc int) ([]plan.Expr, er
 	return out, nil
 }
 
-// output makes e the only column.
+// output replaces the subquery's select list with e, and returns the subquery.
 func (c *comparedRows) output(e plan.Expr) *logical.Query {
 	c.body.Targets = []logical.Target{{Name: "one", Expr: e}}
 	c.query.Cols = []logical.OutputColumn{{Name: "one", Typ: e.Type()}}

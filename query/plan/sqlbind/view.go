@@ -38,8 +38,9 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 	return err
 }
 
-// withinFunction is within for the body or a default of a function. It runs with the caller's
-// privileges, even inside a view. The guard limits them to those of the function's owner.
+// withinFunction calls bind for the body or a parameter default of a function. The function runs
+// with the caller's privileges, even inside a view. The guard limits them to the privileges of the
+// function's owner.
 func (b *binder) withinFunction(f *plan.Function, stmt *sql.Statement, bind func(sel *pg.SelectStmt) error) error {
 	if b.opt.Guard != nil {
 		if err := b.opt.Guard.Function(f, b.definitions); err != nil {

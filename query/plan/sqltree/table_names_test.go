@@ -16,6 +16,6 @@ func TestTableNames(t *testing.T) {
 	f("select 1", "[] <nil>")
 	f("with x as (select * from b) select * from x join A on true where c in (select d from \"E\") limit 1, 2; select 1 from b", "[E a b] <nil>")
 	if _, err := TableNames("select from from"); err == nil {
-		t.Error("a text that is no SQL has tables")
+		t.Error("found tables in invalid SQL")
 	}
 }

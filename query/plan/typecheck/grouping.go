@@ -31,7 +31,7 @@ func CheckGrouped(body *logical.SelectBody) error {
 	return nil
 }
 
-// groupCheck looks for columns that are not grouped by.
+// groupCheck finds columns that are neither group keys nor inside an aggregate.
 type groupCheck struct {
 	body *logical.SelectBody
 	rels map[*logical.Relation]bool

@@ -181,7 +181,8 @@ func (w *windows) run() error {
 	return nil
 }
 
-// windowResults are the columns that are computed so far, and the numbers of their calls.
+// windowResults holds the result columns computed so far, and the index of the window call for
+// each.
 type windowResults struct {
 	cols    []*column.Vector
 	numbers []int

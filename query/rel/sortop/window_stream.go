@@ -49,7 +49,8 @@ const (
 	streamedTotal
 )
 
-// streamedRows are finished rows: a batch, or a file without the columns of totals.
+// streamedRows is output that is ready to be returned: a batch, or a spill file. The file lacks the
+// whole-partition aggregates, which are in totals.
 type streamedRows struct {
 	rows   flow.BatchScan
 	file   *flow.RowFile
@@ -128,7 +129,7 @@ func (r *streamedRows) next() (*column.Batch, error) {
 	return withTotals(b, r.totals), nil
 }
 
-// withTotals adds a column for each total.
+// withTotals returns b with a constant column appended for each whole-partition aggregate.
 func withTotals(b *column.Batch, totals []*column.Vector) *column.Batch {
 	out := &column.Batch{N: b.N, Cols: slices.Clone(b.Cols)}
 	for _, v := range totals {
@@ -322,7 +323,7 @@ func (w *windowStream) endPartition() error {
 	return r.file.Open()
 }
 
-// totals returns the results of aggregations of the partition as a whole.
+// totals finalizes the aggregates whose frame is the entire partition.
 func (w *windowStream) totals() (out []*column.Vector, err error) {
 	for i := range w.calls {
 		if c := &w.calls[i]; c.how == streamedTotal && err == nil {

@@ -58,7 +58,7 @@ func (c *streamedCall) running(peers []uint32) (*column.Vector, error) {
 	return out, nil
 }
 
-// fold adds rows to the state.
+// fold updates the accumulator with the rows in [from, to) that satisfy FILTER.
 func (c *streamedCall) fold(from, to int) error {
 	args, n := make([]*column.Vector, len(c.in)), to-from
 	for i, v := range c.in {

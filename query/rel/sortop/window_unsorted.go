@@ -11,8 +11,7 @@ import (
 // maxUnsortedPartitions limits the partition IDs for aggregation without sorting.
 const maxUnsortedPartitions = 1 << 20
 
-// whole reports whether all functions of an order aggregate whole partitions, so that the
-// order does not matter.
+// whole reports whether every call aggregates its entire partition, so that no sort is needed.
 func (s *windowSort) whole() bool {
 	for i := range s.calls {
 		n := s.calls[i].node

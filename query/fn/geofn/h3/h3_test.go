@@ -101,7 +101,7 @@ func FuzzCells(f *testing.F) {
 	f.Fuzz(func(t *testing.T, bits uint64, lat, lng float64, res int) {
 		g := theGrid()
 		if c, err := CellAt(lat, lng, res); err == nil && !g.valid(c) {
-			t.Errorf("%x is no cell", c)
+			t.Errorf("%x is not a valid cell", c)
 		}
 		if c := Cell(bits); g.valid(c) && g.cellAt(g.locate(c), c.resolution()) != c {
 			t.Errorf("the centre of %x is in another cell", c)

@@ -142,7 +142,7 @@ const (
 	LoadMode_LOAD_APPEND           LoadMode = 1
 	LoadMode_LOAD_REPLACE_ALL      LoadMode = 2
 	LoadMode_LOAD_REPLACE_RANGE    LoadMode = 3 // replaces the time range [from_time, to_time)
-	LoadMode_LOAD_REREAD           LoadMode = 4 // ranges of a stream, read again by the servers
+	LoadMode_LOAD_REREAD           LoadMode = 4 // stream ranges that the servers re-ingest
 	LoadMode_LOAD_SWAP             LoadMode = 8 // an attempt at a subtask; replaces its input segments
 	LoadMode_LOAD_REPLACE_SEGMENTS LoadMode = 9 // replaces named segments
 )
@@ -201,8 +201,8 @@ type LoadStatus int32
 const (
 	LoadStatus_LOAD_STATUS_UNSPECIFIED LoadStatus = 0
 	LoadStatus_LOAD_OPEN               LoadStatus = 1 // segments may be staged
-	LoadStatus_LOAD_COMMITTED          LoadStatus = 2 // all of them are visible
-	LoadStatus_LOAD_ABORTED            LoadStatus = 3 // none of them is there
+	LoadStatus_LOAD_COMMITTED          LoadStatus = 2 // all segments are visible
+	LoadStatus_LOAD_ABORTED            LoadStatus = 3 // the staged segments were dropped
 )
 
 // Enum value maps for LoadStatus.
@@ -697,8 +697,7 @@ func (x *Instance) GetAudits() bool {
 	return false
 }
 
-// InstancePartitions divides the servers of a class of a table's segments among
-// replica groups and partitions.
+// InstancePartitions assigns servers to replica groups and partitions for one segment class.
 type InstancePartitions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Class         string                 `protobuf:"bytes,1,opt,name=class,proto3" json:"class,omitempty"`            // CONSUMING, COMPLETED, OFFLINE or the name of a tier
@@ -831,7 +830,7 @@ type Table struct {
 	ColumnIds          []*ColumnID            `protobuf:"bytes,8,rep,name=column_ids,json=columnIds,proto3" json:"column_ids,omitempty"`
 	NextColumnId       uint32                 `protobuf:"varint,9,opt,name=next_column_id,json=nextColumnId,proto3" json:"next_column_id,omitempty"`
 	CreatedMicros      int64                  `protobuf:"varint,10,opt,name=created_micros,json=createdMicros,proto3" json:"created_micros,omitempty"`
-	SchemaHistory      []*Schema              `protobuf:"bytes,11,rep,name=schema_history,json=schemaHistory,proto3" json:"schema_history,omitempty"`                                                               // older versions that segments may name
+	SchemaHistory      []*Schema              `protobuf:"bytes,11,rep,name=schema_history,json=schemaHistory,proto3" json:"schema_history,omitempty"`                                                               // older versions that segments may reference
 	Secrets            map[string]string      `protobuf:"bytes,12,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                      // values that config_json hides, as redact.Secrets
 	InstancePartitions []*InstancePartitions  `protobuf:"bytes,13,rep,name=instance_partitions,json=instancePartitions,proto3" json:"instance_partitions,omitempty"`                                                // of classes that have replica groups
 	Pause              *TablePause            `protobuf:"bytes,16,opt,name=pause,proto3" json:"pause,omitempty"`                                                                                                    // set while consumption is paused
@@ -843,7 +842,7 @@ type Table struct {
 	// Set while the creating transaction is open. The table has a temporary name until the commit,
 	// and is dropped on rollback.
 	Pending *PendingTable `protobuf:"bytes,40,opt,name=pending,proto3" json:"pending,omitempty"`
-	// All rows that were ever written are kept, and each write is a Commit.
+	// The table retains row history, and each write creates a Commit.
 	Temporal bool `protobuf:"varint,51,opt,name=temporal,proto3" json:"temporal,omitempty"`
 	// Log index of the last change to a table with a foreign key to this one.
 	ReferredIndex uint64     `protobuf:"varint,52,opt,name=referred_index,json=referredIndex,proto3" json:"referred_index,omitempty"`
@@ -1068,7 +1067,7 @@ func (x *Table) GetLenientFrom() uint32 {
 // Ancestor is a temporal table whose commits up to last are inherited by another table.
 type Ancestor struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"` // it may have been dropped: commits stay
+	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"` // may be a dropped table, whose commits are retained
 	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1129,7 +1128,7 @@ type Horizon struct {
 	// Older ranges retained for tags and legal holds.
 	Pins          []*Pin `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`
 	Number        uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`   // of the commit that set the horizon
-	Written       uint64 `protobuf:"varint,6,opt,name=written,proto3" json:"written,omitempty"` // rows that the table had then
+	Written       uint64 `protobuf:"varint,6,opt,name=written,proto3" json:"written,omitempty"` // rows written to the table as of that commit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1383,8 +1382,8 @@ func (x *KeyColumns) GetColumns() []string {
 type KeyReference struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`       // of the constraint
-	Table         string                 `protobuf:"bytes,2,opt,name=table,proto3" json:"table,omitempty"`     // that it refers to
-	Columns       []string               `protobuf:"bytes,3,rep,name=columns,proto3" json:"columns,omitempty"` // of a unique key there
+	Table         string                 `protobuf:"bytes,2,opt,name=table,proto3" json:"table,omitempty"`     // referenced table
+	Columns       []string               `protobuf:"bytes,3,rep,name=columns,proto3" json:"columns,omitempty"` // a unique key of the referenced table
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1554,7 +1553,7 @@ func (x *TimeBoundary) GetMovedMicros() int64 {
 	return 0
 }
 
-// TablePause says who stopped the consumption of a table, and when.
+// TablePause records who paused a table, and when.
 type TablePause struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Reason     string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -1772,7 +1771,7 @@ func (x *Schema) GetConfigJson() []byte {
 	return nil
 }
 
-// TableVersion is a definition that a table had, or has, with its author.
+// TableVersion is a current or past definition of a table, with its author.
 type TableVersion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
@@ -1899,14 +1898,14 @@ type Segment struct {
 	MinTime         int64                  `protobuf:"varint,22,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
 	MaxTime         int64                  `protobuf:"varint,23,opt,name=max_time,json=maxTime,proto3" json:"max_time,omitempty"`
 	ColumnStats     []byte                 `protobuf:"bytes,24,opt,name=column_stats,json=columnStats,proto3" json:"column_stats,omitempty"`               // segment.EncodeStats: ranges for pruning
-	StartOffsetText string                 `protobuf:"bytes,25,opt,name=start_offset_text,json=startOffsetText,proto3" json:"start_offset_text,omitempty"` // as the source prints it
+	StartOffsetText string                 `protobuf:"bytes,25,opt,name=start_offset_text,json=startOffsetText,proto3" json:"start_offset_text,omitempty"` // formatted by the stream source
 	EndOffsetText   string                 `protobuf:"bytes,26,opt,name=end_offset_text,json=endOffsetText,proto3" json:"end_offset_text,omitempty"`
 	// An EndSegmentRequest.reason, or a reason that the controller sets: load, task, reread,
 	// manifest, schema, truncate or the result of clusterstate.RecoveryEndReason.
 	EndReason     string   `protobuf:"bytes,27,opt,name=end_reason,json=endReason,proto3" json:"end_reason,omitempty"`
 	Conflicts     []string `protobuf:"bytes,28,rep,name=conflicts,proto3" json:"conflicts,omitempty"`                               // replicas whose build differed, and how
 	Load          uint64   `protobuf:"varint,29,opt,name=load,proto3" json:"load,omitempty"`                                        // ID of the load that added it; 0 for none
-	Staged        bool     `protobuf:"varint,30,opt,name=staged,proto3" json:"staged,omitempty"`                                    // servers hold it, queries don't see it until its load commits
+	Staged        bool     `protobuf:"varint,30,opt,name=staged,proto3" json:"staged,omitempty"`                                    // loaded on servers, but invisible until its load commits
 	RetiredMicros int64    `protobuf:"varint,31,opt,name=retired_micros,json=retiredMicros,proto3" json:"retired_micros,omitempty"` // when it was retired, or 0; it is retained for snapshots
 	// The stream incarnation and generation within which the offsets are meaningful.
 	Stream     string `protobuf:"bytes,32,opt,name=stream,proto3" json:"stream,omitempty"` // ingest.Partition.Stream, "" unknown
@@ -1924,7 +1923,7 @@ type Segment struct {
 	CommitJobs []uint64 `protobuf:"varint,45,rep,packed,name=commit_jobs,json=commitJobs,proto3" json:"commit_jobs,omitempty"`
 	// The segment that this one re-ingests, and replaces when its load commits.
 	Rereads string `protobuf:"bytes,46,opt,name=rereads,proto3" json:"rereads,omitempty"`
-	Reread  uint64 `protobuf:"varint,47,opt,name=reread,proto3" json:"reread,omitempty"` // the load that reads the partition again, up to the end of this segment
+	Reread  uint64 `protobuf:"varint,47,opt,name=reread,proto3" json:"reread,omitempty"` // ID of the load that re-ingests the partition through this segment
 	// For a task's output: the batch loads that contributed rows, the last segment sequence number
 	// covered, and the numbers of input rows purged and rolled up.
 	Origins      []uint64 `protobuf:"varint,48,rep,packed,name=origins,proto3" json:"origins,omitempty"`
@@ -1937,14 +1936,14 @@ type Segment struct {
 	// The segment is visible at log indexes in [visible_index, retired_index). 0 is unbounded.
 	VisibleIndex   uint64 `protobuf:"varint,54,opt,name=visible_index,json=visibleIndex,proto3" json:"visible_index,omitempty"`
 	RetiredIndex   uint64 `protobuf:"varint,55,opt,name=retired_index,json=retiredIndex,proto3" json:"retired_index,omitempty"`
-	RetiredWritten uint64 `protobuf:"varint,56,opt,name=retired_written,json=retiredWritten,proto3" json:"retired_written,omitempty"` // Partition.written of its table then
+	RetiredWritten uint64 `protobuf:"varint,56,opt,name=retired_written,json=retiredWritten,proto3" json:"retired_written,omitempty"` // the table's Partition.written at retirement
 	// S3 server-side encryption requested by the table (AES256 or aws:kms), and the key as S3 reports
 	// it.
 	Encryption string `protobuf:"bytes,130,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	KmsKey     string `protobuf:"bytes,131,opt,name=kms_key,json=kmsKey,proto3" json:"kms_key,omitempty"`
 	// The segment name recorded in a shared file; "" if the segment owns its file.
 	FileOf string `protobuf:"bytes,132,opt,name=file_of,json=fileOf,proto3" json:"file_of,omitempty"`
-	// The key by which the cluster encrypted the file in the deep store, "" for none.
+	// The key used for client-side encryption of the deep store file; "" for none.
 	EncryptedBy   string `protobuf:"bytes,260,opt,name=encrypted_by,json=encryptedBy,proto3" json:"encrypted_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2360,8 +2359,8 @@ type Manifest struct {
 	// The durable segments, with file_of set, and an empty consuming segment per open partition.
 	Segments      []*Segment `protobuf:"bytes,3,rep,name=segments,proto3" json:"segments,omitempty"`
 	Gaps          []*Gap     `protobuf:"bytes,4,rep,name=gaps,proto3" json:"gaps,omitempty"`
-	LoadedFiles   []uint64   `protobuf:"fixed64,5,rep,packed,name=loaded_files,json=loadedFiles,proto3" json:"loaded_files,omitempty"` // Load.files of the loads whose rows it has
-	Guarded       bool       `protobuf:"varint,6,opt,name=guarded,proto3" json:"guarded,omitempty"`                                    // the table has policies that hide rows or values
+	LoadedFiles   []uint64   `protobuf:"fixed64,5,rep,packed,name=loaded_files,json=loadedFiles,proto3" json:"loaded_files,omitempty"` // Load.files of the loads that contributed rows
+	Guarded       bool       `protobuf:"varint,6,opt,name=guarded,proto3" json:"guarded,omitempty"`                                    // the table has row-level security or masking policies
 	Offline       *Manifest  `protobuf:"bytes,200,opt,name=offline,proto3" json:"offline,omitempty"`                                   // of a hybrid table, whose REALTIME half the other fields describe
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2446,7 +2445,7 @@ func (x *Manifest) GetOffline() *Manifest {
 	return nil
 }
 
-// Backup is a manifest in the deep store whose files are kept for it.
+// Backup is a manifest in the deep store. The files that it references are retained.
 type Backup struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2455,10 +2454,10 @@ type Backup struct {
 	TimeMicros     int64                  `protobuf:"varint,4,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	User           string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
 	Uri            string                 `protobuf:"bytes,6,opt,name=uri,proto3" json:"uri,omitempty"`    // of the manifest
-	Crc            uint32                 `protobuf:"fixed32,7,opt,name=crc,proto3" json:"crc,omitempty"`  // CRC32C of it
+	Crc            uint32                 `protobuf:"fixed32,7,opt,name=crc,proto3" json:"crc,omitempty"`  // CRC32C of the manifest
 	Rows           uint64                 `protobuf:"varint,8,opt,name=rows,proto3" json:"rows,omitempty"` // excluding deleted rows
 	Bytes          uint64                 `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Files          []uint64               `protobuf:"fixed64,10,rep,packed,name=files,proto3" json:"files,omitempty"`                                 // hashes of their keys
+	Files          []uint64               `protobuf:"fixed64,10,rep,packed,name=files,proto3" json:"files,omitempty"`                                 // hashes of the files' object keys
 	OfflineLineage string                 `protobuf:"bytes,200,opt,name=offline_lineage,json=offlineLineage,proto3" json:"offline_lineage,omitempty"` // of a hybrid table
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2723,7 +2722,7 @@ func (x *Seal) GetHorizon() *Horizon {
 type PutBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Backup        *Backup                `protobuf:"bytes,1,opt,name=backup,proto3" json:"backup,omitempty"` // without files
-	Files         []*Segment             `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"`   // with file_of and uri alone
+	Files         []*Segment             `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"`   // only file_of and uri are set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2901,14 +2900,14 @@ func (x *AdoptManifest) GetChange() string {
 	return ""
 }
 
-// CommandPart is a piece of an encoded command that is too large for one entry of the log. The state
-// keeps it until JoinParts.
+// CommandPart is a piece of an encoded command that is too large for one log entry. The state
+// machine buffers it until JoinParts.
 type CommandPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`        // identifies the command
 	Number        uint32                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"` // from 0
 	Data          []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	TimeMicros    int64                  `protobuf:"varint,4,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"` // set by the state
+	TimeMicros    int64                  `protobuf:"varint,4,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"` // set by the state machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3108,7 +3107,7 @@ type DeadSet struct {
 	TimeMicros    int64                  `protobuf:"varint,2,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	Rows          []byte                 `protobuf:"bytes,4,opt,name=rows,proto3" json:"rows,omitempty"`        // roaring bitmap of row positions; not sent to brokers
-	Written       uint64                 `protobuf:"varint,5,opt,name=written,proto3" json:"written,omitempty"` // Partition.written of the table then
+	Written       uint64                 `protobuf:"varint,5,opt,name=written,proto3" json:"written,omitempty"` // the table's Partition.written at that index
 	United        bool                   `protobuf:"varint,6,opt,name=united,proto3" json:"united,omitempty"`   // merged from several entries up to index
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3197,7 +3196,7 @@ type Load struct {
 	ToTime         int64                  `protobuf:"varint,6,opt,name=to_time,json=toTime,proto3" json:"to_time,omitempty"`
 	Status         LoadStatus             `protobuf:"varint,7,opt,name=status,proto3,enum=alluvium.v1.LoadStatus" json:"status,omitempty"`
 	CreatedMicros  int64                  `protobuf:"varint,8,opt,name=created_micros,json=createdMicros,proto3" json:"created_micros,omitempty"`
-	TouchedMicros  int64                  `protobuf:"varint,9,opt,name=touched_micros,json=touchedMicros,proto3" json:"touched_micros,omitempty"` // the last command about it
+	TouchedMicros  int64                  `protobuf:"varint,9,opt,name=touched_micros,json=touchedMicros,proto3" json:"touched_micros,omitempty"` // time of the load's latest command
 	FinishedMicros int64                  `protobuf:"varint,10,opt,name=finished_micros,json=finishedMicros,proto3" json:"finished_micros,omitempty"`
 	Reason         string                 `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"` // why it was aborted
 	Segments       uint64                 `protobuf:"varint,12,opt,name=segments,proto3" json:"segments,omitempty"`
@@ -3213,7 +3212,7 @@ type Load struct {
 	// Of LOAD_SWAP.
 	Job           uint64      `protobuf:"varint,80,opt,name=job,proto3" json:"job,omitempty"`            // number of the task's job
 	Unit          uint32      `protobuf:"varint,81,opt,name=unit,proto3" json:"unit,omitempty"`          // subtask number
-	Worker        string      `protobuf:"bytes,82,opt,name=worker,proto3" json:"worker,omitempty"`       // the instance that works on it
+	Worker        string      `protobuf:"bytes,82,opt,name=worker,proto3" json:"worker,omitempty"`       // the instance that runs the attempt
 	Replaces      []string    `protobuf:"bytes,83,rep,name=replaces,proto3" json:"replaces,omitempty"`   // segments to replace
 	Reads         []string    `protobuf:"bytes,84,rep,name=reads,proto3" json:"reads,omitempty"`         // further segments that must not have changed meanwhile
 	Marks         []*TaskMark `protobuf:"bytes,85,rep,name=marks,proto3" json:"marks,omitempty"`         // set by the commit
@@ -3602,7 +3601,7 @@ type Partition struct {
 	// offsets.
 	Stream     string           `protobuf:"bytes,9,opt,name=stream,proto3" json:"stream,omitempty"`
 	Generation uint32           `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"`
-	Stop       *PartitionStop   `protobuf:"bytes,11,opt,name=stop,proto3" json:"stop,omitempty"`     // unset while it is read
+	Stop       *PartitionStop   `protobuf:"bytes,11,opt,name=stop,proto3" json:"stop,omitempty"`     // unset unless consumption has stopped
 	Resume     *PartitionResume `protobuf:"bytes,12,opt,name=resume,proto3" json:"resume,omitempty"` // pending resume or skip request
 	End        *PartitionEnd    `protobuf:"bytes,13,opt,name=end,proto3" json:"end,omitempty"`       // where a done partition ended
 	// Write partition only: the number of committed rows, which is the next sequence number.
@@ -3906,9 +3905,9 @@ func (x *FedPartition) GetMoves() uint32 {
 // FedRange is the offset range that a commit ingests. It must start where the previous range ended.
 type FedRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          *FedPartition          `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"` // unset: nothing of the partition was read before
+	From          *FedPartition          `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"` // unset for the partition's first range
 	To            *FedPartition          `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	Gaps          []*Gap                 `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"` // records in between that the stream no longer had
+	Gaps          []*Gap                 `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"` // records in the range that had expired from the stream
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3969,7 +3968,7 @@ type KeptWrites struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Server        string                 `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
-	Below         uint64                 `protobuf:"varint,3,opt,name=below,proto3" json:"below,omitempty"` // all rows with lower numbers
+	Below         uint64                 `protobuf:"varint,3,opt,name=below,proto3" json:"below,omitempty"` // all rows below this sequence number are persisted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4035,7 +4034,7 @@ type WriteBlock struct {
 	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Crc           uint32                 `protobuf:"fixed32,5,opt,name=crc,proto3" json:"crc,omitempty"`                                         // CRC32C of the bytes
 	SchemaVersion uint32                 `protobuf:"varint,6,opt,name=schema_version,json=schemaVersion,proto3" json:"schema_version,omitempty"` // of the table when it was written
-	Servers       []string               `protobuf:"bytes,7,rep,name=servers,proto3" json:"servers,omitempty"`                                   // that have it on disk
+	Servers       []string               `protobuf:"bytes,7,rep,name=servers,proto3" json:"servers,omitempty"`                                   // servers that have the block on disk
 	StagedMicros  int64                  `protobuf:"varint,8,opt,name=staged_micros,json=stagedMicros,proto3" json:"staged_micros,omitempty"`    // by the clock of the broker
 	// The columns as JSON, if the open transaction has altered the table. Omitted from the commit.
 	Schema []byte `protobuf:"bytes,9,opt,name=schema,proto3" json:"schema,omitempty"`
@@ -4184,14 +4183,14 @@ func (x *WriteBlock) GetRefusedBytes() uint32 {
 // one of them creates a commit.
 type Commit struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
-	Number     uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`                           // from 1 on, without gaps
-	TimeMicros int64                  `protobuf:"varint,2,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"` // later than that of the commit before
+	Number     uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`                           // consecutive, starting at 1
+	TimeMicros int64                  `protobuf:"varint,2,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"` // strictly increasing
 	Index      uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`                             // of the log entry
 	Author     string                 `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
 	Message    string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
 	Token      string                 `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"` // optional idempotency token
 	Tables     []*TableCommit         `protobuf:"bytes,7,rep,name=tables,proto3" json:"tables,omitempty"`
-	Hash       []byte                 `protobuf:"bytes,8,opt,name=hash,proto3" json:"hash,omitempty"` // SHA-256 of the one before and all of the above
+	Hash       []byte                 `protobuf:"bytes,8,opt,name=hash,proto3" json:"hash,omitempty"` // SHA-256 of the previous commit's hash and the fields above
 	// The rows came from a stream. The token describes their offsets and is not used for
 	// deduplication.
 	Streamed      bool `protobuf:"varint,9,opt,name=streamed,proto3" json:"streamed,omitempty"`
@@ -4296,9 +4295,9 @@ func (x *Commit) GetStreamed() bool {
 // the deep store, or in the state if there is none.
 type CommitRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	First uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"` // numbers
+	First uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"` // commit number
 	Last  uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
-	// Of the last commit: when it was made, by which entry of the log, and its hash.
+	// The time, log index and hash of the last commit.
 	LastMicros int64  `protobuf:"varint,3,opt,name=last_micros,json=lastMicros,proto3" json:"last_micros,omitempty"`
 	LastIndex  uint64 `protobuf:"varint,4,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	Hash       []byte `protobuf:"bytes,5,opt,name=hash,proto3" json:"hash,omitempty"`
@@ -4404,7 +4403,7 @@ func (x *CommitRun) GetObject() string {
 	return ""
 }
 
-// TableRun is what the commits of a CommitRun did to one table.
+// TableRun summarizes the changes of a CommitRun to one table.
 type TableRun struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	TableId  uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
@@ -4575,7 +4574,7 @@ func (x *CommitMark) GetErased() bool {
 	return false
 }
 
-// CommitToken is the token of an old commit, with a SHA-256 of what the commit did.
+// CommitToken is the idempotency token of an archived commit, with a SHA-256 of its changes.
 type CommitToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -4641,7 +4640,7 @@ func (x *CommitToken) GetContent() []byte {
 type CommitRecords struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"` // as in CommitRun
-	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`    // PackedCommits, by zstd
+	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`    // zstd-compressed PackedCommits
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4692,7 +4691,7 @@ func (x *CommitRecords) GetData() []byte {
 
 type PackedCommits struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Before        []byte                 `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"` // hash
+	Before        []byte                 `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"` // hash of the preceding commit
 	Commits       []*Commit              `protobuf:"bytes,2,rep,name=commits,proto3" json:"commits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4742,7 +4741,7 @@ func (x *PackedCommits) GetCommits() []*Commit {
 	return nil
 }
 
-// TableCommit is what a commit did to one table.
+// TableCommit describes a commit's changes to one table.
 type TableCommit struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TableId uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
@@ -4941,7 +4940,7 @@ func (x *Removal) GetEnd() uint64 {
 	return 0
 }
 
-// CommitBlock is a run of rows of a commit with their digest, by which VERIFY compares them.
+// CommitBlock is a range of a commit's rows, with the digest that VERIFY checks.
 type CommitBlock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rows          uint64                 `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`
@@ -5161,7 +5160,7 @@ func (x *Writer) GetTimeMicros() int64 {
 // PartitionStop records why consumption has stopped until an operator acts.
 type PartitionStop struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Segment       string                 `protobuf:"bytes,1,opt,name=segment,proto3" json:"segment,omitempty"` // the consuming one
+	Segment       string                 `protobuf:"bytes,1,opt,name=segment,proto3" json:"segment,omitempty"` // the consuming segment
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	TimeMicros    int64                  `protobuf:"varint,3,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	Instance      string                 `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"` // the stopped replica; others may continue
@@ -5384,7 +5383,7 @@ type Gap struct {
 	ToText        string                 `protobuf:"bytes,6,opt,name=to_text,json=toText,proto3" json:"to_text,omitempty"`
 	Missing       int64                  `protobuf:"varint,7,opt,name=missing,proto3" json:"missing,omitempty"` // records, -1 unknown
 	TimeMicros    int64                  `protobuf:"varint,8,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
-	Reason        string                 `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`           // "" for records that left the stream before they were read
+	Reason        string                 `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`           // "" if the records expired before they were consumed
 	Generation    uint32                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"` // that to_offset belongs to; from_offset may be of an older one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5502,7 +5501,7 @@ type User struct {
 	NoInherit         bool              `protobuf:"varint,6,opt,name=no_inherit,json=noInherit,proto3" json:"no_inherit,omitempty"` // it has the privileges of its roles only after SET ROLE
 	CreateRoles       bool              `protobuf:"varint,7,opt,name=create_roles,json=createRoles,proto3" json:"create_roles,omitempty"`
 	BypassRowSecurity bool              `protobuf:"varint,8,opt,name=bypass_row_security,json=bypassRowSecurity,proto3" json:"bypass_row_security,omitempty"`
-	ValidUntilMicros  int64             `protobuf:"varint,9,opt,name=valid_until_micros,json=validUntilMicros,proto3" json:"valid_until_micros,omitempty"` // 0: for ever
+	ValidUntilMicros  int64             `protobuf:"varint,9,opt,name=valid_until_micros,json=validUntilMicros,proto3" json:"valid_until_micros,omitempty"` // 0 means no expiry
 	MemberOf          []*Membership     `protobuf:"bytes,10,rep,name=member_of,json=memberOf,proto3" json:"member_of,omitempty"`
 	Attributes        map[string]string `protobuf:"bytes,11,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // attributes for use in policies
 	unknownFields     protoimpl.UnknownFields
@@ -5688,8 +5687,8 @@ type WatchRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	InstanceId      string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	FromIndex       uint64                 `protobuf:"varint,3,opt,name=from_index,json=fromIndex,proto3" json:"from_index,omitempty"` // 0: a snapshot first
-	Secrets         bool                   `protobuf:"varint,4,opt,name=secrets,proto3" json:"secrets,omitempty"`                      // tables come with their secrets: for servers, which open streams
+	FromIndex       uint64                 `protobuf:"varint,3,opt,name=from_index,json=fromIndex,proto3" json:"from_index,omitempty"` // 0 requests an initial snapshot
+	Secrets         bool                   `protobuf:"varint,4,opt,name=secrets,proto3" json:"secrets,omitempty"`                      // include table secrets, which servers need to open streams
 	// Omit the durable segments that this server does not need (state.Interest).
 	Own bool `protobuf:"varint,60,opt,name=own,proto3" json:"own,omitempty"`
 	// If set, send only this broker's tables in full, and the others as hidden stubs.
@@ -5778,9 +5777,9 @@ func (x *WatchRequest) GetTables() []uint32 {
 	return nil
 }
 
-// WatchEvent is one step of the state. With snapshot set the receiver drops
-// what it had; a snapshot may come in several events, the last has
-// snapshot_end. index is the state index after the event.
+// WatchEvent is an update of the cluster state. If snapshot is set, the receiver discards its copy.
+// A snapshot may span several events, the last of which sets snapshot_end. index is the state index
+// after the event.
 type WatchEvent struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Index       uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -6181,7 +6180,7 @@ type SQLObject struct {
 	// One of schema, view, materialized view, function, comment, index, sequence, settings, grants,
 	// policy, tag, hold, dashboard or saved query.
 	Kind          string   `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
-	Name          string   `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`             // as the raw name of a table: with its schema unless that is public
+	Name          string   `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`             // schema-qualified unless the schema is public, like a raw table name
 	Definition    []byte   `protobuf:"bytes,5,opt,name=definition,proto3" json:"definition,omitempty"` // kind-specific JSON
 	Uses          []uint32 `protobuf:"varint,6,rep,packed,name=uses,proto3" json:"uses,omitempty"`     // IDs of its dependencies
 	Owner         string   `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -6291,10 +6290,10 @@ type Job struct {
 	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`                           // <kind>-<number>
 	Number         uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`                  // index of the log entry that began it
 	Kind           string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`                       // selects the implementation
-	TableId        uint32                 `protobuf:"varint,4,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"` // 0: it is not about one table
+	TableId        uint32                 `protobuf:"varint,4,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"` // 0 if the job is not specific to a table
 	Subject        string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`                 // name of the table, tenant or instance
 	Status         JobStatus              `protobuf:"varint,6,opt,name=status,proto3,enum=alluvium.v1.JobStatus" json:"status,omitempty"`
-	Owner          string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`           // the user who asked for it, "" for the cluster itself
+	Owner          string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`           // requesting user; "" for internal jobs
 	Parameters     []byte                 `protobuf:"bytes,8,opt,name=parameters,proto3" json:"parameters,omitempty"` // kind-specific JSON
 	Progress       []byte                 `protobuf:"bytes,9,opt,name=progress,proto3" json:"progress,omitempty"`     // kind-specific JSON, replaced by each step
 	Done           uint64                 `protobuf:"varint,10,opt,name=done,proto3" json:"done,omitempty"`           // steps
@@ -6302,11 +6301,11 @@ type Job struct {
 	Error          string                 `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"` // why it failed, was cancelled or is blocked
 	CreatedMicros  int64                  `protobuf:"varint,13,opt,name=created_micros,json=createdMicros,proto3" json:"created_micros,omitempty"`
 	ChangedMicros  int64                  `protobuf:"varint,14,opt,name=changed_micros,json=changedMicros,proto3" json:"changed_micros,omitempty"`
-	FinishedMicros int64                  `protobuf:"varint,15,opt,name=finished_micros,json=finishedMicros,proto3" json:"finished_micros,omitempty"` // 0: it is open
+	FinishedMicros int64                  `protobuf:"varint,15,opt,name=finished_micros,json=finishedMicros,proto3" json:"finished_micros,omitempty"` // 0 while the job is unfinished
 	Version        uint64                 `protobuf:"varint,16,opt,name=version,proto3" json:"version,omitempty"`                                     // index of the log entry that last changed it
-	// While a job is open no other may hold one of its locks.
+	// Exclusive locks, held until the job finishes.
 	Locks         []string `protobuf:"bytes,17,rep,name=locks,proto3" json:"locks,omitempty"`
-	Parent        uint64   `protobuf:"varint,18,opt,name=parent,proto3" json:"parent,omitempty"` // number of the job that it is a part of, 0 for none
+	Parent        uint64   `protobuf:"varint,18,opt,name=parent,proto3" json:"parent,omitempty"` // number of the parent job; 0 for none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6745,15 +6744,15 @@ type ConsumerReport struct {
 	LagRecords        int64   `protobuf:"varint,7,opt,name=lag_records,json=lagRecords,proto3" json:"lag_records,omitempty"`                         // -1 unknown
 	LagMillis         int64   `protobuf:"varint,8,opt,name=lag_millis,json=lagMillis,proto3" json:"lag_millis,omitempty"`                            // -1 unknown
 	FreshnessMillis   int64   `protobuf:"varint,9,opt,name=freshness_millis,json=freshnessMillis,proto3" json:"freshness_millis,omitempty"`          // age of the newest visible row
-	LossHorizonMillis int64   `protobuf:"varint,10,opt,name=loss_horizon_millis,json=lossHorizonMillis,proto3" json:"loss_horizon_millis,omitempty"` // time until unread records leave the stream, -1 unknown
+	LossHorizonMillis int64   `protobuf:"varint,10,opt,name=loss_horizon_millis,json=lossHorizonMillis,proto3" json:"loss_horizon_millis,omitempty"` // time until unread records expire, -1 unknown
 	Rows              uint64  `protobuf:"varint,11,opt,name=rows,proto3" json:"rows,omitempty"`
 	RowsPerSecond     float64 `protobuf:"fixed64,12,opt,name=rows_per_second,json=rowsPerSecond,proto3" json:"rows_per_second,omitempty"`
 	MemoryBytes       uint64  `protobuf:"varint,13,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	Error             string  `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
 	ShownRows         uint64  `protobuf:"varint,15,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"`       // upper bound on the rows that queries may have seen
 	SinceMicros       int64   `protobuf:"varint,16,opt,name=since_micros,json=sinceMicros,proto3" json:"since_micros,omitempty"` // when the state was first observed
-	HeardMicros       int64   `protobuf:"varint,17,opt,name=heard_micros,json=heardMicros,proto3" json:"heard_micros,omitempty"` // when the stream last answered, 0 unknown
-	HasTime           bool    `protobuf:"varint,30,opt,name=has_time,json=hasTime,proto3" json:"has_time,omitempty"`             // min_time is known: the oldest row's, as Segment.min_time
+	HeardMicros       int64   `protobuf:"varint,17,opt,name=heard_micros,json=heardMicros,proto3" json:"heard_micros,omitempty"` // time of the stream's last response, 0 unknown
+	HasTime           bool    `protobuf:"varint,30,opt,name=has_time,json=hasTime,proto3" json:"has_time,omitempty"`             // min_time is set; its unit is that of Segment.min_time
 	MinTime           int64   `protobuf:"varint,31,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -6929,7 +6928,7 @@ type HeartbeatRequest struct {
 	AppliedIndex    uint64                 `protobuf:"varint,3,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"` // the state index that the instance acts on
 	Segments        []*SegmentReport       `protobuf:"bytes,4,rep,name=segments,proto3" json:"segments,omitempty"`
 	Consumers       []*ConsumerReport      `protobuf:"bytes,5,rep,name=consumers,proto3" json:"consumers,omitempty"`
-	Health          map[string]string      `protobuf:"bytes,6,rep,name=health,proto3" json:"health,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // component -> "ok" or what is wrong
+	Health          map[string]string      `protobuf:"bytes,6,rep,name=health,proto3" json:"health,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // component -> "ok" or an error message
 	ResidentBytes   uint64                 `protobuf:"varint,7,opt,name=resident_bytes,json=residentBytes,proto3" json:"resident_bytes,omitempty"`
 	Draining        bool                   `protobuf:"varint,8,opt,name=draining,proto3" json:"draining,omitempty"`
 	// IDs of the data directory and of the process. They reveal a copied directory that runs
@@ -7082,11 +7081,11 @@ func (x *HeartbeatRequest) GetWiped() uint64 {
 	return 0
 }
 
-// Usage is how busy a process and its disk are.
+// Usage reports the CPU and disk utilization of a process.
 type Usage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cpu           float64                `protobuf:"fixed64,1,opt,name=cpu,proto3" json:"cpu,omitempty"`     // busy share of its cores over the last minute, -1 unknown
-	Queue         float64                `protobuf:"fixed64,2,opt,name=queue,proto3" json:"queue,omitempty"` // queries that waited for each core, -1 unknown
+	Cpu           float64                `protobuf:"fixed64,1,opt,name=cpu,proto3" json:"cpu,omitempty"`     // CPU utilization over the last minute, -1 unknown
+	Queue         float64                `protobuf:"fixed64,2,opt,name=queue,proto3" json:"queue,omitempty"` // queued queries per core, -1 unknown
 	DiskUsed      uint64                 `protobuf:"varint,3,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"`
 	DiskTotal     uint64                 `protobuf:"varint,4,opt,name=disk_total,json=diskTotal,proto3" json:"disk_total,omitempty"`                // 0 unknown
 	SegmentBytes  *uint64                `protobuf:"varint,5,opt,name=segment_bytes,json=segmentBytes,proto3,oneof" json:"segment_bytes,omitempty"` // the share of disk_used in segment files; older servers omit it
@@ -8112,7 +8111,7 @@ type StatusResponse struct {
 	Index              uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
 	Heartbeats         []*HeartbeatRequest    `protobuf:"bytes,4,rep,name=heartbeats,proto3" json:"heartbeats,omitempty"` // soft state, only at the leader
 	HeartbeatAgeMillis []int64                `protobuf:"varint,5,rep,packed,name=heartbeat_age_millis,json=heartbeatAgeMillis,proto3" json:"heartbeat_age_millis,omitempty"`
-	LeaseMillis        int64                  `protobuf:"varint,6,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`       // after which an instance that is silent counts as dead
+	LeaseMillis        int64                  `protobuf:"varint,6,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`       // time without heartbeats after which an instance is considered dead
 	LeadingMillis      int64                  `protobuf:"varint,7,opt,name=leading_millis,json=leadingMillis,proto3" json:"leading_millis,omitempty"` // time since the election; earlier heartbeats are unknown
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -8197,16 +8196,16 @@ func (x *StatusResponse) GetLeadingMillis() int64 {
 	return 0
 }
 
-// Command is one entry of the log: a decision. Times, ids and servers are
-// chosen by the proposer; applying it is a pure function of the state.
+// Command is a Raft log entry. The proposer chooses timestamps, IDs and servers, so applying a
+// command is deterministic.
 type Command struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Version    uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Key        string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"` // idempotency key: a retry gets the first result
 	Proposer   string                 `protobuf:"bytes,3,opt,name=proposer,proto3" json:"proposer,omitempty"`
 	TimeMicros int64                  `protobuf:"varint,4,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
-	Release    string                 `protobuf:"bytes,5,opt,name=release,proto3" json:"release,omitempty"` // the release that proposed it, where it needs more than version 1
-	User       string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`       // who asked for it, "" for the cluster itself
+	Release    string                 `protobuf:"bytes,5,opt,name=release,proto3" json:"release,omitempty"` // the proposer's release, if the command needs a version above 1
+	User       string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`       // requesting user; "" for internal commands
 	// The owner of the table or object that the command creates; "" if an administrator creates it.
 	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
 	// Types that are valid to be assigned to Body:
@@ -10075,7 +10074,7 @@ type TableWrites struct {
 	Rollback   uint64 `protobuf:"varint,50,opt,name=rollback,proto3" json:"rollback,omitempty"` // as in TableCommit
 	// The stream offsets consumed. They may advance without any rows.
 	Fed           []*FedRange `protobuf:"bytes,51,rep,name=fed,proto3" json:"fed,omitempty"`
-	Horizon       *Horizon    `protobuf:"bytes,52,opt,name=horizon,proto3" json:"horizon,omitempty"` // a new one: its commit and its valid time
+	Horizon       *Horizon    `protobuf:"bytes,52,opt,name=horizon,proto3" json:"horizon,omitempty"` // the new history horizon: commit and valid time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10350,7 +10349,7 @@ type DeadRows struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Segment       string                 `protobuf:"bytes,1,opt,name=segment,proto3" json:"segment,omitempty"`  // segment from which the rows were read
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // deletes up to this log index were seen; later ones may conflict
-	Rows          []byte                 `protobuf:"bytes,3,opt,name=rows,proto3" json:"rows,omitempty"`        // a roaring bitmap of their numbers, counted from the segment's first_seq
+	Rows          []byte                 `protobuf:"bytes,3,opt,name=rows,proto3" json:"rows,omitempty"`        // roaring bitmap of sequence numbers, relative to the segment's first_seq
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10549,7 +10548,7 @@ func (x *RemoveInstance) GetId() string {
 
 type PutSchema struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	Schema          *Schema                `protobuf:"bytes,1,opt,name=schema,proto3" json:"schema,omitempty"`                                           // its version is assigned by the state
+	Schema          *Schema                `protobuf:"bytes,1,opt,name=schema,proto3" json:"schema,omitempty"`                                           // the state machine assigns its version
 	Columns         []string               `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty"`                                         // names in order
 	Create          bool                   `protobuf:"varint,3,opt,name=create,proto3" json:"create,omitempty"`                                          // fail if it exists
 	ExpectedVersion uint32                 `protobuf:"varint,4,opt,name=expected_version,json=expectedVersion,proto3" json:"expected_version,omitempty"` // fail on a mismatch; 0 matches any
@@ -10672,7 +10671,7 @@ type CreateTable struct {
 	Table         *Table                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"` // name, type, schema_json, config_json, keys
 	Columns       []string               `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty"`
 	Schema        *Schema                `protobuf:"bytes,3,opt,name=schema,proto3" json:"schema,omitempty"`      // stored with the table when no schema of the name exists
-	Lenient       bool                   `protobuf:"varint,230,opt,name=lenient,proto3" json:"lenient,omitempty"` // its consumers follow continueOnError
+	Lenient       bool                   `protobuf:"varint,230,opt,name=lenient,proto3" json:"lenient,omitempty"` // the table's consumers honor continueOnError
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10742,7 +10741,7 @@ type UpdateTable struct {
 	ConfigJson      []byte                 `protobuf:"bytes,2,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"`
 	ExpectedVersion uint32                 `protobuf:"varint,3,opt,name=expected_version,json=expectedVersion,proto3" json:"expected_version,omitempty"`                                   // of the table; fail on a mismatch
 	Secrets         map[string]string      `protobuf:"bytes,4,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in Table
-	Keys            *TableKeys             `protobuf:"bytes,5,opt,name=keys,proto3" json:"keys,omitempty"`                                                                                 // by the new config
+	Keys            *TableKeys             `protobuf:"bytes,5,opt,name=keys,proto3" json:"keys,omitempty"`                                                                                 // derived from the new config
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -10817,18 +10816,18 @@ type ChangeTable struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	TableId         uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	ExpectedVersion uint32                 `protobuf:"varint,2,opt,name=expected_version,json=expectedVersion,proto3" json:"expected_version,omitempty"`                                   // of the table; fail on a mismatch
-	SchemaJson      []byte                 `protobuf:"bytes,3,opt,name=schema_json,json=schemaJson,proto3" json:"schema_json,omitempty"`                                                   // unset: it stays
+	SchemaJson      []byte                 `protobuf:"bytes,3,opt,name=schema_json,json=schemaJson,proto3" json:"schema_json,omitempty"`                                                   // unchanged if unset
 	Columns         []string               `protobuf:"bytes,4,rep,name=columns,proto3" json:"columns,omitempty"`                                                                           // of schema_json, in order
 	Renamed         map[string]string      `protobuf:"bytes,5,rep,name=renamed,proto3" json:"renamed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // new name -> old name; the column keeps its ID
 	LikeSchema      uint32                 `protobuf:"varint,6,opt,name=like_schema,json=likeSchema,proto3" json:"like_schema,omitempty"`                                                  // restore the column IDs, and so the data, of this schema version
-	ConfigJson      []byte                 `protobuf:"bytes,7,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"`                                                   // unset: it stays
+	ConfigJson      []byte                 `protobuf:"bytes,7,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"`                                                   // unchanged if unset
 	Secrets         map[string]string      `protobuf:"bytes,8,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Change          string                 `protobuf:"bytes,9,opt,name=change,proto3" json:"change,omitempty"`                                   // description
-	Keys            *TableKeys             `protobuf:"bytes,11,opt,name=keys,proto3" json:"keys,omitempty"`                                      // by the new definition
+	Keys            *TableKeys             `protobuf:"bytes,11,opt,name=keys,proto3" json:"keys,omitempty"`                                      // derived from the new definition
 	Other           *OtherHalf             `protobuf:"bytes,30,opt,name=other,proto3" json:"other,omitempty"`                                    // of a hybrid table; it always gets the same schema
 	Name            string                 `protobuf:"bytes,40,opt,name=name,proto3" json:"name,omitempty"`                                      // new table name, matching both documents; "" keeps it
 	Proved          bool                   `protobuf:"varint,50,opt,name=proved,proto3" json:"proved,omitempty"`                                 // the proposer has validated the existing rows against the change
-	Lenient         bool                   `protobuf:"varint,230,opt,name=lenient,proto3" json:"lenient,omitempty"`                              // from the new schema version on consumers follow continueOnError
+	Lenient         bool                   `protobuf:"varint,230,opt,name=lenient,proto3" json:"lenient,omitempty"`                              // consumers honor continueOnError, starting with the new schema version
 	NewIngestion    bool                   `protobuf:"varint,60,opt,name=new_ingestion,json=newIngestion,proto3" json:"new_ingestion,omitempty"` // ingestion rules changed; comes with a schema, which ends consuming segments
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -11289,7 +11288,7 @@ func (x *DeleteTable) GetType() string {
 type ResumePartitions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	Partitions    []uint32               `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"` // none: all that are stopped
+	Partitions    []uint32               `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"` // empty means all stopped partitions
 	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11498,7 +11497,7 @@ func (x *DisableTable) GetKeyState() string {
 type CommitSegments struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	Partitions    []uint32               `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"` // none: all
+	Partitions    []uint32               `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"` // empty means all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11604,10 +11603,10 @@ func (x *MoveOffsets) GetMoves() []*OffsetMove {
 type OffsetMove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	Segment       string                 `protobuf:"bytes,2,opt,name=segment,proto3" json:"segment,omitempty"` // the one that consumes, as the proposer knew it
+	Segment       string                 `protobuf:"bytes,2,opt,name=segment,proto3" json:"segment,omitempty"` // the consuming segment, as seen by the proposer
 	Offset        []byte                 `protobuf:"bytes,3,opt,name=offset,proto3" json:"offset,omitempty"`
 	OffsetText    string                 `protobuf:"bytes,4,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
-	Reread        bool                   `protobuf:"varint,5,opt,name=reread,proto3" json:"reread,omitempty"` // from from_sequence on
+	Reread        bool                   `protobuf:"varint,5,opt,name=reread,proto3" json:"reread,omitempty"` // re-ingest, starting at from_sequence
 	FromSequence  uint64                 `protobuf:"varint,6,opt,name=from_sequence,json=fromSequence,proto3" json:"from_sequence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11685,7 +11684,7 @@ func (x *OffsetMove) GetFromSequence() uint64 {
 	return 0
 }
 
-// Placement says which servers get the segments of a partition.
+// Placement assigns the segments of a partition to servers.
 type Placement struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
@@ -11846,8 +11845,8 @@ type Assignment struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Segment       string                 `protobuf:"bytes,1,opt,name=segment,proto3" json:"segment,omitempty"`
 	Replicas      []string               `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	Expected      []string               `protobuf:"bytes,3,rep,name=expected,proto3" json:"expected,omitempty"`                     // skipped when the replicas are no longer these
-	ShownRows     uint64                 `protobuf:"varint,4,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"` // Segment.shown_rows of a consuming one
+	Expected      []string               `protobuf:"bytes,3,rep,name=expected,proto3" json:"expected,omitempty"`                     // skip the change if the current replicas differ
+	ShownRows     uint64                 `protobuf:"varint,4,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"` // Segment.shown_rows, for a consuming segment
 	Leaving       []string               `protobuf:"bytes,10,rep,name=leaving,proto3" json:"leaving,omitempty"`                      // the replicas to drop; see Segment.leaving
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12282,7 +12281,7 @@ func (x *PutSetting) GetDeleted() bool {
 	return false
 }
 
-// BeginLoad opens a load, or finds the one that has the key.
+// BeginLoad opens a load, or returns the existing load with the same idempotency key.
 type BeginLoad struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
@@ -12566,7 +12565,7 @@ func (x *AbortLoad) GetTouchedMicros() int64 {
 	return 0
 }
 
-// RevertLoad puts back what a load of the mode LOAD_REPLACE_SEGMENTS replaced.
+// RevertLoad restores the segments that a LOAD_REPLACE_SEGMENTS load replaced.
 type RevertLoad struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Load          uint64                 `protobuf:"varint,1,opt,name=load,proto3" json:"load,omitempty"`
@@ -12883,8 +12882,8 @@ func (x *DivideInstances) GetPartitions() []*InstancePartitions {
 	return nil
 }
 
-// BeginJob opens a job: kind, subject, owner, parameters, locks, total and parent
-// are the proposer's, the rest is the state's.
+// BeginJob creates a job. The proposer sets kind, subject, owner, parameters, locks, total and
+// parent; the state machine sets the other fields.
 type BeginJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           *Job                   `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -13022,7 +13021,7 @@ func (x *AdvanceJob) GetError() string {
 	return ""
 }
 
-// SteerJob pauses, resumes or cancels a job: its status becomes this one.
+// SteerJob pauses, resumes or cancels a job by setting its status.
 type SteerJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -13086,10 +13085,10 @@ func (x *SteerJob) GetReason() string {
 // BeginSwap opens an attempt at a subtask, as a LOAD_SWAP load.
 type BeginSwap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           uint64                 `protobuf:"varint,1,opt,name=job,proto3" json:"job,omitempty"` // number
+	Job           uint64                 `protobuf:"varint,1,opt,name=job,proto3" json:"job,omitempty"` // job number
 	Unit          uint32                 `protobuf:"varint,2,opt,name=unit,proto3" json:"unit,omitempty"`
 	Worker        string                 `protobuf:"bytes,3,opt,name=worker,proto3" json:"worker,omitempty"`
-	TableId       uint32                 `protobuf:"varint,4,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"` // which gets the new segments, 0 when there will be none
+	TableId       uint32                 `protobuf:"varint,4,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"` // output table; 0 if the task produces no segments
 	Replaces      []string               `protobuf:"bytes,5,rep,name=replaces,proto3" json:"replaces,omitempty"`
 	Reads         []string               `protobuf:"bytes,6,rep,name=reads,proto3" json:"reads,omitempty"`
 	Marks         []*TaskMark            `protobuf:"bytes,7,rep,name=marks,proto3" json:"marks,omitempty"`
@@ -13245,7 +13244,7 @@ func (x *StageSwap) GetResult() string {
 	return ""
 }
 
-// ForgetJobs drops jobs that are over from the history.
+// ForgetJobs removes finished jobs from the history.
 type ForgetJobs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Jobs          []uint64               `protobuf:"varint,1,rep,packed,name=jobs,proto3" json:"jobs,omitempty"`
@@ -13730,7 +13729,7 @@ type SnapshotHeader struct {
 	ClusterId     string                 `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	NextTableId   uint32                 `protobuf:"varint,4,opt,name=next_table_id,json=nextTableId,proto3" json:"next_table_id,omitempty"`
 	Release       string                 `protobuf:"bytes,5,opt,name=release,proto3" json:"release,omitempty"` // the release that first needed the version
-	After         uint64                 `protobuf:"varint,60,opt,name=after,proto3" json:"after,omitempty"`   // of a journal: the state that it continues
+	After         uint64                 `protobuf:"varint,60,opt,name=after,proto3" json:"after,omitempty"`   // for a journal: the state index that it continues from
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14006,10 +14005,10 @@ type JoinRequest struct {
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	Id              string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	RaftAddr        string                 `protobuf:"bytes,3,opt,name=raft_addr,json=raftAddr,proto3" json:"raft_addr,omitempty"`
-	ClusterId       string                 `protobuf:"bytes,60,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // "" while it knows none
+	ClusterId       string                 `protobuf:"bytes,60,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // "" if not yet known
 	GrpcAddr        string                 `protobuf:"bytes,61,opt,name=grpc_addr,json=grpcAddr,proto3" json:"grpc_addr,omitempty"`
 	HttpAddr        string                 `protobuf:"bytes,62,opt,name=http_addr,json=httpAddr,proto3" json:"http_addr,omitempty"`
-	Empty           bool                   `protobuf:"varint,63,opt,name=empty,proto3" json:"empty,omitempty"` // it has no log
+	Empty           bool                   `protobuf:"varint,63,opt,name=empty,proto3" json:"empty,omitempty"` // the sender has no Raft log
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -14098,7 +14097,7 @@ type JoinResponse struct {
 	ClusterId     string                 `protobuf:"bytes,60,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Empty         bool                   `protobuf:"varint,61,opt,name=empty,proto3" json:"empty,omitempty"` // the responder has no cluster either
 	Index         uint64                 `protobuf:"varint,62,opt,name=index,proto3" json:"index,omitempty"` // log index that admits the sender; 0 if it must wait
-	Note          string                 `protobuf:"bytes,63,opt,name=note,proto3" json:"note,omitempty"`    // what it waits for
+	Note          string                 `protobuf:"bytes,63,opt,name=note,proto3" json:"note,omitempty"`    // why the sender must wait
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14227,7 +14226,7 @@ type ControllersResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Controllers   []*ControllerMember    `protobuf:"bytes,1,rep,name=controllers,proto3" json:"controllers,omitempty"`
 	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Status        string                 `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"` // what was done
+	Status        string                 `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"` // description of the outcome
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14289,7 +14288,7 @@ type ControllerMember struct {
 	RaftAddr      string                 `protobuf:"bytes,2,opt,name=raft_addr,json=raftAddr,proto3" json:"raft_addr,omitempty"`
 	HttpAddr      string                 `protobuf:"bytes,3,opt,name=http_addr,json=httpAddr,proto3" json:"http_addr,omitempty"`
 	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`  // LEADER VOTER CATCHING_UP WAITING
-	Index         uint64                 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"` // of the state that it has
+	Index         uint64                 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"` // the member's state index
 	Alive         bool                   `protobuf:"varint,6,opt,name=alive,proto3" json:"alive,omitempty"`
 	Build         string                 `protobuf:"bytes,7,opt,name=build,proto3" json:"build,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -14379,8 +14378,8 @@ type LeaseUnitsRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	InstanceId      string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	Kinds           []string               `protobuf:"bytes,3,rep,name=kinds,proto3" json:"kinds,omitempty"`             // the types of tasks that it knows
-	Working         []uint64               `protobuf:"varint,4,rep,packed,name=working,proto3" json:"working,omitempty"` // the attempts that it works on
+	Kinds           []string               `protobuf:"bytes,3,rep,name=kinds,proto3" json:"kinds,omitempty"`             // supported task types
+	Working         []uint64               `protobuf:"varint,4,rep,packed,name=working,proto3" json:"working,omitempty"` // IDs of the attempts in progress
 	Free            uint32                 `protobuf:"varint,5,opt,name=free,proto3" json:"free,omitempty"`              // free slots
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -14506,9 +14505,9 @@ type TaskUnit struct {
 	Replaces      []*Segment             `protobuf:"bytes,6,rep,name=replaces,proto3" json:"replaces,omitempty"`
 	Reads         []*Segment             `protobuf:"bytes,7,rep,name=reads,proto3" json:"reads,omitempty"`
 	Settings      []byte                 `protobuf:"bytes,8,opt,name=settings,proto3" json:"settings,omitempty"` // type-specific JSON
-	Prefix        string                 `protobuf:"bytes,9,opt,name=prefix,proto3" json:"prefix,omitempty"`     // where in the deep store the new files go
+	Prefix        string                 `protobuf:"bytes,9,opt,name=prefix,proto3" json:"prefix,omitempty"`     // deep store prefix for output files
 	LeaseMillis   int64                  `protobuf:"varint,10,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`
-	Source        *Table                 `protobuf:"bytes,11,opt,name=source,proto3" json:"source,omitempty"` // of reads, where they are of another table
+	Source        *Table                 `protobuf:"bytes,11,opt,name=source,proto3" json:"source,omitempty"` // the table of reads, if it differs from the output table
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14626,7 +14625,7 @@ type ReportUnitRequest struct {
 	InstanceId      string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	Load            uint64                 `protobuf:"varint,3,opt,name=load,proto3" json:"load,omitempty"`
 	Status          UnitStatus             `protobuf:"varint,4,opt,name=status,proto3,enum=alluvium.v1.UnitStatus" json:"status,omitempty"`
-	Note            string                 `protobuf:"bytes,5,opt,name=note,proto3" json:"note,omitempty"`  // what it does, or why it failed
+	Note            string                 `protobuf:"bytes,5,opt,name=note,proto3" json:"note,omitempty"`  // current activity, or the reason for failure
 	Done            uint64                 `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"` // progress, in task-specific units
 	Total           uint64                 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`
 	Segments        []*Segment             `protobuf:"bytes,8,rep,name=segments,proto3" json:"segments,omitempty"`   // output
@@ -14894,7 +14893,7 @@ func (x *DefineRequest) GetUncommitted() []*TableWrites {
 
 type DefineResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`      // of the state that has the change; 0 when it was only checked
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`      // state index that includes the change; 0 if only validated
 	Commands      []*Command             `protobuf:"bytes,2,rep,name=commands,proto3" json:"commands,omitempty"` // completed, as written to the log
 	Changes       []*Change              `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`   // their effects
 	Warnings      []string               `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -15017,18 +15016,18 @@ func (x *CommitRecordsRequest) GetFirst() uint64 {
 type UsageCounts struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Queries           uint64                 `protobuf:"varint,1,opt,name=queries,proto3" json:"queries,omitempty"`
-	QuerySeconds      float64                `protobuf:"fixed64,2,opt,name=query_seconds,json=querySeconds,proto3" json:"query_seconds,omitempty"` // of the workers of servers
+	QuerySeconds      float64                `protobuf:"fixed64,2,opt,name=query_seconds,json=querySeconds,proto3" json:"query_seconds,omitempty"` // time spent by query workers on servers
 	ValuesRead        uint64                 `protobuf:"varint,3,opt,name=values_read,json=valuesRead,proto3" json:"values_read,omitempty"`
 	IngestedRows      uint64                 `protobuf:"varint,4,opt,name=ingested_rows,json=ingestedRows,proto3" json:"ingested_rows,omitempty"`
 	IngestedBytes     uint64                 `protobuf:"varint,5,opt,name=ingested_bytes,json=ingestedBytes,proto3" json:"ingested_bytes,omitempty"`
 	IngestSeconds     float64                `protobuf:"fixed64,6,opt,name=ingest_seconds,json=ingestSeconds,proto3" json:"ingest_seconds,omitempty"` // to decode, append and build
 	StoredByteHours   float64                `protobuf:"fixed64,7,opt,name=stored_byte_hours,json=storedByteHours,proto3" json:"stored_byte_hours,omitempty"`
-	DiskByteHours     float64                `protobuf:"fixed64,8,opt,name=disk_byte_hours,json=diskByteHours,proto3" json:"disk_byte_hours,omitempty"` // with all copies
+	DiskByteHours     float64                `protobuf:"fixed64,8,opt,name=disk_byte_hours,json=diskByteHours,proto3" json:"disk_byte_hours,omitempty"` // including all replicas
 	StoreReads        uint64                 `protobuf:"varint,9,opt,name=store_reads,json=storeReads,proto3" json:"store_reads,omitempty"`             // requests to the deep store
 	StoreReadBytes    uint64                 `protobuf:"varint,10,opt,name=store_read_bytes,json=storeReadBytes,proto3" json:"store_read_bytes,omitempty"`
 	StoreWrites       uint64                 `protobuf:"varint,11,opt,name=store_writes,json=storeWrites,proto3" json:"store_writes,omitempty"`
 	StoreWrittenBytes uint64                 `protobuf:"varint,12,opt,name=store_written_bytes,json=storeWrittenBytes,proto3" json:"store_written_bytes,omitempty"`
-	AnswerBytes       uint64                 `protobuf:"varint,270,opt,name=answer_bytes,json=answerBytes,proto3" json:"answer_bytes,omitempty"`                      // that servers gave to brokers
+	AnswerBytes       uint64                 `protobuf:"varint,270,opt,name=answer_bytes,json=answerBytes,proto3" json:"answer_bytes,omitempty"`                      // result bytes sent from servers to brokers
 	MemoryByteSeconds float64                `protobuf:"fixed64,271,opt,name=memory_byte_seconds,json=memoryByteSeconds,proto3" json:"memory_byte_seconds,omitempty"` // peak memory times duration, summed over plan leaves
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -15162,7 +15161,7 @@ func (x *UsageCounts) GetMemoryByteSeconds() float64 {
 	return 0
 }
 
-// UsageRow is what an account has used in an hour, a day or a month.
+// UsageRow is an account's usage in an hour, a day or a month.
 type UsageRow struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Span   UsageSpan              `protobuf:"varint,1,opt,name=span,proto3,enum=alluvium.v1.UsageSpan" json:"span,omitempty"`
@@ -15171,8 +15170,8 @@ type UsageRow struct {
 	// The account. Names stay meaningful after a table is dropped, unlike IDs.
 	Table         string   `protobuf:"bytes,4,opt,name=table,proto3" json:"table,omitempty"`
 	Tenant        string   `protobuf:"bytes,5,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	User          string   `protobuf:"bytes,270,opt,name=user,proto3" json:"user,omitempty"`   // "" for work that no statement asked for
-	Roles         []string `protobuf:"bytes,271,rep,name=roles,proto3" json:"roles,omitempty"` // that the user had in that time, sorted; no part of the account
+	User          string   `protobuf:"bytes,270,opt,name=user,proto3" json:"user,omitempty"`   // "" for background work
+	Roles         []string `protobuf:"bytes,271,rep,name=roles,proto3" json:"roles,omitempty"` // the user's roles in the period, sorted; not part of the account key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15472,10 +15471,10 @@ type AuditBlock struct {
 	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"` // numbers of its entries
 	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
 	Prev          string                 `protobuf:"bytes,3,opt,name=prev,proto3" json:"prev,omitempty"`                             // hash of the entry before the first
-	Hash          string                 `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`                             // of the last
+	Hash          string                 `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`                             // hash of the last entry
 	MinMicros     int64                  `protobuf:"varint,5,opt,name=min_micros,json=minMicros,proto3" json:"min_micros,omitempty"` // times of its entries
 	MaxMicros     int64                  `protobuf:"varint,6,opt,name=max_micros,json=maxMicros,proto3" json:"max_micros,omitempty"`
-	ChainedMicros int64                  `protobuf:"varint,7,opt,name=chained_micros,json=chainedMicros,proto3" json:"chained_micros,omitempty"` // when the last one came into the log
+	ChainedMicros int64                  `protobuf:"varint,7,opt,name=chained_micros,json=chainedMicros,proto3" json:"chained_micros,omitempty"` // when the last entry was appended
 	Data          []byte                 `protobuf:"bytes,8,opt,name=data,proto3" json:"data,omitempty"`                                         // compressed JSON lines; empty if object is set
 	Object        string                 `protobuf:"bytes,9,opt,name=object,proto3" json:"object,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,10,opt,name=bytes,proto3" json:"bytes,omitempty"`                          // of the data
@@ -15599,7 +15598,7 @@ type AuditHead struct {
 	Archived      uint64                 `protobuf:"varint,3,opt,name=archived,proto3" json:"archived,omitempty"`                                                                   // the last entry that is in the deep store
 	HeldBytes     uint64                 `protobuf:"varint,4,opt,name=held_bytes,json=heldBytes,proto3" json:"held_bytes,omitempty"`                                                // size of the unarchived blocks
 	StoredBytes   uint64                 `protobuf:"varint,5,opt,name=stored_bytes,json=storedBytes,proto3" json:"stored_bytes,omitempty"`                                          // of the objects
-	Sent          map[string]uint64      `protobuf:"bytes,6,rep,name=sent,proto3" json:"sent,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the last entry that each receiver has taken
+	Sent          map[string]uint64      `protobuf:"bytes,6,rep,name=sent,proto3" json:"sent,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // last entry delivered to each receiver
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -21,8 +21,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A fragment of a query for one server. fragment is fragcodec.Encode's
-// bytes; it names the segments.
+// QueryRequest carries a plan fragment for one server. fragment is the output of fragcodec.Encode,
+// and lists the segments to read.
 type QueryRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
@@ -139,8 +139,8 @@ func (x *QueryRequest) GetDead() []*DeadRows {
 	return nil
 }
 
-// A part of the answer: an Arrow IPC stream of one record batch (rows or
-// partial groups); the last message carries the statistics.
+// QueryChunk is part of a result: an Arrow IPC stream with one record batch of rows or partial
+// aggregates. The last chunk carries the statistics.
 type QueryChunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Batch         []byte                 `protobuf:"bytes,1,opt,name=batch,proto3" json:"batch,omitempty"`
@@ -485,7 +485,7 @@ type CheckStreamRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	ConfigJson      []byte                 `protobuf:"bytes,2,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"`
-	Sample          uint32                 `protobuf:"varint,3,opt,name=sample,proto3" json:"sample,omitempty"` // how many of the stream's first records are wanted, too
+	Sample          uint32                 `protobuf:"varint,3,opt,name=sample,proto3" json:"sample,omitempty"` // number of records to sample from the start of the stream
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -971,7 +971,7 @@ func (x *CopySegmentRequest) GetFeeds() bool {
 	return false
 }
 
-// CopySegmentChunk is a part of a file. One with a name begins the next file.
+// CopySegmentChunk is part of a file. A chunk with a name starts a new file.
 type CopySegmentChunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`

@@ -1,5 +1,5 @@
-# The steps of a machine's first start, on Amazon Linux 2023. src/group.ts puts the calls behind them.
-# Nothing here is traced: the output goes to the console of EC2.
+# Functions for an instance's first boot on Amazon Linux 2023. src/group.ts appends the calls. Do
+# not enable tracing: it would print secrets to the EC2 console.
 set -euo pipefail
 
 metadata() {
@@ -8,7 +8,7 @@ metadata() {
   curl -fsS --retry 5 -H "X-aws-ec2-metadata-token: $token" "http://169.254.169.254/latest/meta-data/$1"
 }
 
-# retry COMMAND… outlasts the seconds in which a new role's permissions are not known everywhere.
+# retry COMMAND… retries for a minute, because a new IAM role's permissions take time to propagate.
 retry() {
   for _ in 1 2 3 4 5 6 7 8 9 10; do
     "$@" && return
@@ -17,8 +17,8 @@ retry() {
   return 1
 }
 
-# begin STACK RESOURCE has CloudFormation told how the start went. It only listens while it changes
-# the group, not when Auto Scaling starts a machine.
+# begin STACK RESOURCE signals the boot result to CloudFormation on exit. CloudFormation accepts the
+# signal only while it is changing the group, so a failure to signal is ignored.
 begin() {
   stack=$1 resource=$2
   instance=$(metadata instance-id)
@@ -44,8 +44,9 @@ fetch_secret() {
   echo "$1=$value" >> /etc/alluvium/secrets.env
 }
 
-# take_place INTERFACE ADDRESS VOLUME makes this machine the controller that its predecessor was. That may
-# hold both for minutes yet, and the group would not replace a machine that gave up: so it never does.
+# take_place INTERFACE ADDRESS VOLUME attaches a controller's network interface and volume. It
+# retries forever: the previous instance may hold both for minutes, and the group would not replace
+# an instance that gave up.
 take_place() {
   address=$2
   local device=/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${3/-/} data=/var/lib/private/alluvium
@@ -58,8 +59,8 @@ take_place() {
     sleep 5
   done
   if ! blkid -p "$device"; then
-    mkfs.xfs "$device" # without -f it leaves a file system alone, should blkid have failed for another reason
-    # A new cluster is ready when all of its controllers run, and the next is made after this one.
+    mkfs.xfs "$device" # no -f, to protect an existing file system if blkid failed for another reason
+    # Wait only for liveness: readiness needs all controllers, which are created one at a time.
     awaited=(--live)
   fi
   # This is where systemd keeps the StateDirectory of a DynamicUser.
@@ -70,7 +71,7 @@ take_place() {
   mount "$data"
 }
 
-# ship_logs GROUP sends the log to CloudWatch, since machines come and go.
+# ship_logs GROUP sends the log to CloudWatch, so that it outlives the instance.
 ship_logs() {
   dnf install -y -q amazon-cloudwatch-agent logrotate &&
     printf '/var/log/alluvium.log {\n daily\n rotate 3\n compress\n missingok\n copytruncate\n}\n' > /etc/logrotate.d/alluvium &&

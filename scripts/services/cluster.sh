@@ -132,7 +132,7 @@ start() {
   echo $! > "$dir/$name/pid"
 }
 
-# ready NAME waits until a process answers that it is ready.
+# ready NAME waits until a process reports readiness.
 ready() {
   local url why="is not ready after 30 seconds"
   url=$(health_url "$1")

@@ -81,7 +81,7 @@ class Controllers(unittest.TestCase):
             server = http.server.HTTPServer(("127.0.0.1", 0), handler)
             thread = threading.Thread(target=server.serve_forever)
             thread.start()
-            for end in (server.server_close, thread.join, server.shutdown):  # the last one first
+            for end in (server.server_close, thread.join, server.shutdown):  # cleanups run in reverse order
                 self.addCleanup(end)
             urls.append(f"http://127.0.0.1:{server.server_port}")
         self.assertEqual(Cluster(",".join(urls), "admin", "x").call("GET", "/"), "here")

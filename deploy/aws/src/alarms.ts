@@ -9,7 +9,7 @@ import type { Settings } from "./settings";
 
 const period = Duration.minutes(1);
 
-/** A figure of alluvium_metrics.py. */
+/** Returns a metric published by alluvium_metrics.py. */
 function figure(metricName: string, statistic: "Minimum" | "Maximum") {
   return new cloudwatch.Metric({ namespace: "Alluvium", metricName, dimensionsMap: { Cluster: Aws.STACK_NAME }, statistic, period });
 }
@@ -21,7 +21,7 @@ export class Alarms extends Construct {
 
   constructor(scope: Construct, id: string, s: Settings, brokers: elb.NetworkTargetGroup, hooks: lambda.IFunction) {
     super(scope, id);
-    // Without controllers nothing is measured: this alarm, and only this, rings for silence.
+    // No metrics are published without controllers. Only this alarm fires on missing data.
     this.add("ControllerMissing", figure("ControllersAlive", "Minimum"), "<", 3, 10, cloudwatch.TreatMissingData.BREACHING);
     this.add("ServerMissing", figure("ServersAlive", "Minimum"), "<", s.minServers, 10);
     this.add("MinionMissing", figure("MinionsAlive", "Minimum"), "<", 1, 30);

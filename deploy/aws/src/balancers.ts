@@ -9,14 +9,14 @@ const readiness = { path: "/health/readiness", interval: Duration.seconds(10), h
 
 export interface BalancersProps {
   vpc: ec2.IVpc;
-  /** That of the machines. */
+  /** The security group of the instances. */
   securityGroup: ec2.ISecurityGroup;
-  /** Who may come in. */
+  /** The address range that may connect. */
   clients: string;
   settings: Settings;
 }
 
-/** The two doors of the cluster. That of the brokers is for TCP, so that one name serves HTTP and PostgreSQL's wire. */
+/** The controller and broker load balancers. The broker's uses TCP, so one host name serves both HTTP and PostgreSQL. */
 export class Balancers extends Construct {
   readonly controller: elb.ApplicationLoadBalancer;
   readonly broker: elb.NetworkLoadBalancer;
@@ -45,7 +45,7 @@ export class Balancers extends Construct {
       internetFacing,
       securityGroup: door("ControllerDoor", [[port, 9000]]),
       dropInvalidHeaderFields: true,
-      // Below the six minutes after which a role closes an idle connection; the console's queries may take that long.
+      // Long enough for console queries, but below the nodes' six-minute idle timeout.
       idleTimeout: Duration.minutes(5),
     });
     const deregistrationDelay = Duration.seconds(60);
@@ -65,7 +65,8 @@ export class Balancers extends Construct {
     this.brokerHTTP = brokers("BrokerHTTP", 8099);
     this.brokerPG = brokers("BrokerPG", 5433);
     this.broker.addListener("HTTP", { port, certificates, sslPolicy, defaultTargetGroups: [this.brokerHTTP] });
-    // PostgreSQL begins TLS within its own protocol, which no balancer of AWS speaks: the brokers do it.
+    // PostgreSQL negotiates TLS in its own protocol, which AWS load balancers do not support, so
+    // the brokers terminate TLS.
     this.broker.addListener("PG", { port: 5433, defaultTargetGroups: [this.brokerPG] });
   }
 

@@ -22,10 +22,10 @@ export interface FunctionsProps {
   brokers: autoscaling.AutoScalingGroup;
 }
 
-/** The functions of deploy/autoscaling/aws, and what calls them. */
+/** The Lambda functions of deploy/autoscaling/aws and their triggers. */
 export class Functions extends Construct {
   readonly hooks: lambda.Function;
-  /** Measurements arrive once this exists. */
+  /** The schedule that publishes metrics every minute. */
   readonly minute: events.Rule;
 
   constructor(scope: Construct, id: string, private readonly p: FunctionsProps) {
@@ -33,7 +33,7 @@ export class Functions extends Construct {
     const { servers, brokers } = p;
     const groups = { [servers.autoScalingGroupName]: { role: "server" }, [brokers.autoScalingGroupName]: { role: "broker" } };
     this.hooks = this.function("Hooks", "alluvium_autoscaling", Duration.minutes(15), { ALLUVIUM_GROUPS: Stack.of(this).toJsonString(groups) });
-    // Apart from the role's own policy, on which the function depends.
+    // A separate policy avoids a cycle, because the function depends on the role's default policy.
     const policy = new iam.Policy(this, "HooksPolicy", {
       roles: [this.hooks.role!],
       statements: [
@@ -53,8 +53,8 @@ export class Functions extends Construct {
       },
       targets: [new targets.LambdaFunction(this.hooks)],
     });
-    // The hooks are resources of their own, made after what answers them. So they are deleted first, too, and
-    // nobody waits for a drain of all servers at once.
+    // The lifecycle hooks are separate resources that depend on their handler. Deleting the stack
+    // therefore removes them first, and does not wait for every server to drain.
     for (const [name, group, transition, defaultResult] of [
       ["ServerLaunch", servers, "LAUNCHING", "ABANDON"],
       ["ServerTerminate", servers, "TERMINATING", "CONTINUE"],
@@ -77,7 +77,7 @@ export class Functions extends Construct {
     this.minute.node.addDependency(policy);
   }
 
-  /** Applies documents when the stack is made, and never again: from then on the tables are their users'. */
+  /** Applies documents only on stack creation, so that updates do not overwrite users' changes. */
   applyOnce(documents: object[], after: Construct[]) {
     const timeout = Duration.minutes(2);
     const handler = this.function("Apply", "alluvium_apply", timeout, { ALLUVIUM_DOCUMENTS: Stack.of(this).toJsonString(documents) });

@@ -11,7 +11,7 @@ import { Construct } from "constructs";
 import { statement } from "./permissions";
 import { deploy } from "./settings";
 
-/** What all machines of a cluster share. */
+/** Settings shared by all instances of a cluster. */
 export interface Machines {
   vpc: ec2.IVpc;
   securityGroup: ec2.ISecurityGroup;
@@ -27,22 +27,22 @@ export interface GroupProps extends Machines {
   min: number;
   max: number;
   subnets: ec2.ISubnet[];
-  /** The role's config file; $address and $zone are those of the machine. */
+  /** The role's config file. $address and $zone expand to the instance's values. */
   config: Record<string, string>;
-  /** By the names of their environment variables. */
+  /** Secrets, keyed by environment variable name. */
   secrets: Record<string, secrets.ISecret>;
   permissions: iam.PolicyStatement[];
   /** Steps of boot.sh that come before the role is started. */
   steps?: string[];
 }
 
-/** Session Manager's shell, in place of SSH. AWS's managed policy would also open all parameters of the account. */
+/** Permissions for Session Manager, which replaces SSH. The AWS managed policy would also expose every SSM parameter in the account. */
 const shell = [
   "ssm:UpdateInstanceInformation",
   ...["CreateControlChannel", "CreateDataChannel", "OpenControlChannel", "OpenDataChannel"].map((a) => `ssmmessages:${a}`),
 ];
 
-/** An Auto Scaling group of one role. Changes replace its machines one by one, each when the one before is ready. */
+/** An Auto Scaling group for one role. Updates replace one instance at a time and wait for its readiness. */
 export class Group extends Construct {
   readonly group: autoscaling.AutoScalingGroup;
 
@@ -68,7 +68,7 @@ export class Group extends Construct {
       instanceType: new ec2.InstanceType(p.instanceType),
       machineImage: ec2.MachineImage.latestAmazonLinux2023({ cpuType: p.arm ? ec2.AmazonLinuxCpuType.ARM_64 : ec2.AmazonLinuxCpuType.X86_64 }),
       requireImdsv2: true,
-      // It stops people and scripts, but not the group.
+      // Prevents manual termination. Auto Scaling can still terminate the instance.
       disableApiTermination: p.role === "controller",
       blockDevices: [
         { deviceName: "/dev/xvda", volume: ec2.BlockDeviceVolume.ebs(p.diskGiB, { volumeType: ec2.EbsDeviceVolumeType.GP3, encrypted: true }) },
@@ -81,7 +81,8 @@ export class Group extends Construct {
       launchTemplate,
       minCapacity: p.min,
       maxCapacity: p.max,
-      // Brokers have nothing to lose. Controllers without a majority are all unready, and must not all be replaced for it.
+      // Brokers are stateless and safe to replace. Losing quorum makes every controller unready,
+      // which must not trigger their replacement.
       healthChecks:
         p.role === "broker"
           ? autoscaling.HealthChecks.withAdditionalChecks({ additionalTypes: [autoscaling.AdditionalHealthCheckType.ELB], gracePeriod: Duration.minutes(5) })
@@ -98,7 +99,7 @@ function script(p: GroupProps, logicalId: string): string[] {
   const read = (...name: string[]) => fs.readFileSync(path.join(deploy, ...name), "utf8").trimEnd();
   const unit = `alluvium-${p.role}.service`;
   return [
-    // Without its comments: user data has 16 kB, and a change of it replaces every machine.
+    // Strip comments: user data is limited to 16 kB, and changing it replaces every instance.
     read("aws", "boot.sh").replace(/^ *#.*\n| # .*$/gm, ""),
     `export AWS_REGION=${Aws.REGION} AWS_PAGER=`,
     `begin ${Aws.STACK_NAME} ${logicalId}`,

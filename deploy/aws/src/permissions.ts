@@ -8,8 +8,8 @@ const policy: { Statement: { Sid: string; Action: string[] }[] } = JSON.parse(
 );
 
 /**
- * A statement of policy.json for these resources, or none if there are none. A test keeps that file equal
- * to the calls in the source. The CDK's grant methods would allow several times as much.
+ * Returns a statement of policy.json scoped to the resources, or none if there are no resources. A
+ * test checks that file against the API calls in the source. CDK's grant methods are much broader.
  */
 export function allow(sid: string, resources: string[], conditions?: iam.Conditions): iam.PolicyStatement[] {
   const found = policy.Statement.find((s) => s.Sid === sid);
@@ -17,7 +17,7 @@ export function allow(sid: string, resources: string[], conditions?: iam.Conditi
   return resources.length ? [new iam.PolicyStatement({ actions: found.Action, resources, conditions })] : [];
 }
 
-/** A statement for what the stack's own scripts and functions do. */
+/** Returns a policy statement for the stack's own scripts and functions. */
 export function statement(actions: string[], resources: string[], conditions?: iam.Conditions): iam.PolicyStatement {
   return new iam.PolicyStatement({ actions, resources, conditions });
 }

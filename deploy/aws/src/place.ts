@@ -8,12 +8,12 @@ import { statement } from "./permissions";
 export const clusterTag = "alluvium:cluster";
 
 /**
- * What makes a controller the same one when its machine is replaced: an address, by which all others know it, and
- * the disk with its log. The machines need not find each other, and all three may be lost at once.
+ * A controller's stable identity: its IP address and the volume with its Raft log. Both outlive the
+ * instance, so controllers need no discovery and survive the loss of all three instances.
  */
 export class Place extends Construct {
   readonly address: string;
-  /** The step of boot.sh by which a machine takes the place, and what it needs for that. */
+  /** The boot.sh call that attaches the address and volume. */
   readonly step: string;
   readonly permissions: iam.PolicyStatement[];
 

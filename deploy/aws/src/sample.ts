@@ -1,6 +1,6 @@
 import { Aws } from "aws-cdk-lib";
 
-/** The names are those of AWS's sample for Apache Pinot, so that its generator and dashboards work as they are. */
+/** The names match the AWS sample for Apache Pinot, so its generator and dashboards work unchanged. */
 export const sampleStream = "pinot-stream";
 const table = "kinesisTable";
 

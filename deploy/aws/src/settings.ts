@@ -1,10 +1,10 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 
-/** The folder deploy/, seen from build/. */
+/** The deploy/ directory, resolved from build/. */
 export const deploy = path.join(__dirname, "..", "..");
 
-/** What can be set by `cdk deploy -c key=value`; docs/operations/aws.md describes each. */
+/** Settings for `cdk deploy -c key=value`, described in docs/operations/aws.md. */
 const defaults = {
   name: "Alluvium",
   binary: path.join(deploy, "..", "dist", "linux_amd64", "alluvium"),
@@ -31,7 +31,7 @@ const defaults = {
 
 export type Settings = typeof defaults & { arm: boolean };
 
-/** Reads settings, which are texts on the command line and any JSON in cdk.json. */
+/** Parses settings, which are strings on the command line and JSON values in cdk.json. */
 export function settingsOf(lookUp: (key: string) => unknown): Settings {
   const s = Object.fromEntries(
     Object.entries(defaults).map(([key, usual]) => [key, parse(key, lookUp(key) ?? usual, usual)]),
@@ -60,7 +60,7 @@ function parse(key: string, given: unknown, usual: unknown): unknown {
   return JSON.parse(text);
 }
 
-/** The machines are chosen to fit the binary, by the header of its ELF file. */
+/** Reads the binary's ELF header, so that the instance types match its architecture. */
 function isForArm(binary: string): boolean {
   if (!fs.existsSync(binary)) throw new Error(`${binary} does not exist: run make release PLATFORMS=linux/amd64, or specify a binary with -c binary=…`);
   const header = Buffer.alloc(20);

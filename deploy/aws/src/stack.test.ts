@@ -11,7 +11,7 @@ import { AlluviumStack } from "./stack";
 const scratch = fs.mkdtempSync(path.join(os.tmpdir(), "alluvium-cdk-"));
 after(() => fs.rmSync(scratch, { recursive: true }));
 
-/** A file with the header of a program for a machine. */
+/** Creates a file with an ELF header for the given architecture. */
 function program(machine: number): string {
   const header = Buffer.alloc(64);
   header.write("\x7fELF", "latin1");
@@ -23,7 +23,7 @@ function program(machine: number): string {
 
 const settings = (given: Record<string, unknown>) => settingsOf((key) => ({ binary: program(0x3e), ...given } as Record<string, unknown>)[key]);
 
-/** Template.fromStack also refuses cycles among the resources. */
+/** Template.fromStack also rejects dependency cycles. */
 function synth(given: Record<string, unknown>) {
   const { context } = JSON.parse(fs.readFileSync(path.join(deploy, "aws", "cdk.json"), "utf8"));
   const stack = new AlluviumStack(new App({ context, outdir: fs.mkdtempSync(path.join(scratch, "out")) }), "Alluvium", settings(given));
@@ -94,7 +94,7 @@ test("hooks exist only while somebody answers them", () => {
 });
 
 test("roles may do no more than they must", () => {
-  const anywhere = /^(ssm:UpdateInstanceInformation|ssmmessages:\w+|\w+:Describe\w+)$/; // these know no resources
+  const anywhere = /^(ssm:UpdateInstanceInformation|ssmmessages:\w+|\w+:Describe\w+)$/; // no resource-level permissions
   for (const s of statements("")) {
     for (const action of [s.Action].flat()) {
       assert.doesNotMatch(action, /\*/);

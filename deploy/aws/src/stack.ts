@@ -18,12 +18,12 @@ import { sampleDocuments, sampleStream } from "./sample";
 import type { Settings } from "./settings";
 
 const dataDir = "/var/lib/alluvium";
-/** The folders of the bucket: the deep store, and one for COPY and Iceberg. */
+/** Bucket prefixes: one for the deep store, and one for COPY and Iceberg. */
 const [deepStore, files] = ["deep-store", "files"];
-/** The ports at which roles call each other. */
+/** The ports for traffic between nodes. */
 const rolePorts = [ec2.Port.tcpRange(9000, 9002), ec2.Port.tcpRange(8097, 8099), ec2.Port.tcp(5433), ec2.Port.tcp(9514)];
 
-/** A cluster over three zones, with all that it needs. */
+/** A cluster across three availability zones, with its supporting resources. */
 export class AlluviumStack extends Stack {
   private readonly key: kms.Key;
   private readonly bucket: s3.Bucket;
@@ -59,7 +59,7 @@ export class AlluviumStack extends Stack {
     const servers = this.makeServers([...s.streamArns, ...(stream ? [stream.streamArn] : [])]);
     const minions = this.makeMinions();
     const brokers = this.makeBrokers();
-    // CloudFormation changes resources in the order of their dependencies: this is the order of an upgrade.
+    // CloudFormation updates resources in dependency order, which enforces the upgrade order.
     let before: IDependable[] = [vpc, securityGroup];
     for (const group of [...controllers, servers, minions, brokers]) {
       group.node.addDependency(...before);
@@ -86,7 +86,7 @@ export class AlluviumStack extends Stack {
     }
   }
 
-  /** A stack for any region would get two zones, and one of them two of the three votes. */
+  /** A region-agnostic stack defaults to two zones, which would put two of the three Raft voters in one zone. */
   override get availabilityZones(): string[] {
     return [0, 1, 2].map((i) => Fn.select(i, Fn.getAzs()));
   }
@@ -97,7 +97,7 @@ export class AlluviumStack extends Stack {
       bucketKeyEnabled: true,
       blockPublicAccess: s3.BlockPublicAccess.BLOCK_ALL,
       enforceSSL: true,
-      // No role may delete a version: for a week nothing that they do is final.
+      // No role may delete object versions, so deletes and overwrites are recoverable for a week.
       versioned: true,
       lifecycleRules: [
         { noncurrentVersionExpiration: Duration.days(7), expiredObjectDeleteMarker: true, abortIncompleteMultipartUploadAfter: Duration.days(1) },
@@ -112,7 +112,7 @@ export class AlluviumStack extends Stack {
 
   private makeNetwork(): Machines {
     const vpc = new ec2.Vpc(this, "Vpc", { maxAzs: 3, natGateways: this.s.natGateways });
-    // Rows pass no NAT gateway: it charges for each byte, and there may be just one.
+    // Data bypasses the NAT gateway, which charges per byte and may be a single point of failure.
     vpc.addGatewayEndpoint("S3", { service: ec2.GatewayVpcEndpointAwsService.S3 });
     vpc.addInterfaceEndpoint("Kinesis", { service: ec2.InterfaceVpcEndpointAwsService.KINESIS_STREAMS });
     const securityGroup = new ec2.SecurityGroup(this, "Machines", { vpc });
@@ -126,7 +126,7 @@ export class AlluviumStack extends Stack {
     };
   }
 
-  /** What a role needs to use some folders of the bucket. Without ListBucket a missing object looks like a forbidden one. */
+  /** Grants access to bucket prefixes. Without ListBucket, S3 returns 403 instead of 404 for a missing object. */
   private useBucket(...folders: string[]): iam.PolicyStatement[] {
     return [
       ...allow("ListBucket", [this.bucket.bucketArn]),
@@ -141,7 +141,7 @@ export class AlluviumStack extends Stack {
     return { "data-dir": dataDir, "deep-store": this.bucket.s3UrlForObject(deepStore) };
   }
 
-  /** What all roles but the controllers have in common. */
+  /** Returns the settings shared by all roles except controllers. */
   private follower(config: Record<string, string>) {
     return {
       ...this.machines,
@@ -201,8 +201,8 @@ export class AlluviumStack extends Stack {
         "pg-addr": "0.0.0.0:5433",
         "tls-dir": dataDir,
         "require-tls": "true",
-        "spill-dir": `${dataDir}/spill`, // /tmp is memory there
-        "leave-time": "25s", // two failed checks of the balancer
+        "spill-dir": `${dataDir}/spill`, // /tmp is a tmpfs on Amazon Linux
+        "leave-time": "25s", // two failed load balancer health checks
         "drain-time": "10s",
       }),
       role: "broker", instanceType: brokerType, diskGiB: 100, min: minBrokers, max: maxBrokers,

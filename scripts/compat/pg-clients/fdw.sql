@@ -1,4 +1,4 @@
--- In a PostgreSQL: tables of the store as foreign tables, with estimates of their own.
+-- Runs in PostgreSQL and accesses Alluvium's tables as foreign tables, with remote estimates.
 \set ON_ERROR_STOP on
 CREATE EXTENSION postgres_fdw;
 CREATE SERVER store FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '127.0.0.1', port :'port', dbname 'alluvium', use_remote_estimate 'true', fetch_size '100');
@@ -18,7 +18,7 @@ SELECT count(*) = 3 AS joined FROM far.orders o JOIN (VALUES (1), (2), (600), (3
 \else
   SELECT 1 / 0;
 \endif
--- Changes find their rows by ctid.
+-- UPDATE and DELETE locate rows by ctid.
 UPDATE far.orders SET price = 0 WHERE id = 7;
 DELETE FROM far.orders WHERE id > 400;
 SELECT count(*) = 400 AND min(price) = 0 AS changed FROM far.orders \gset

@@ -43,7 +43,7 @@ close "SQL_CUR1"
 ----
 DROP TABLE "#Tableau_1_Filter", "#Tableau_2_Group"
 ----
--- DBeaver: what there is, with comments and sizes
+-- DBeaver: object lists with comments and sizes
 SELECT c.oid, c.*, d.description, pg_get_partkeydef(c.oid) FROM pg_class c LEFT JOIN pg_description d ON d.objoid = c.oid AND d.objsubid = 0 WHERE c.relnamespace = 'public'::regnamespace
 ----
 SELECT c.relname, a.attname, pg_get_expr(ad.adbin, ad.adrelid, true) AS def_value FROM pg_attribute a JOIN pg_class c ON a.attrelid = c.oid LEFT JOIN pg_attrdef ad ON a.attrelid = ad.adrelid AND a.attnum = ad.adnum WHERE NOT a.attisdropped AND c.oid = 'orders'::regclass

@@ -131,7 +131,7 @@ public class Clients {
 
     try (var in = new GZIPInputStream(Files.newInputStream(made.resolve("few.tar.gz"))); var out = new GZIPOutputStream(Files.newOutputStream(work.resolve("few.tar.gz")))) {
       in.transferTo(out);
-      out.write(new byte[512]); // other bytes under the same name
+      out.write(new byte[512]); // different content under the same name
     }
     var metadata = List.of(HEADERS.get(0), new BasicHeader("UPLOAD_TYPE", "METADATA"), new BasicHeader("DOWNLOAD_URI", work.resolve("few.tar.gz").toUri().toString()));
     files.uploadSegmentMetadata(to, "few", file("metadata.tar.gz", "it is not read"), metadata, table, 60_000);
@@ -216,7 +216,7 @@ public class Clients {
     var wanted = Map.of(
         "SELECT \"tags\", \"paid\", \"code\", \"sold\" FROM sales WHERE (\"id\" = '2') LIMIT 25001", "[[[b], false, 01, 2024-02-29 23:30:00.5]]",
         "SELECT count(*), sum(\"amount\") FROM sales_OFFLINE WHERE AND((\"shop\") = 'Oslo', (\"sold\") > '0') LIMIT 25001", "[[2, 5.5]]",
-        "SELECT \"id\" FROM sales WHERE (\"sold\" < '0') LIMIT 25001", "[]"); // no segment is read for it
+        "SELECT \"id\" FROM sales WHERE (\"sold\" < '0') LIMIT 25001", "[]"); // reads no segment
     for (var query : wanted.entrySet()) {
       for (int time = 0; time < 3; time++) { // later runs hit the cache
         String body = call("POST", instance.group(1) + ":" + instance.group(2) + "/query/sql", json.writeValueAsString(Map.of("sql", query.getKey())));

@@ -5,7 +5,7 @@ import datetime
 from cluster import table_of
 
 EPOCH = datetime.datetime(1970, 1, 1)
-# Steps grow from a fraction of a second to days, over two ends of years and a leap day.
+# Steps grow from a fraction of a second to days, and cross two year boundaries and a leap day.
 TIMES = [datetime.datetime(2023, 12, 31, 23, 59, 58) + datetime.timedelta(milliseconds=i**4 * 17 + i * 300) for i in range(220)]
 
 

@@ -27,7 +27,7 @@ import org.roaringbitmap.longlong.Roaring64NavigableMap;
 public class Peer {
   static final int ROWS = 10_000;
 
-  /** An expression over the table "numbers", and what it is in Java. */
+  /** An expression over the table "numbers", and its Java equivalent. */
   record Column(String sql, IntFunction<Object> at) {}
 
   static final List<Column> COLUMNS = List.of(

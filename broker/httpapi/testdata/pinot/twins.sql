@@ -1,4 +1,5 @@
--- What the twins in DuckDB's SQL use beside its own functions, and those of Python that scripts/compat/pinot-corpus.py gives it.
+-- Macros for the equivalent DuckDB queries. scripts/compat/pinot-corpus.py also registers Python
+-- UDFs.
 SET TimeZone = 'UTC';
 
 CREATE VIEW plain AS FROM shop;
@@ -10,13 +11,13 @@ CREATE MACRO percentile_of(l, p) AS list_sort(l)[least(len(l) * p // 100 + 1, le
 CREATE MACRO distinct_elements(lists) AS list_unique(flatten(lists));
 CREATE MACRO first_of_each(l) AS list_filter(l, lambda x, i: list_position(l, x) = i);
 
--- What clocks in a zone show at a time of UTC, and the milliseconds since 1970 at which they show a time.
+-- Conversions from UTC to local time, and from local time to epoch milliseconds.
 CREATE MACRO clock(zone, t) AS timezone(zone, t::TIMESTAMPTZ);
 CREATE MACRO instant(zone, t) AS epoch_ms(timezone(zone, t));
 CREATE MACRO offset_minutes(zone, ms) AS date_diff('minute', epoch_ms(ms), clock(zone, epoch_ms(ms)));
 CREATE MACRO bucket(width, t) AS time_bucket(width, t, TIMESTAMP '1970-01-01');
 
--- Positions from 0 at which a text has another.
+-- Zero-based positions of a substring.
 CREATE MACRO occurrences(s, part) AS [i - 1 FOR i IN range(1, length(s) + 1) IF starts_with(s[i:], part)];
 CREATE MACRO pieces(s, separator) AS [p FOR p IN string_split(s, separator) IF p <> ''];
 CREATE MACRO ngrams(s, n) AS [s[i:i + n - 1] FOR i IN range(1, length(s) - n + 2)];
@@ -29,7 +30,7 @@ CREATE MACRO without_repeats(s) AS array_to_string([s[i] FOR i IN range(2, lengt
 CREATE MACRO soundex(s) AS rpad(upper(s[1]) || replace(without_repeats(
   translate(upper(s), 'AEIOUYBFPVCGJKQSXZDTLMNRHW', '000000111122222222334556')), '0', ''), 4, '0');
 
--- Hashes of ASCII texts.
+-- Hashes of ASCII strings.
 CREATE MACRO bytes_of(s) AS [ascii(c)::HUGEINT FOR c IN string_split(s, '')];
 CREATE MACRO signed(x, bits) AS (x + (1::HUGEINT << (bits - 1))) % (1::HUGEINT << bits) - (1::HUGEINT << (bits - 1));
 CREATE MACRO fnv1(s, basis, prime, bits) AS signed(list_reduce(bytes_of(s), lambda h, b: xor(h * prime % (1::HUGEINT << bits), b), basis::HUGEINT), bits);
@@ -37,10 +38,10 @@ CREATE MACRO fnv1a(s, basis, prime, bits) AS signed(list_reduce(bytes_of(s), lam
 CREATE MACRO crc32c(s) AS signed(xor(4294967295, list_reduce(
   flatten([[b >> i & 1 FOR i IN range(8)] FOR b IN bytes_of(s)]), lambda crc, b: xor(crc >> 1, xor(crc & 1, b) * 2197175160), 4294967295::HUGEINT)), 32);
 CREATE MACRO from_hex_digits(s) AS ('0x' || s)::BIGINT;
--- UUIDs of the versions 1 and 6 count tenths of microseconds from the reform of the calendar.
+-- UUID versions 1 and 6 count 100 ns intervals since 1582-10-15.
 CREATE MACRO gregorian_ms(digits) AS from_hex_digits(digits) // 10000 + epoch_ms(TIMESTAMP '1582-10-15');
 
--- A geohash has the bits of longitude and latitude in turn, five to a character.
+-- A geohash interleaves longitude and latitude bits, five per character.
 CREATE MACRO geohash_digits() AS '0123456789bcdefghjkmnpqrstuvwxyz';
 CREATE MACRO geohash_bit(lat, lon, i) AS floor(if(i % 2 = 0, lon / 360 + 0.5, lat / 180 + 0.5) * 2 ** (i // 2 + 1))::BIGINT % 2;
 CREATE MACRO geohash(lat, lon, n) AS array_to_string(

@@ -1,4 +1,4 @@
-{{/* Short enough for the label that a StatefulSet makes of its name and a revision. */}}
+{{/* Truncated so that a StatefulSet's revision label, which includes the name, stays within the length limit. */}}
 {{- define "alluvium.name" -}}
 {{ ternary .Release.Name (printf "%s-alluvium" .Release.Name) (contains "alluvium" .Release.Name) | trunc 40 | trimSuffix "-" }}
 {{- end }}
@@ -40,13 +40,13 @@ minion: {http: 9514}
 broker: {http: 8099, postgres: 5433}
 {{- end }}
 
-{{/* What follows the name of a pod in its host name; takes the root and a role. */}}
+{{/* The DNS suffix of a pod's host name. Takes the root context and a role. */}}
 {{- define "alluvium.domain" -}}
 {{- $ := first . -}}
 {{ include "alluvium.name" $ }}-{{ last . }}-pods.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}
 {{- end }}
 
-{{/* The flags of a role as a map; takes the root and a role. The image says where roles listen. */}}
+{{/* A role's flags as a map. Takes the root context and a role. The image sets the listen addresses. */}}
 {{- define "alluvium.flags" -}}
 {{- $ := first . }}
 {{- $role := last . }}

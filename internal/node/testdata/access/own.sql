@@ -1,4 +1,5 @@
--- What PostgreSQL does not have, or has otherwise: masks, attributes, tenants, actions, and policies behind views.
+-- Features that PostgreSQL lacks or that differ: masks, attributes, tenants, actions, and policies
+-- under views.
 
 CREATE TABLE people (id int PRIMARY KEY, region text, email text, card bigint, born date, CHECK (id < 100))
 > CREATE TABLE
@@ -56,7 +57,7 @@ UPDATE people SET region = email WHERE id = 2 RETURNING region, email
 > bob|bob
 UPDATE people SET region = 'us' WHERE email = 'bob'
 > UPDATE 1
--- A role with fewer masks takes none away.
+-- Switching to a role with fewer masks does not remove any mask.
 SET ROLE readers
 > SET
 SELECT email FROM people WHERE id = 1
@@ -125,7 +126,7 @@ SELECT count(*) FROM people
 RESET SESSION AUTHORIZATION
 > RESET
 
--- Temporal tables: the past has the policies of today.
+-- Temporal tables: current policies also apply to history.
 CREATE TABLE rates (bond text, desk text, rate int, vf date, vt date, KEY (bond), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING
 > CREATE TABLE
 PUT INTO rates VALUES ('a', 'eu', 1, '2024-01-01', NULL), ('b', 'us', 2, '2024-01-01', NULL)
@@ -164,7 +165,7 @@ ERASE FROM rates WHERE bond = 'b'
 RESET SESSION AUTHORIZATION
 > RESET
 
--- The nearest vectors are those among the rows that are seen.
+-- Nearest-neighbor search considers only visible rows.
 CREATE TABLE things (id int, region text, v real[]); CREATE INDEX ON things USING hnsw (v) WITH (dimensions = 2)
 > CREATE TABLE
 > CREATE INDEX
@@ -183,7 +184,7 @@ SELECT id FROM things ORDER BY l2_distance(v, '{0,0}') LIMIT 1
 RESET SESSION AUTHORIZATION
 > RESET
 
--- Tenants, actions and the roles that every cluster has.
+-- Tenants, actions and built-in roles.
 CREATE USER ten; CREATE USER ops IN ROLE alluvium_operator; CREATE USER ana IN ROLE alluvium_analyst; CREATE TABLE plain (a int)
 > CREATE ROLE
 > CREATE ROLE
@@ -228,7 +229,7 @@ DROP ROLE made
 RESET SESSION AUTHORIZATION
 > RESET
 
--- Nothing of a session changes what a policy means, or what a default does for others.
+-- Session state cannot change the meaning of a policy, or of a default for other users.
 CREATE TABLE early (id int, at timestamptz); INSERT INTO early VALUES (1, '2024-01-01 20:00+00'), (2, '2024-01-02 05:00+00')
 > CREATE TABLE
 > INSERT 0 2
@@ -266,7 +267,7 @@ RESET search_path; RESET SESSION AUTHORIZATION
 INSERT INTO stamped (id) VALUES (2) RETURNING s
 > ours
 
--- What is somebody else's tells nothing, and nothing is tied to it.
+-- Other users' objects leak no information and cannot become dependencies.
 SET SESSION AUTHORIZATION ten
 > SET
 CREATE SEQUENCE tied OWNED BY plain.a
@@ -282,7 +283,7 @@ MERGE INTO plain USING (SELECT 1) s ON true WHEN MATCHED THEN DO NOTHING
 RESET SESSION AUTHORIZATION
 > RESET
 
--- The cast of an array meets no element of a hidden row.
+-- An array cast is not evaluated on hidden rows.
 CREATE TABLE tagged (desk text, tags text[]); INSERT INTO tagged VALUES ('mine', '{1}'), ('theirs', '{secret}'); CREATE TABLE desks AS SELECT 'mine' AS desk
 > CREATE TABLE
 > INSERT 0 2
@@ -296,7 +297,7 @@ SET SESSION AUTHORIZATION ten
 SELECT desk FROM tagged WHERE 1 = ANY (tags::int[])
 > mine
 
--- Nobody fills a materialized view with what its owner does not see.
+-- A materialized view cannot be populated with rows that its owner cannot see.
 CREATE VIEW ten.between_them AS SELECT desk FROM tagged; CREATE MATERIALIZED VIEW ten.filled AS SELECT * FROM ten.between_them
 > CREATE VIEW
 > SELECT 1
@@ -312,7 +313,7 @@ SET ROLE ten; REFRESH MATERIALIZED VIEW ten.filled; CREATE OR REPLACE VIEW ten.b
 RESET ROLE
 > RESET
 
--- What is computed for a written row reads no table, also where a join would do it.
+-- Expressions evaluated on written rows cannot read tables, even if they could be planned as joins.
 ALTER POLICY own ON tagged WITH CHECK (EXISTS (SELECT FROM desks d WHERE d.desk = tagged.desk)); SET SESSION AUTHORIZATION ten
 > ALTER POLICY
 > SET
@@ -325,7 +326,7 @@ CREATE UNIQUE INDEX ON ten.keyed (((SELECT max(x.desk) FROM tagged x WHERE x.des
 RESET SESSION AUTHORIZATION
 > RESET
 
--- A barrier holds around UNION ALL too.
+-- A security barrier also applies to UNION ALL.
 CREATE VIEW barred WITH (security_barrier) AS SELECT * FROM (VALUES ('a', '1'), ('b', 'secret')) v (who, n) WHERE who || n = 'a' || n UNION ALL SELECT 'c', '2'
 > CREATE VIEW
 GRANT SELECT ON barred TO ten; SET SESSION AUTHORIZATION ten
@@ -336,7 +337,7 @@ SELECT who FROM barred WHERE n::int = 1 AND who <> ''
 RESET SESSION AUTHORIZATION
 > RESET
 
--- An administrator stays.
+-- At least one administrator must remain.
 ALTER ROLE admin NOSUPERUSER
 > ERROR 55000
 ALTER ROLE admin NOLOGIN

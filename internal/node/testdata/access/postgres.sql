@@ -1,4 +1,5 @@
--- Roles, privileges and policies. The answers are those of PostgreSQL 15: scripts/compat/compare-postgres.sh runs this there too.
+-- Roles, privileges and policies. The expected results match PostgreSQL 15;
+-- scripts/compat/compare-postgres.sh verifies them.
 
 CREATE USER ann
 > CREATE ROLE
@@ -17,7 +18,7 @@ CREATE TABLE t (id int PRIMARY KEY, who text, pay int, note text)
 INSERT INTO t VALUES (1, 'ann', 10, 'a'), (2, 'bob', 20, 'b'), (3, 'cyd', 30, NULL)
 > INSERT 0 3
 
--- Nothing is allowed that was not granted.
+-- Access is denied by default.
 SET SESSION AUTHORIZATION ann
 > SET
 SELECT current_user, session_user
@@ -205,7 +206,7 @@ REVOKE DELETE, UPDATE ON t FROM ann
 DELETE FROM t WHERE id = 4
 > DELETE 1
 
--- Roles in roles.
+-- Role membership.
 GRANT SELECT ON t TO staff
 > GRANT
 GRANT staff TO bob, cyd
@@ -323,7 +324,7 @@ SELECT relacl FROM pg_class WHERE relname = 't'
 REVOKE INSERT ON t FROM ann
 > REVOKE
 
--- A transaction grants all or nothing.
+-- Grants are transactional.
 BEGIN
 > BEGIN
 CREATE ROLE brief
@@ -670,7 +671,7 @@ ALTER TABLE hers.own FORCE ROW LEVEL SECURITY
 SELECT count(*) FROM hers.own
 > 0
 
--- The end of a role.
+-- Dropping roles.
 RESET SESSION AUTHORIZATION
 > RESET
 DROP ROLE ann

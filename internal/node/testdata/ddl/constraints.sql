@@ -48,7 +48,7 @@ INSERT INTO acc VALUES (4, NULL, 5, 10)
 > ERROR 23502
 ALTER TABLE acc ALTER COLUMN owner DROP NOT NULL
 > ALTER TABLE
--- Rows of before get the default of a new column.
+-- Existing rows get the default of a new column.
 ALTER TABLE acc ADD COLUMN state text NOT NULL DEFAULT 'open'
 > ALTER TABLE
 ALTER TABLE acc ADD COLUMN nr serial
@@ -87,7 +87,7 @@ ALTER TABLE part SET SCHEMA public
 > ALTER TABLE
 DROP TABLE part, part2
 > DROP TABLE
--- What is left for later says so.
+-- Unsupported features are reported as such.
 CREATE TABLE k (id int[] PRIMARY KEY)
 > ERROR 0A000
 CREATE TABLE k (id int REFERENCES acc)

@@ -54,7 +54,7 @@ SELECT * FROM g WHERE n > 6 ORDER BY n
 > 10|20
 DROP TABLE g
 > DROP TABLE
--- A unique key of one is looked at when what it is computed of changes.
+-- A unique key on a generated column is checked when its inputs change.
 CREATE TABLE g (id int PRIMARY KEY, name text, low text GENERATED ALWAYS AS (lower(name)) STORED UNIQUE)
 > CREATE TABLE
 INSERT INTO g VALUES (1, 'A'), (2, 'B')
@@ -65,7 +65,8 @@ INSERT INTO g VALUES (1, 'C') ON CONFLICT (id) DO UPDATE SET name = excluded.nam
 > c
 DROP TABLE g
 > DROP TABLE
--- One that is another column has values of its own; none depends on who writes.
+-- A generated column that copies another stores its own values. No generated column may depend on
+-- the writer's session.
 CREATE TABLE g (a int, c int GENERATED ALWAYS AS (a) STORED)
 > CREATE TABLE
 BEGIN

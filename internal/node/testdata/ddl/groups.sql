@@ -1,4 +1,4 @@
--- Groups by a primary key have one value in each column of its table.
+-- GROUP BY a primary key allows selecting the table's other columns.
 CREATE TABLE author (id int PRIMARY KEY, name text, city text)
 > CREATE TABLE
 CREATE TABLE book (id int PRIMARY KEY, author int, price int)

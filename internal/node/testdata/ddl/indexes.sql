@@ -1,4 +1,4 @@
--- Indexes of expressions and of some rows are those of their columns, and are shown as they were written.
+-- Expression and partial indexes index the underlying columns, and are displayed as written.
 CREATE TABLE folk (id int PRIMARY KEY, name text, email varchar(40), data jsonb, at timestamp, gone timestamp)
 > CREATE TABLE
 CREATE INDEX ON folk (lower(name))
@@ -25,7 +25,7 @@ CREATE INDEX ON folk (id) WHERE id
 > ERROR 42804
 CREATE INDEX ON folk ((1 + 1))
 > ERROR 42P17
--- They follow their columns: new names, new types, and no longer being there.
+-- Indexes follow column renames, type changes and drops.
 ALTER TABLE folk RENAME name TO email2
 > ALTER TABLE
 ALTER TABLE folk RENAME email TO name
@@ -50,7 +50,7 @@ SELECT count(*) FROM pg_class WHERE relname = 'folk' AND reloptions::text ~ 'inv
 > 0
 DROP TABLE folk
 > DROP TABLE
--- What columns may be used for is what has_column_privilege tells.
+-- Column privileges agree with has_column_privilege.
 CREATE TABLE p (a int)
 > CREATE TABLE
 SELECT string_agg(grantee || ' ' || privilege_type || ' ' || is_grantable, ', ' ORDER BY grantee, privilege_type) FROM information_schema.column_privileges WHERE table_name = 'p' AND column_name = 'a'

@@ -2,7 +2,7 @@ CREATE TABLE paid (id int, at timestamptz, country text, amount numeric(10,2)) W
 > CREATE TABLE
 INSERT INTO paid SELECT g, '2026-01-01'::timestamptz + g * interval '10 minutes', (ARRAY['de','fr','it'])[1 + g % 3], g FROM generate_series(1, 300) g
 > INSERT 0 300
--- Segments of the table keep what this view groups by: it is never stale.
+-- The table's segments store this view's aggregates, so it is never stale.
 CREATE MATERIALIZED VIEW hourly AS SELECT date_trunc('hour', at) AS h, country, count(*) AS n, sum(amount) AS total FROM paid WHERE country <> 'it' GROUP BY 1, 2
 > CREATE MATERIALIZED VIEW
 SELECT country, sum(n), sum(total) FROM hourly GROUP BY 1 ORDER BY 1
@@ -18,7 +18,7 @@ UPDATE paid SET amount = 0 WHERE id = 300
 > UPDATE 1
 SELECT sum(n), sum(total) FROM hourly WHERE country = 'de'
 > 100|14850.00
--- A new column ends the segment, and the next one begins.
+-- Adding a column seals the segment and starts a new one.
 ALTER TABLE paid ADD COLUMN note text
 > ALTER TABLE
 INSERT INTO paid VALUES (301, '2026-01-05', 'fr', 7, 'x')
@@ -44,7 +44,7 @@ EXPLAIN (COSTS OFF) SELECT note, sum(amount) FROM paid GROUP BY 1
 >         Aggregate: sum(amount)
 INSERT INTO hourly VALUES (now(), 'x', 1, 1)
 > ERROR 42809
--- Others have rows of their own.
+-- Other materialized views store their own rows.
 CREATE MATERIALIZED VIEW top (nr, paid) AS SELECT id, amount FROM paid ORDER BY amount DESC LIMIT 2
 > SELECT 2
 SELECT * FROM top
@@ -92,7 +92,7 @@ SELECT relname, relkind, relispopulated FROM pg_class WHERE oid >= 16384 AND rel
 > kept|m|t
 > later|m|t
 > top|m|t
--- Names change, what they mean does not.
+-- Renames do not change the meaning of a view.
 ALTER TABLE paid RENAME COLUMN amount TO euros
 > ALTER TABLE
 SELECT sum(total) FROM hourly WHERE country = 'de'

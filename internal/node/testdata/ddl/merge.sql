@@ -1,4 +1,4 @@
--- In clauses about rows without a match plain names are those of the source, as dbt writes them.
+-- In WHEN NOT MATCHED, unqualified names refer to the source. dbt relies on this.
 CREATE TABLE stock (id bigint, n int);
 > CREATE TABLE
 INSERT INTO stock VALUES (1, 10), (2, 20);

@@ -1,4 +1,4 @@
--- Definitions are printed as they mean something to others: with the names of today, and schemas.
+-- Definitions are printed with current, schema-qualified names.
 CREATE SCHEMA far;
 > CREATE SCHEMA
 CREATE TABLE orders (id bigint NOT NULL, customer text, price numeric(12,2), at timestamp) WITH (time_column = at, retention = '30 days', sorted_by = id, bloom = id);

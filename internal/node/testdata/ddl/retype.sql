@@ -40,7 +40,7 @@ ALTER TABLE r ALTER COLUMN n TYPE text
 > ERROR 0A000
 DROP TABLE r CASCADE
 > DROP TABLE
--- What a transaction has changed, its own statements read.
+-- A transaction sees its own changes.
 CREATE TABLE own (a int)
 > CREATE TABLE
 INSERT INTO own VALUES (1), (2)

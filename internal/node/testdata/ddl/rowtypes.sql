@@ -24,7 +24,7 @@ INSERT INTO things SELECT * FROM jsonb_populate_recordset(NULL::things, '[{"id":
 SELECT json_populate_record(1, '{}')
 > ERROR 42804
 
--- What writes can be explained, and its rows copied.
+-- DML statements work in EXPLAIN and COPY.
 EXPLAIN (COSTS OFF) INSERT INTO things SELECT * FROM things
 > Insert on things
 >   ->  Scan on things

@@ -62,7 +62,7 @@ INSERT INTO items (what) VALUES ('e') RETURNING other
 SELECT relname FROM pg_class WHERE relkind = 'S' ORDER BY 1
 > items_id_seq
 > people_id_seq
--- Sequences by themselves
+-- Standalone sequences
 CREATE SEQUENCE odd START 1 INCREMENT 2 MAXVALUE 5
 > CREATE SEQUENCE
 SELECT nextval('odd'), nextval('odd'), nextval('odd')
@@ -96,7 +96,7 @@ DROP SEQUENCE down
 SELECT sequencename, data_type, start_value, min_value, max_value, increment_by, cycle FROM pg_sequences WHERE sequencename IN ('down', 'uneven') ORDER BY 1
 > down|bigint|-1|-2|-1|-1|t
 > uneven|bigint|1|1|100|2|f
--- In a transaction, and not again after it
+-- Values allocated in a transaction are not reused
 BEGIN
 > BEGIN
 CREATE TABLE inner_t (id serial, a int)
@@ -128,7 +128,7 @@ DROP SEQUENCE uneven, down
 > DROP SEQUENCE
 SELECT count(*) FROM pg_class WHERE relkind = 'S'
 > 0
--- As tools make their tables: several in one transaction
+-- Several tables in one transaction, as migration tools create them
 BEGIN
 > BEGIN
 CREATE TABLE one (id serial PRIMARY KEY, a int)

@@ -1,4 +1,4 @@
--- Settings that sessions begin with, and functions that are known by name alone.
+-- Session defaults, and functions referenced without a signature.
 ALTER ROLE admin SET statement_timeout = '5s';
 > ALTER ROLE
 ALTER ROLE admin SET search_path = far, public;

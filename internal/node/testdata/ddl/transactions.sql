@@ -1,4 +1,4 @@
--- As dbt makes a table anew.
+-- Rebuilding a table as dbt does.
 CREATE TABLE model AS SELECT 1 AS a
 > SELECT 1
 BEGIN
@@ -49,7 +49,7 @@ SELECT count(*) FROM "#Tableau_1"
 > 2
 DROP TABLE model
 > DROP TABLE
--- What a transaction makes is told apart, in whatever order it comes.
+-- Objects created in one transaction stay distinct, in any creation order.
 BEGIN
 > BEGIN
 CREATE TABLE zz (id serial PRIMARY KEY, name text)

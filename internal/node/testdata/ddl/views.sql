@@ -11,7 +11,7 @@ SELECT * FROM totals ORDER BY 1
 > bob|1|5.00
 SELECT who, t.n FROM big JOIN totals t ON t.customer = who
 > ann|2
--- A view means the table and the columns that it was made with.
+-- A view stays bound to the table and columns that it was created with.
 ALTER TABLE sold RENAME TO sales
 > ALTER TABLE
 ALTER TABLE sales RENAME COLUMN customer TO client

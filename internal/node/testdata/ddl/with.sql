@@ -1,19 +1,19 @@
--- Statements in WITH that write: each runs once, and all see what there was before.
+-- Data-modifying CTEs run once each, and all read the statement's snapshot.
 CREATE TABLE author (id int PRIMARY KEY, name text NOT NULL)
 > CREATE TABLE
 CREATE TABLE book (id int PRIMARY KEY, title text, author_id int REFERENCES author (id))
 > CREATE TABLE
 CREATE TABLE log (what text)
 > CREATE TABLE
--- pg_dump writes options down before the primary key is there.
+-- pg_dump emits table options before it adds the primary key.
 SELECT reloptions FROM pg_class WHERE relname = 'author'
 > NULL
 WITH x AS (INSERT INTO author VALUES (1, 'Ann') RETURNING *) SELECT x.name || '!', (SELECT count(*) FROM author) FROM x
 > Ann!|0
--- As PostGraphile makes a row, and asks for it.
+-- Inserting and returning a row as PostGraphile does.
 with __local_0__ as (insert into author (id, name) values (2, 'Bob') returning *) select ((case when __local_0__ is null then null else __local_0__ end))::text from __local_0__
 > (2,Bob)
--- A row and one that refers to it.
+-- Inserting a parent and a child row.
 WITH a (key) AS (INSERT INTO author SELECT 3, 'Cay' RETURNING id) INSERT INTO book SELECT 7, 'Silt', key FROM a RETURNING author_id
 > 3
 WITH a AS (INSERT INTO author VALUES (4, 'Dan')), b AS (INSERT INTO book VALUES (8, 'Clay', 4)) SELECT count(*) FROM book
@@ -21,20 +21,20 @@ WITH a AS (INSERT INTO author VALUES (4, 'Dan')), b AS (INSERT INTO book VALUES 
 SELECT author_id, title FROM book ORDER BY 1
 > 3|Silt
 > 4|Clay
--- Rows that move.
+-- Moving rows.
 WITH gone AS (DELETE FROM book WHERE id = 8 RETURNING title), kept AS (SELECT upper(title) AS title FROM gone) INSERT INTO log SELECT title FROM kept
 > INSERT 0 1
 SELECT what, (SELECT count(*) FROM book) FROM log
 > CLAY|1
--- What several read is computed once.
+-- A CTE with several references is evaluated once.
 WITH r AS (SELECT gen_random_uuid()::text AS id), a AS (INSERT INTO log SELECT id FROM r RETURNING what) SELECT what = id FROM a, r
 > t
--- Of two changes of a row the first one is made.
+-- If a row is modified twice, the first change wins.
 WITH a AS (UPDATE author SET name = 'Eve' WHERE id = 1 RETURNING name) UPDATE author SET name = name || '?' WHERE id < 3 RETURNING name
 > Bob?
 SELECT name FROM author WHERE id = 1
 > Eve
--- All or nothing.
+-- The statement is atomic.
 WITH a AS (INSERT INTO author VALUES (5, 'Fay') RETURNING id) INSERT INTO author SELECT id, 'Fay' FROM a
 > ERROR 23505
 WITH a AS (INSERT INTO author VALUES (5, 'Fay') RETURNING id) SELECT 1 / (id - 5) FROM a

@@ -1,4 +1,4 @@
-# The other way of everything that the chart can do in two ways.
+# Selects the non-default alternative of each chart option.
 image: {pullSecrets: [{name: registry}]}
 s3Endpoint: http://minio:9000
 existingSecret: mine

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/load"
 )
 
 // buildFile lists the input files of a controller's load and has a server build their segments. It
@@ -58,7 +59,7 @@ func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused 
 // removes the files of builds that a crash interrupted.
 func (n *Node) newBuildService() (*remotebuild.Service, error) {
 	s := &remotebuild.Service{
-		Run: n.builder.Run, Dir: filepath.Join(n.cfg.DataDir, "builds"), FS: n.temp,
+		Run: load.NewJobRunner(n.memory).Run, Dir: filepath.Join(n.cfg.DataDir, "segment-builds"), FS: n.temp,
 		DialOptions: api.DialOptions(n.cfg.Secret, api.WithDialer(n.dialer())),
 	}
 	return s, os.RemoveAll(s.Dir)

@@ -51,7 +51,7 @@ func TestServersBuildFileLoads(t *testing.T) {
 				return fmt.Errorf("%s: got %s, want %s", query, got, want)
 			}
 			// This succeeds only if a build has created the directory and has cleaned up.
-			return os.Remove(filepath.Join(server.cfg.DataDir, "builds"))
+			return os.Remove(filepath.Join(server.cfg.DataDir, "segment-builds"))
 		})
 	}
 	run(t, conn, "CREATE TABLE t (id int)", "CREATE TABLE pushed (long_dict bigint)")

@@ -156,9 +156,9 @@ type Node struct {
 	tls       *certs.TLS
 	providers auth.Providers
 	logins    *prometheus.CounterVec
-	// builder belongs to the server role. A dedicated controller reaches the builders of servers
-	// through buildClient.
-	builder     load.JobRunner
+	// A standalone controller builds segments with builder, and a dedicated one reaches the builders
+	// of servers through buildClient.
+	builder     *load.JobRunner
 	buildClient *remotebuild.Client
 
 	mu      sync.Mutex

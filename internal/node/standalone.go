@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/server"
+	"github.com/alluviumdb/alluvium/server/load"
 )
 
 // StartStandalone starts all roles in one process. The roles call each other directly.
@@ -18,6 +19,7 @@ func StartStandalone(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.standalone = true
+	n.builder = load.NewJobRunner(nil)
 	return n.finishStart(nil, n.startStandalone(ctx))
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/remotebuild"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/server/load"
 )
 
@@ -93,7 +94,7 @@ func run(t *testing.T, build remotebuild.BuildFunc, job remotebuild.Job, emitErr
 }
 
 func TestRemoteBuildEqualsLocalBuild(t *testing.T) {
-	local := new(load.JobRunner).Run
+	local := load.NewJobRunner(nil).Run
 	server, _ := newServer(t, local)
 	remote := on(newClient(t), server)
 	f := func(job remotebuild.Job, segments int) {
@@ -142,15 +143,18 @@ func TestServerFailures(t *testing.T) {
 			t.Errorf("got %v, want %q", err, message)
 		}
 	}
-	healthy, _ := newServer(t, new(load.JobRunner).Run)
+	healthy, _ := newServer(t, load.NewJobRunner(nil).Run)
 	old := serve(t, grpc.NewServer()) // the previous release lacks the service
 	f(nil, api.ErrUnavailable, "no server")
 	f(nil, api.ErrUnavailable, "Server_1 v1 does not support", old)
 	f(nil, nil, "", old, &pb.Instance{GrpcAddr: "127.0.0.1:1"}, healthy)
 	f(api.ErrConflict, api.ErrConflict, "segment t_", healthy)
 
+	small, _ := newServer(t, load.NewJobRunner(resource.NewPool(1)).Run)
+	f(nil, api.ErrUnavailable, "on Server_1: out of memory", small)
+
 	crashing, g := newServer(t, func(ctx context.Context, table *pb.Table, job remotebuild.Job, env remotebuild.Env) (remotebuild.Result, error) {
-		res, err := new(load.JobRunner).Run(ctx, table, job, env)
+		res, err := load.NewJobRunner(nil).Run(ctx, table, job, env)
 		<-ctx.Done()
 		return res, err
 	})
@@ -176,7 +180,7 @@ func TestBuildWaitsForServer(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
 	c.Wait = time.Minute
-	server, _ := newServer(t, new(load.JobRunner).Run)
+	server, _ := newServer(t, load.NewJobRunner(nil).Run)
 	var next []*pb.Instance
 	servers := func(context.Context) (live []*pb.Instance) {
 		live, next = next, []*pb.Instance{server}

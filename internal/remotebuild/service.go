@@ -68,6 +68,9 @@ func (s *Service) Build(r *pb.BuildRequest, out grpc.ServerStreamingServer[pb.Bu
 		if cause := source.failure.Load(); cause != nil {
 			return fmt.Errorf("could not read input from the controller at %s: %w", r.ControllerAddr, api.Plain(*cause))
 		}
+		if errors.Is(err, api.ErrUnavailable) { // not caused by the input
+			return err
+		}
 		o.Error = err.Error()
 	}
 	data, err := encode(o)

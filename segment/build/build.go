@@ -37,6 +37,9 @@ type Config struct {
 	// Yield, if set, is called between units of work, typically every few milliseconds, and may
 	// block to throttle the build. With Ahead it is called from two goroutines.
 	Yield func()
+	// ColumnMemory, if set, receives the size of the column that FromColumns is reading, after each
+	// run. An error aborts the build.
+	ColumnMemory func(bytes int64) error
 }
 
 // yielder is Config.Yield.

@@ -34,14 +34,15 @@ func FromColumns(ctx context.Context, fsys vfs.FS, path string, src Columns, cfg
 	if src.Rows() > math.MaxInt32 {
 		return Result{}, segment.Unsupportedf("more than 2^31 rows in one segment")
 	}
-	return write(ctx, fsys, path, &columnSource{ctx, src, plans}, cfg)
+	return write(ctx, fsys, path, &columnSource{ctx, src, plans, cfg.ColumnMemory}, cfg)
 }
 
 // columnSource adapts Columns to source.
 type columnSource struct {
-	ctx   context.Context
-	src   Columns
-	plans []plan
+	ctx    context.Context
+	src    Columns
+	plans  []plan
+	memory func(bytes int64) error // may be nil
 }
 
 func (s *columnSource) rows() int { return s.src.Rows() }
@@ -61,7 +62,13 @@ func (s *columnSource) column(i int) (*data, error) {
 	p := &s.plans[i]
 	a := newAccumulator(p)
 	a.expect(s.src.Rows())
-	if err := s.src.Read(s.ctx, i, a.addRun); err != nil {
+	add := func(e *column.Encoded) error {
+		if err := a.addRun(e); err != nil || s.memory == nil {
+			return err
+		}
+		return s.memory(a.memoryBytes())
+	}
+	if err := s.src.Read(s.ctx, i, add); err != nil {
 		return nil, err
 	}
 	d := &a.data

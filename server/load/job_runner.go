@@ -2,25 +2,64 @@ package load
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/remotebuild"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// JobRunner builds segments for controllers, with one worker per job. The zero value is usable and
-// safe for concurrent use.
+// maxUnnamedJobs limits the concurrent jobs without a segment name. Each job uses a core, and
+// prefetch buffers that no pool accounts for.
+const maxUnnamedJobs = 2
+
+var errJobMemory = api.Errorf(http.StatusServiceUnavailable, "out of memory: retry when the server is less busy, or use alluvium ingest")
+
+// JobRunner builds segments for controllers, with one worker per job. It is safe for concurrent use.
 type JobRunner struct {
-	// named serializes builds of explicitly named segments, which cannot be split and may need much
+	memory *resource.Pool
+	// Jobs with a segment name run one at a time, because they cannot be split and may need much
 	// memory.
-	named sync.Mutex
+	named, unnamed *semaphore.Weighted
 }
 
-// Run is a remotebuild.BuildFunc.
+// NewJobRunner returns a runner that charges buffered rows to memory, which may be nil. File readers
+// use the process's decode pool instead.
+func NewJobRunner(memory *resource.Pool) *JobRunner {
+	return &JobRunner{memory: memory, named: semaphore.NewWeighted(1), unnamed: semaphore.NewWeighted(maxUnnamedJobs)}
+}
+
+// Run is a remotebuild.BuildFunc. It waits for a free slot. It returns api.ErrUnavailable if the
+// pool is exhausted and the job is its largest user.
 func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Job, env remotebuild.Env) (remotebuild.Result, error) {
+	slots := r.unnamed
+	if job.Name != "" {
+		slots = r.named
+	}
+	if err := slots.Acquire(ctx, 1); err != nil {
+		return remotebuild.Result{}, err
+	}
+	defer slots.Release(1)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	held := resource.Reservation{Account: r.memory.Open(ctx.Done(), 0, func(error) { cancel(errJobMemory) })}
+	defer held.Account.Close()
+	return runJob(ctx, table, job, env, func(bytes int64) error {
+		if held.Set(bytes) != nil {
+			cancel(errJobMemory) // Build returns the cause, whereas a reader would blame the file
+		}
+		return ctx.Err()
+	})
+}
+
+func runJob(ctx context.Context, table *pb.Table, job remotebuild.Job, env remotebuild.Env, reserve func(int64) error) (remotebuild.Result, error) {
 	def, err := clusterstate.DecodeTable(table)
 	if err != nil {
 		return remotebuild.Result{}, err
@@ -35,11 +74,7 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 			unused = append(unused, message)
 		}
 	}
-	if job.Name != "" {
-		r.named.Lock()
-		defer r.named.Unlock()
-	}
-	sum, err := Build(ctx, Options{Table: def, Dir: env.Dir, FS: env.FS, Load: job.Load, Name: job.Name, Format: job.Format, Workers: 1, File: opt}, job.Inputs,
+	sum, err := Build(ctx, Options{Table: def, Dir: env.Dir, FS: env.FS, Load: job.Load, Name: job.Name, Format: job.Format, Workers: 1, File: opt, reserve: reserve}, job.Inputs,
 		func(ctx context.Context, b Built) error { return env.Emit(ctx, b.Name, b.Path, b.CRC) })
 	return remotebuild.Result{Segments: sum.Names, Warnings: append(unused, sum.Rejected.Messages()...)}, err
 }

@@ -51,6 +51,10 @@ type Options struct {
 	// Done, if set, reports whether an earlier attempt finished the named segment, which is then
 	// skipped. It may be called concurrently.
 	Done func(segment string) bool
+
+	// reserve, if set, receives the size of the buffered rows after each batch. An error aborts the
+	// load. It requires a single worker.
+	reserve func(bytes int64) error
 }
 
 // Progress describes a running load.

@@ -198,7 +198,7 @@ func (l *loader) config(name string, u *unit) build.Config {
 	m.SealedMicros = m.CreatedMicros
 	// Where there are fewer segments than workers, a segment may use two cores.
 	ahead := len(l.plan.units) < l.opt.Workers
-	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Ahead: ahead, Format: l.opt.Format}
+	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Ahead: ahead, Format: l.opt.Format, ColumnMemory: l.opt.reserve}
 }
 
 // built emits a finished segment.

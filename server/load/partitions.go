@@ -44,8 +44,22 @@ func (p partitioning) writerIndex(batch *column.Batch, i int) int {
 	return int(p.Of(x.B, x.I, x.Type.Kind() == schema.KindBytes) % maxPartitionWriters)
 }
 
-// add routes each row to its partition's writer.
+// add buffers a batch, and reserves memory for all buffered rows.
 func (t *rowLoader) add(ctx context.Context, batch *column.Batch) error {
+	if err := t.route(ctx, batch); err != nil || t.l.opt.reserve == nil {
+		return err
+	}
+	var bytes int64
+	for _, w := range t.writers {
+		if w.b != nil {
+			bytes += w.b.MemoryBytes()
+		}
+	}
+	return t.l.opt.reserve(bytes)
+}
+
+// route appends each row to its partition's writer.
+func (t *rowLoader) route(ctx context.Context, batch *column.Batch) error {
 	if !t.by.divides() {
 		return t.addTo(ctx, &t.writers[0], batch)
 	}

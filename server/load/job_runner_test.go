@@ -1,0 +1,75 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/remotebuild"
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
+
+var jobTable = &pb.Table{
+	Id: 1, Name: "t", Type: "OFFLINE", SchemaVersion: 1, NextColumnId: 2, ColumnIds: []*pb.ColumnID{{Name: "lo_orderkey", Id: 1}},
+	SchemaJson: []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"lo_orderkey","dataType":"LONG"}]}`),
+	ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE"}`),
+}
+
+func TestJobsChargeMemory(t *testing.T) {
+	inputs := mustFind(t, ssbFile(t, 1000))
+	f := func(name string, size int64, want error) {
+		t.Helper()
+		pool := resource.NewPool(size)
+		env := remotebuild.Env{Dir: t.TempDir(), Emit: func(context.Context, string, string, uint32) error { return nil }}
+		_, err := NewJobRunner(pool).Run(t.Context(), jobTable, remotebuild.Job{Inputs: inputs, Name: name}, env)
+		if !errors.Is(err, want) || pool.Used() != 0 {
+			t.Errorf("got %v, want %v; %d bytes remain reserved", err, want, pool.Used())
+		}
+	}
+	f("", 1<<20, nil)
+	f("", 1000, api.ErrUnavailable)
+	f("named", 1<<20, nil)
+	f("named", 1000, api.ErrUnavailable)
+}
+
+func TestJobsWaitForSlots(t *testing.T) {
+	inputs := mustFind(t, ssbFile(t, 1000))
+	for name, slots := range map[string]int{"": maxUnnamedJobs, "named": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			r, running, done := NewJobRunner(nil), make(chan bool, 10), make(chan error, 10)
+			start := func() context.CancelFunc {
+				ctx, cancel := context.WithCancel(t.Context())
+				env := remotebuild.Env{Dir: t.TempDir(), Emit: func(context.Context, string, string, uint32) error {
+					running <- true
+					<-ctx.Done()
+					return nil
+				}}
+				go func() {
+					_, err := r.Run(ctx, jobTable, remotebuild.Job{Inputs: inputs, Name: name}, env)
+					done <- err
+				}()
+				synctest.Wait()
+				return cancel
+			}
+			var cancels []context.CancelFunc
+			for range slots + 2 {
+				cancels = append(cancels, start())
+			}
+			cancels[slots]() // a queued job
+			if err := <-done; !errors.Is(err, context.Canceled) || len(running) != slots {
+				t.Errorf("got %v with %d running jobs, want a cancellation with %d", err, len(running), slots)
+			}
+			cancels[0]()
+			if synctest.Wait(); len(running) != slots+1 {
+				t.Error("a queued job did not take the free slot")
+			}
+			for _, cancel := range cancels {
+				cancel()
+			}
+			synctest.Wait()
+		})
+	}
+}

@@ -1,4 +1,4 @@
--- Session defaults, and functions referenced without a signature.
+-- Session defaults, and PostgreSQL functions that are recognized but unsupported.
 ALTER ROLE admin SET statement_timeout = '5s';
 > ALTER ROLE
 ALTER ROLE admin SET search_path = far, public;

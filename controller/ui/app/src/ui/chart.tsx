@@ -1,4 +1,4 @@
-// Charts. The library behind them is fetched when the first one is shown.
+// Charts. The charting library is loaded on first use.
 import { useEffect, useRef, useState } from "preact/hooks";
 
 export interface Line {

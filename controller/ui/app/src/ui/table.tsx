@@ -8,7 +8,7 @@ import { filtered, orderOf, type Scalar, sorted, widths, windowOf } from "./rows
 export interface Column<T> {
   id: string;
   head: string;
-  /** What the column is sorted, filtered and copied by. */
+  /** The value used for sorting, filtering and copying. */
   value: (row: T) => Scalar;
   /** A custom cell renderer. */
   cell?: (row: T) => ComponentChildren;

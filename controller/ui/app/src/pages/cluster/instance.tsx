@@ -61,7 +61,7 @@ function Issues(p: { none: string; issues: string[] }) {
   return <ul class="notes">{p.issues.map((x) => <li key={x} class="bad">{x}</li>)}</ul>;
 }
 
-/** What a server holds, and what depends on it. */
+/** Shows the segments of a server and the impact of losing it. */
 function Held(p: { of: DrainPreview }) {
   const { segments, alone, aloneIn, fromStream, written, obstacles } = p.of;
   const tables = aloneIn.slice(0, 10).join(", ") + (aloneIn.length > 10 ? ` and ${count(aloneIn.length - 10)} more` : "");

@@ -7,7 +7,7 @@ import { Icon } from "../../ui/icon";
 import { Card } from "../../ui/page";
 import { Table } from "../../ui/table";
 
-/** Paste a record and learn what became of it. */
+/** Shows the ingestion outcome of a pasted record. */
 export function FindRow(p: { name: string }) {
   const [found, setFound] = useState<Finding[]>([]);
   const run = async (v: Record<string, string>) => {

@@ -39,7 +39,7 @@ PATIENCE = {"LAUNCHING": (20 * 60, "ABANDON"), "TERMINATING": (3 * 3600, "CONTIN
 
 
 class Refused(Exception):
-    """An answer of a controller that is no success."""
+    """An HTTP error response from a controller."""
 
     def __init__(self, status, text):
         super().__init__(f"{status}: {text}")
@@ -47,7 +47,7 @@ class Refused(Exception):
 
 
 class Cluster:
-    """The HTTP API of the controllers; any of them answers."""
+    """A client of the controller HTTP API that fails over between controllers."""
 
     def __init__(self, urls, user, password):
         self.urls = [u.strip().rstrip("/") for u in urls.split(",") if u.strip()]
@@ -58,7 +58,7 @@ class Cluster:
 
     @classmethod
     def of_environment(cls):
-        import boto3  # the runtime of Lambda has it
+        import boto3  # provided by the Lambda runtime
 
         secret = boto3.client("secretsmanager").get_secret_value(SecretId=os.environ["ALLUVIUM_PASSWORD_SECRET"])
         return cls(os.environ["ALLUVIUM_CONTROLLERS"], os.environ.get("ALLUVIUM_USER", "admin"), secret["SecretString"])
@@ -70,13 +70,13 @@ class Cluster:
             request = urllib.request.Request(url + path, data, self.headers, method=method)
             try:
                 with urllib.request.urlopen(request, timeout=20) as answer:
-                    self.urls.sort(key=url.__ne__)  # a machine that is gone costs its timeout once
+                    self.urls.sort(key=url.__ne__)  # try this controller first next time
                     return json.loads(answer.read() or b"null")
             except urllib.error.HTTPError as e:
                 fault = Refused(e.code, e.read().decode(errors="replace"))
                 if e.code < 500:
                     raise fault from None
-            except (OSError, http.client.HTTPException) as e:  # out of reach, or ended while it answered
+            except (OSError, http.client.HTTPException) as e:  # unreachable, or died mid-response
                 fault = e
         raise fault
 
@@ -89,14 +89,14 @@ class Cluster:
         return None
 
     def drain(self, instance):
-        """Begins to drain a server or finds that it is drained already: the job that does it."""
+        """Starts draining a server, if necessary, and returns the job ID."""
         return self.call("POST", f"/v1/instances/{urllib.parse.quote(instance)}/drain")["id"]
 
     def job(self, job):
         return self.call("GET", f"/v1/jobs/{urllib.parse.quote(job)}")
 
     def drop(self, instance):
-        """Has a drained server forgotten when it stops: another machine may get its address."""
+        """Unregisters a drained server once it stops, because its address may be reused."""
         self.call("DELETE", f"/instances/{urllib.parse.quote(instance)}")
 
     def desired(self, role, tenant):
@@ -109,7 +109,7 @@ class Hook:
 
     def __init__(self, cluster, groups, aws, sleep=time.sleep):
         self.cluster, self.groups, self.aws, self.sleep = cluster, groups, aws, sleep
-        self.job = None  # that drains the instance at hand
+        self.job = None  # ID of the current drain job
 
     def handle(self, event, context):
         kind = event.get("detail-type", "")
@@ -138,7 +138,7 @@ class Hook:
 
     @staticmethod
     def look(step, group, hosts):
-        """Why an instance has to wait, or None. What will not pass, such as a wrong password, raises."""
+        """Polls once and returns the reason to keep waiting, or None. Raises permanent errors."""
         try:
             return step(group, hosts)
         except Refused as e:
@@ -149,23 +149,23 @@ class Hook:
             return f"could not reach any controller: {e}"
 
     def leaves(self, group, hosts):
-        """One look at an instance that is to go."""
+        """Advances the drain of a terminating instance. Returns the reason to wait, or None."""
         if group["role"] != "server":
-            return None  # it ends its work by itself when it is stopped
+            return None  # other roles shut down gracefully without a drain
         instance = self.cluster.instance("server", hosts)
         if instance is None:
             return None  # it never registered, or was removed already
         self.job = self.job or self.cluster.drain(instance["id"])
         job = self.cluster.job(self.job)
         if job["status"] in ("DONE", "FAILED", "CANCELLED"):
-            self.job = None  # a further look begins another one
+            self.job = None  # the next poll starts a new job
         if job["status"] != "DONE":
             return f"the drain job is {job['status']} {job.get('error', '')}"
         self.cluster.drop(instance["id"])
         return None
 
     def joins(self, group, hosts):
-        """One look at an instance that was launched."""
+        """Checks that a new instance has registered. Returns the reason to wait, or None."""
         instance = self.cluster.instance(group["role"], hosts)
         return None if instance and instance["alive"] else "the instance has not registered"
 
@@ -204,7 +204,7 @@ class Hook:
 
 def handler(event, context):
     """The entry point of the function."""
-    import boto3  # the runtime of Lambda has it
+    import boto3  # provided by the Lambda runtime
 
     aws = {name: boto3.client(name) for name in ("autoscaling", "ec2", "lambda")}
     return Hook(Cluster.of_environment(), json.loads(os.environ["ALLUVIUM_GROUPS"]), aws).handle(event, context)

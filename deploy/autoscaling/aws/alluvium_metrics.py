@@ -23,7 +23,7 @@ UNITS = {
 
 
 def scrape(address):
-    """The metrics of a server; one that does not answer is missed by ServersAlive."""
+    """Returns a server's metrics, or an empty string on failure. ServersAlive reports outages."""
     try:
         with urllib.request.urlopen(f"http://{address}/metrics", timeout=5) as answer:
             return answer.read().decode()
@@ -32,7 +32,7 @@ def scrape(address):
 
 
 def values(name, text):
-    """The values of a metric that are known: servers say -1 for others."""
+    """Returns the values of a metric, excluding -1, which means unknown."""
     return [v for v in map(float, re.findall(rf"^{name}(?:{{.*}})? (\S+)$", text, re.M)) if v >= 0]
 
 
@@ -51,12 +51,13 @@ def loss_horizons(text):
 
 
 def measure(cluster):
-    """The figures, of which unknown ones are left out, and what is not well."""
+    """Returns the known metric values and a list of problems."""
     overview = cluster.call("GET", "/v1/overview")
     alive = {role: [i for i in overview[role] if i["alive"]] for role in ("controllers", "brokers", "servers", "minions")}
     tables = overview["tables"]
     problems = [t["problem"] for t in tables if t["problem"]]
-    # Silent instances are left to the counts: those that a group has let go are silent, too.
+    # Dead instances affect only the *Alive metrics, because instances removed by scale-in also
+    # appear dead.
     problems += [f"{i['id']}: {part}: {state}" for group in alive.values() for i in group
                  for part, state in (i["health"] or {}).items() if state != "ok" and not part.startswith("instance ")]
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
@@ -73,7 +74,7 @@ def measure(cluster):
 
 
 def handler(event, context):
-    """The entry point of the function. Without controllers it fails, and the alarms take silence for the worst."""
+    """The entry point of the function. If no controller responds, it fails and the missing data triggers an alarm."""
     figures, problems = measure(Cluster.of_environment())
     metrics = [{"Name": name, "Unit": UNITS[name]} for name in figures]
     print(json.dumps({

@@ -18,7 +18,7 @@ GROUP = "servers"
 
 
 class Context:
-    """The time that a function has left, in looks."""
+    """A Lambda context whose remaining time is counted in polls."""
 
     invoked_function_arn = "arn:of:this"
 
@@ -58,7 +58,7 @@ def lifecycle(kind, age=0):
 
 
 class Restarting(http.server.BaseHTTPRequestHandler):
-    """A controller that ends while it is asked."""
+    """A controller that dies during a request."""
 
     def do_GET(self):
         self.close_connection = True
@@ -88,7 +88,7 @@ class Controllers(unittest.TestCase):
 
 
 class Scripted(Cluster):
-    """Controllers that give these answers to all but the overview, in turn."""
+    """Controllers that return scripted responses to all requests except the overview."""
 
     def __init__(self, *answers):
         self.answers, self.asked = list(answers), []

@@ -21,7 +21,7 @@ securityContext:
 {{- with .Values.image.pullSecrets -}}
 imagePullSecrets: {{ toJson . }}
 {{ end -}}
-# Links to services would be variables that begin with ALLUVIUM_, as settings do.
+# Service links would add ALLUVIUM_* environment variables, which collide with settings.
 enableServiceLinks: false
 securityContext:
   runAsNonRoot: true

@@ -6,7 +6,7 @@ metadata:
   labels: {{- include "alluvium.selector" . | nindent 4 }}
   annotations: {{ toJson .Values.serviceAccount.annotations }}
 ---
-# The preStop hook of a server asks whether its pod comes back.
+# A server's preStop hook uses this role to distinguish a restart from a scale-down.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

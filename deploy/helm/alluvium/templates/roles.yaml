@@ -18,17 +18,18 @@ spec:
   replicas: {{ $v.replicas }}
   {{- else }}
   {{- with (lookup "apps/v1" "StatefulSet" $.Release.Namespace (printf "%s-%s" $name $role)).spec }}
-  replicas: {{ .replicas }} # as it is: leaving it out where it was set would make it 1
+  replicas: {{ .replicas }} # keep the current count; removing the field would reset it to 1
   {{- end }}
   {{- end }}
-  # No controller is ready before all of a new cluster run.
+  # In a new cluster, no controller becomes ready until all of them are running.
   podManagementPolicy: Parallel
-  # A pod comes back at another address, and DNS may give the old one for half a minute. Until then the next must stay.
+  # A restarted pod has a new IP address. Wait for cached DNS records (30 s) to expire before
+  # restarting the next pod.
   minReadySeconds: 35
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:
-      partition: {{ ternary 10000 0 $.Values.upgrade.ordered }} # held until `alluvium rollout` lets it go
+      partition: {{ ternary 10000 0 $.Values.upgrade.ordered }} # blocks the update until `alluvium rollout` lowers it
   selector:
     matchLabels: {{ $labels }}
   template:
@@ -59,7 +60,7 @@ spec:
           args:
             - {{ $role }}
             {{- range $flag, $value := mergeOverwrite (include "alluvium.flags" (list $ $role) | fromYaml) $v.flags }}
-            {{- /* Numbers of values are floats, which would be printed as 1e+09. */}}
+            {{- /* Helm parses numbers as floats, which would print as 1e+09. */}}
             - {{ printf "--%s=%s" $flag (kindIs "float64" $value | ternary (toJson $value) (join "," $value)) | quote }}
             {{- end }}
           env:
@@ -72,7 +73,7 @@ spec:
               value: /etc/alluvium/secrets/admin-password
             {{- end }}
             {{- if eq $role "server" }}
-            - name: ALLUVIUM_INSTANCE # for the hook, in whose command nothing is expanded
+            - name: ALLUVIUM_INSTANCE # for the preStop hook, whose command Kubernetes does not expand
               value: Server_$(POD_NAME).{{ include "alluvium.domain" (list $ $role) }}_{{ $ports.grpc }}
             {{- end }}
             {{- if $.Values.tls.secret }}
@@ -90,7 +91,7 @@ spec:
             httpGet: {path: /health/liveness, port: http}
             periodSeconds: 2
             failureThreshold: 900
-          # Never /health: no restart mends a stream or a bucket, nor brings a majority back.
+          # Do not probe /health: a restart cannot fix a stream, a bucket or a lost quorum.
           livenessProbe:
             httpGet: {path: /health/liveness, port: http}
             timeoutSeconds: 10
@@ -109,7 +110,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/alluvium}
             - {name: tmp, mountPath: /tmp}
-            # Not in /run/secrets, whose files the configs of tables may refer to.
+            # Not under /run/secrets, because table configs can read files there.
             - {name: secrets, mountPath: /etc/alluvium/secrets, readOnly: true}
             {{- if $tls }}
             - {name: tls, mountPath: /etc/alluvium/tls, readOnly: true}
@@ -160,7 +161,7 @@ metadata:
   labels: {{ $labels }}
 spec:
   clusterIP: None
-  # Roles become ready by talking to each other, and still do while they drain.
+  # Nodes must reach each other before they are ready and while they drain.
   publishNotReadyAddresses: true
   selector: {{ $labels }}
   ports:
@@ -216,7 +217,7 @@ spec:
         target: {type: AverageValue, averageValue: "1"}
   behavior:
     scaleDown:
-      stabilizationWindowSeconds: 0 # the controllers wait themselves (hold in the policy)
+      stabilizationWindowSeconds: 0 # the controllers already apply the scaling policy's hold period
       policies:
         - {type: Pods, value: 1, periodSeconds: 60}
 {{- end }}

@@ -28,7 +28,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  # One name for both, so that a rollback ends the job of an upgrade that is stuck.
+  # Upgrade and rollback share the Job name, so a rollback replaces a stuck upgrade Job.
   name: {{ $name }}-rollout
   annotations:
     helm.sh/hook: post-{{ $hook }}

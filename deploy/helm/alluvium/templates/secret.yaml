@@ -7,7 +7,8 @@ metadata:
   name: {{ $name }}
   labels: {{- include "alluvium.selector" . | nindent 4 }}
   annotations:
-    # The volumes stay too, and the state in the deep store is sealed with it.
+    # Keep the Secret on uninstall: the volumes remain, and it encrypts secrets in the archived
+    # state.
     helm.sh/resource-policy: keep
 data:
   {{- range list "cluster-secret" "admin-password" }}

@@ -58,7 +58,7 @@ func serve(t *testing.T, f *fake) string {
 	return l.Addr().String()
 }
 
-// closed returns an address where nobody listens.
+// closed returns an address that has no listener.
 func closed(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -89,7 +89,7 @@ func TestClientFailsOver(t *testing.T) {
 		}
 	}
 	if away.calls != 1 {
-		t.Errorf("the controller that is away was asked %d times", away.calls)
+		t.Errorf("the unavailable controller was called %d times", away.calls)
 	}
 }
 

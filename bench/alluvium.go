@@ -74,7 +74,7 @@ func (a *alluvium) set(ctx context.Context, name, value string) error {
 	return err
 }
 
-// run implements engine: a prepared statement, whose rows are read as they come.
+// run implements engine. It executes a prepared statement and streams its rows.
 func (a *alluvium) run(ctx context.Context, q *query, runs int) ([]float64, error) {
 	out := make([]float64, 0, runs)
 	for range runs {

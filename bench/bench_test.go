@@ -21,7 +21,7 @@ func TestReplaceSection(t *testing.T) {
 		t.Fatalf("%v: %q", err, got)
 	}
 	if _, err := replaceSection([]byte(doc), "y", nil); err == nil {
-		t.Fatal("a missing section is not told")
+		t.Fatal("a missing section was not reported")
 	}
 }
 

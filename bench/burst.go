@@ -102,7 +102,7 @@ func fillIndices(ctx context.Context, broker, topic string, partitions int, o Bu
 	return time.Since(start), err
 }
 
-// burstDay is a day of the burst, from 0 on.
+// burstDay formats the date of a zero-based day of the burst.
 func burstDay(day int) string {
 	return time.Date(2024, 1, 1+day, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
 }
@@ -200,7 +200,7 @@ func waitCommitted(ctx context.Context, conn *pgx.Conn, rows int) error {
 	return ctx.Err()
 }
 
-// probe measures how soon single records are seen.
+// probe measures the delay until single records become queryable.
 func (r *burst) probe(ctx context.Context, conn *pgx.Conn, broker, topic string) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 // query is a benchmark query that runs on several engines.
 type query struct {
 	Name, SQL string
-	// Check is SQL with a total order; empty means that SQL has one.
+	// Check is a variant of SQL with a deterministic row order, for comparing results. It is empty
+	// if SQL is already deterministic.
 	Check string
 	// ClickHouse, if set, replaces both SQL and Check for ClickHouse.
 	ClickHouse string
@@ -41,8 +42,8 @@ type loadStats struct {
 	// MergeSeconds is the time to merge or sort the table after the load, or 0 if the engine
 	// does neither.
 	MergeSeconds float64 `json:"merge_seconds"`
-	// CPUSeconds and MergeCPUSeconds are the processor time of all processes
-	// that load, and that of the merge.
+	// CPUSeconds is the CPU time of all processes during the load, and MergeCPUSeconds during the
+	// merge.
 	CPUSeconds      float64 `json:"cpu_seconds"`
 	MergeCPUSeconds float64 `json:"merge_cpu_seconds"`
 	Bytes           int64   `json:"bytes"`
@@ -63,8 +64,8 @@ func (f *loadStats) add(o loadStats) {
 	f.PeakBytes = max(f.PeakBytes, o.PeakBytes)
 }
 
-// block is the measurement of one query by one engine.
-type block struct {
+// measurement holds the timings and memory use of one query on one engine.
+type measurement struct {
 	Millis []float64 `json:"ms"`
 	// CPUMillis is the processor time of one run in the engine's process.
 	CPUMillis float64 `json:"cpu_ms"`
@@ -74,8 +75,8 @@ type block struct {
 	AnonBytes int64 `json:"anon_bytes"`
 }
 
-// add joins the measurements of two blocks.
-func (b *block) add(o block) {
+// add merges another measurement of the same query.
+func (b *measurement) add(o measurement) {
 	n, m := float64(len(b.Millis)), float64(len(o.Millis))
 	if n+m > 0 {
 		b.CPUMillis = (b.CPUMillis*n + o.CPUMillis*m) / (n + m)
@@ -89,7 +90,7 @@ type engine interface {
 	name() string
 	pid() int
 	load(ctx context.Context, d *dataset) (loadStats, error)
-	// run runs a query some times and returns the time of each in ms.
+	// run executes q runs times and returns each duration in milliseconds.
 	run(ctx context.Context, q *query, runs int) ([]float64, error)
 	// rows returns the result of q.check(), with nil for NULL.
 	rows(ctx context.Context, q *query) ([][]*string, error)
@@ -107,7 +108,7 @@ func runsWithin(budget time.Duration, firstMillis float64, runs int) int {
 
 // measure runs a query once to warm up and to measure its memory, and then times up to runs more
 // runs, as many as budget allows.
-func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (b block, err error) {
+func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (b measurement, err error) {
 	meter := proc.StartMeter(e.pid())
 	first, err := e.run(ctx, q, 1)
 	b.PeakBytes, b.AnonBytes = meter.Stop()

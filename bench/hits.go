@@ -8,8 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/hits"
 )
 
-// Hits measures 43 queries of ClickBench's shapes over a generated table of
-// page views.
+// Hits measures 43 queries modeled on ClickBench, over a generated table of page views.
 func Hits(ctx context.Context, w io.Writer, o Options) error {
 	return runSuite(ctx, w, hitsSuite(o.Rows), &o)
 }

@@ -112,7 +112,7 @@ type readingFeed struct {
 	keys int
 	rng  data.Rand
 	sent atomic.Int64
-	// failed is the first error of a record.
+	// failed holds the first produce error.
 	failed atomic.Pointer[error]
 }
 

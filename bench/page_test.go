@@ -15,9 +15,9 @@ import (
 )
 
 func timedEngine(name string, loadSeconds float64, millis map[string]float64) engineResult {
-	e := engineResult{Name: name, Load: loadStats{Version: "1.0", Seconds: loadSeconds}, Blocks: map[string]block{}}
+	e := engineResult{Name: name, Load: loadStats{Version: "1.0", Seconds: loadSeconds}, Blocks: map[string]measurement{}}
 	for query, t := range millis {
-		e.Blocks[query] = block{Millis: []float64{t}}
+		e.Blocks[query] = measurement{Millis: []float64{t}}
 	}
 	return e
 }

@@ -37,7 +37,8 @@ type peer struct {
 	in   io.WriteCloser
 	out  *bufio.Reader
 	dir  string
-	// worker is the process that does the work, 0 for that of cmd.
+	// worker is the PID of the engine's separate worker process, or 0 if the engine runs inside
+	// cmd.
 	worker int
 }
 

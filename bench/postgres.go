@@ -48,7 +48,7 @@ func (p *postgres) start(ctx context.Context) (err error) {
 	if p.dir, err = os.MkdirTemp(p.o.Scratch, "postgres-"); err != nil {
 		return err
 	}
-	if os.Getuid() == 0 { // it does not run as root
+	if os.Getuid() == 0 { // PostgreSQL does not run as root
 		u, err := user.Lookup("postgres")
 		if err != nil {
 			return err
@@ -75,12 +75,12 @@ func (p *postgres) start(ctx context.Context) (err error) {
 	return err
 }
 
-// command runs one of PostgreSQL's programs over the data.
+// command runs a PostgreSQL utility on the data directory.
 func (p *postgres) command(ctx context.Context, name string, args ...string) error {
 	line := slices.Concat(p.as, []string{filepath.Join(p.bin, name), "-D", filepath.Join(p.dir, "data")}, args)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Dir = p.dir
-	log, err := os.Create(filepath.Join(p.dir, name+".out")) // a pipe would be held by the server
+	log, err := os.Create(filepath.Join(p.dir, name+".out")) // the server would inherit a pipe and keep it open
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (p *postgres) text(name string, b *column.Batch) error {
 				line = append(line, v.Bytes(i)...)
 			}
 		}
-		w.Write(append(line, '\n')) // Flush has its error
+		w.Write(append(line, '\n')) // Flush reports any error
 	}
 	return w.Flush()
 }

@@ -30,7 +30,8 @@ type workload struct {
 	keys      int
 }
 
-// workloads returns d01 with one and with many keys, d02 and d03.
+// workloads returns the dashboard queries under load: d01 with one key and with many keys, d02 and
+// d03.
 func workloads(rows int) []workload {
 	sql := map[string]string{}
 	for _, q := range ssb.Dashboard {
@@ -115,7 +116,7 @@ func (a *alluvium) disableShortcuts(ctx context.Context) (accepted [][2]string, 
 	return accepted, notes
 }
 
-// addr is where a protocol is served.
+// addr returns the listener address for a protocol.
 func (s *store) addr(proto string) string {
 	if proto == loadgen.ProtoHTTP {
 		return s.broker

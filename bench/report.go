@@ -37,7 +37,7 @@ func (t *table) preamble(o *Options) string {
 	return text
 }
 
-// cell returns the median of an engine's block.
+// cell returns an engine's median time for a query.
 func cell(e *engineResult, query string) (float64, bool) {
 	if e == nil {
 		return 0, false
@@ -102,8 +102,7 @@ func (t *table) geomeans(w io.Writer, means []report.Geomean) {
 		report.Number(means[n+3].Value(), means[n+3].N > 0))
 }
 
-// cpuRatio compares the processor time of a query with that of the peer that
-// needs the least.
+// cpuRatio returns Alluvium's CPU time for a query relative to the lowest CPU time of any peer.
 func (t *table) cpuRatio(query string) (float64, bool) {
 	least := math.Inf(1)
 	var ours float64
@@ -144,7 +143,7 @@ func (t *table) variants(w io.Writer) {
 	}
 }
 
-// loads writes what loading cost.
+// loads writes the table of load statistics.
 func (t *table) loads(w io.Writer) {
 	fmt.Fprintf(w, "\n| | load s | rows/s | CPU s | rows per CPU-second | merge s | CPU s | on disk MB | peak MB loading | peak MB in a query |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, e := range append(slices.Clone(t.result.Engines), t.result.Variants...) {
@@ -166,8 +165,7 @@ func (t *table) loads(w io.Writer) {
 	fmt.Fprintf(w, "| Parquet files | | | | | | | %d | | |\n", t.result.Source>>20)
 }
 
-// perCPUSecond returns the rows for a second of processor time, a dash where
-// that was not measured.
+// perCPUSecond formats the rows per CPU second, or a dash if CPU time was not measured.
 func perCPUSecond(rows int, seconds float64) string {
 	if seconds == 0 {
 		return "–"

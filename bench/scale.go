@@ -64,7 +64,7 @@ func fillTopic(ctx context.Context, broker, topic string, rows int) error {
 	return demo.Fill(ctx, []string{broker}, topic, rows)
 }
 
-// growth measures clusters of several sizes, and one with two copies of each row.
+// growth measures each cluster size, and one cluster with a replication factor of 2.
 func growth(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
 	fmt.Fprintf(w, "%d records of the demo event in %d partitions, then `%s` by 8 clients.\n\n", o.Rows, scalePartitions, scaleQuery)
 	fmt.Fprint(w, "| servers | copies | rows/s | × linear | rows per CPU-second and copy | × | queries/s | × linear | p99 ms |\n|---|---|---|---|---|---|---|---|---|\n")
@@ -146,8 +146,8 @@ func (f *fleet) consume(ctx context.Context, broker, topic string, rows, copies 
 	return waitCount(ctx, conn, "bench_events", rows)
 }
 
-// joins measures what clients notice while a third server joins two, for each amount
-// of data that the cluster holds.
+// joins measures the impact on clients of adding a third server to a two-server cluster, for each
+// data size in o.State.
 func joins(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
 	fmt.Fprintf(w, "\nA third server joins two, under %d records a second and 4 clients that ask 20 times a second each.\n\n", o.Rate)
 	fmt.Fprint(w, "| GB held | moved in s | p99 ms before | p99 ms meanwhile | ratio | longest pause of ingestion before, ms | meanwhile, ms | failed queries |\n|---|---|---|---|---|---|---|---|\n")
@@ -243,7 +243,7 @@ func (p *pauseWatch) run(ctx context.Context, f *fleet) error {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
-	last, since := int64(0), time.Time{} // nothing counts before the first new row
+	last, since := int64(0), time.Time{} // timing starts at the first new row
 	for ctx.Err() == nil {
 		var n int64
 		if err := conn.QueryRow(context.WithoutCancel(ctx), "SELECT count(*) FROM bench_events").Scan(&n); err != nil {

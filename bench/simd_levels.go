@@ -28,7 +28,7 @@ type levelRun struct {
 }
 
 // note updates the minimum times of a query.
-func (r *levelRun) note(query string, b block) {
+func (r *levelRun) note(query string, b measurement) {
 	least := func(m map[string]float64, x float64) {
 		if old, ok := m[query]; !ok || x < old {
 			m[query] = x
@@ -38,8 +38,7 @@ func (r *levelRun) note(query string, b block) {
 	least(r.cpu, b.CPUMillis)
 }
 
-// levelNames returns the settings of --simd that differ on this machine, the
-// highest first.
+// levelNames returns the --simd levels that this machine supports, highest first.
 func levelNames() []string {
 	names := []string{"off"}
 	for l := simd.AVX2; l <= simd.Highest(); l++ {

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-// streamFor returns the address of a Kafka broker: the given one, or kfake in a
-// process of its own, so that its processor time is not the store's.
+// streamFor returns the address of a Kafka broker. If none is given, it starts kfake in a separate
+// process, so that its CPU time is not attributed to Alluvium.
 func streamFor(ctx context.Context, addr string) (broker string, stop func(), err error) {
 	if addr != "" {
 		return addr, func() {}, nil

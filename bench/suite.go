@@ -76,9 +76,9 @@ var plainSettings = [][2]string{{"star_tree", "off"}, {"result_cache", "off"}}
 
 // engineResult holds the measurements of one engine.
 type engineResult struct {
-	Name   string           `json:"name"`
-	Load   loadStats        `json:"load"`
-	Blocks map[string]block `json:"blocks"`
+	Name   string                 `json:"name"`
+	Load   loadStats              `json:"load"`
+	Blocks map[string]measurement `json:"blocks"`
 }
 
 // failure is a query that failed, or whose result differs from DuckDB's.
@@ -300,7 +300,7 @@ func (r *runner) load(ctx context.Context) error {
 			}
 			f.add(one)
 		}
-		r.result.Engines = append(r.result.Engines, engineResult{Name: e.name(), Load: f, Blocks: map[string]block{}})
+		r.result.Engines = append(r.result.Engines, engineResult{Name: e.name(), Load: f, Blocks: map[string]measurement{}})
 	}
 	_, notes := r.self.disableShortcuts(ctx)
 	r.result.Notes = append(r.result.Notes, notes...)
@@ -390,7 +390,7 @@ func (r *runner) measure(ctx context.Context) error {
 	for range r.opts.Rounds {
 		for i := range r.suite.Queries {
 			for k, e := range r.engines {
-				if err := r.block(ctx, e, &r.suite.Queries[i], r.result.Engines[k].Blocks); err != nil {
+				if err := r.measureQuery(ctx, e, &r.suite.Queries[i], r.result.Engines[k].Blocks); err != nil {
 					return err
 				}
 			}
@@ -400,7 +400,7 @@ func (r *runner) measure(ctx context.Context) error {
 	return nil
 }
 
-func (r *runner) block(ctx context.Context, e engine, q *query, into map[string]block) error {
+func (r *runner) measureQuery(ctx context.Context, e engine, q *query, into map[string]measurement) error {
 	if r.failed(e.name(), q.Name) {
 		return nil
 	}
@@ -433,7 +433,7 @@ func (r *runner) variants(ctx context.Context) error {
 }
 
 func (r *runner) variant(ctx context.Context, v *variant) error {
-	out := engineResult{Name: v.Name, Blocks: map[string]block{}}
+	out := engineResult{Name: v.Name, Blocks: map[string]measurement{}}
 	self := r.self
 	if v.Config != nil {
 		var err error
@@ -460,7 +460,7 @@ func (r *runner) variant(ctx context.Context, v *variant) error {
 			if err := r.sameAnswer(ctx, self, q); err != nil {
 				return err
 			}
-			if err := r.block(ctx, self, q, out.Blocks); err != nil {
+			if err := r.measureQuery(ctx, self, q, out.Blocks); err != nil {
 				return err
 			}
 		}

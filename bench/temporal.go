@@ -79,7 +79,7 @@ func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 	return report.WriteAll(w, t.report())
 }
 
-// temporalRun is the measurement of all stores.
+// temporalRun holds the state of one run of Temporal across all engines.
 type temporalRun struct {
 	o      *TemporalOptions
 	files  []string

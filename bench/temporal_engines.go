@@ -49,7 +49,7 @@ func (h ownHistory) write(ctx context.Context, file string) error {
 	return err
 }
 
-// settle seals what is still in memory.
+// settle seals the consuming segments.
 func (h ownHistory) settle(ctx context.Context, rows int, probes string) (int64, error) {
 	if _, err := h.conn.Exec(ctx, "CREATE TABLE probes (id int, instrument int, day date, known_at int)"); err != nil {
 		return 0, err
@@ -94,7 +94,7 @@ func readAll(ctx context.Context, conn *pgx.Conn, text string) error {
 type pythonHistory struct {
 	*peer
 	begun bool
-	last  string // the statement that ends the writes, "" for none
+	last  string // statement to run after the last write, or ""
 }
 
 func peerHistory(flag string, kind peerKind, last string) func(context.Context, *TemporalOptions, string) (temporalEngine, error) {

@@ -70,7 +70,7 @@ func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
 		at = len(r.Tables)
 		r.Tables = append(r.Tables, &pb.TableRun{TableId: c.TableId, First: number, Last: number, FirstSeq: c.FirstSeq, EndSeq: c.FirstSeq})
 	} else {
-		marks := r.Tables[at].Marks // the first commit has one
+		marks := r.Tables[at].Marks // never empty: a table's first commit adds a mark
 		version = marks[len(marks)-1].SchemaVersion
 	}
 	t := r.Tables[at]

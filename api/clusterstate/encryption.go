@@ -71,7 +71,7 @@ type KeyUse struct {
 	// Segments and Bytes count visible and staged durable segments. Retired counts the segments
 	// kept only for snapshots.
 	Segments, Bytes, Retired uint64
-	// Newest is the one of Segments that was committed last, nil for none.
+	// Newest is the most recently committed segment that Segments counts, or nil.
 	Newest *pb.Segment
 }
 
@@ -103,7 +103,7 @@ func KeyUses(e schema.Encryption, clusterKey string, segments iter.Seq[*pb.Segme
 	}
 	switch i := slices.IndexFunc(uses, func(u KeyUse) bool { return strings.HasPrefix(u.Key, S3Key) && strings.HasSuffix(u.Key, e.KMSKey) }); {
 	case e.SSE != "aws:kms":
-	case !NamesKMSKey(e) && newest != nil: // S3 alone knows which key is meant
+	case !NamesKMSKey(e) && newest != nil: // only S3 can resolve an alias or the default key
 		of(S3Key + newest.KmsKey).Current = true
 	case i >= 0:
 		uses[i].Current = true

@@ -47,7 +47,7 @@ func TestDueHorizonOfWrongClock(t *testing.T) {
 		}
 		h := DueHorizon(table, at(now), c)
 		if h.Commit != uint64(commit) || h.Valid != valid.Unix()/86_400 {
-			t.Errorf("%s: commit %d and what is true from %s on, want %d and %s", what, h.Commit, time.Unix(h.Valid*86_400, 0).UTC(), commit, valid)
+			t.Errorf("%s: got commit %d and valid time %s, want %d and %s", what, h.Commit, time.Unix(h.Valid*86_400, 0).UTC(), commit, valid)
 		}
 	}
 	monthly := func(n int) (days []int) {

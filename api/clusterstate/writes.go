@@ -33,10 +33,10 @@ const (
 // their first block.
 func UncommittedSegment(block string) string { return "transaction " + block }
 
-// WriteOffset returns the offset of a row in the write partition: its number.
+// WriteOffset encodes a row's sequence number as an offset in the write partition.
 func WriteOffset(seq uint64) []byte { return binary.BigEndian.AppendUint64(nil, seq) }
 
-// ParseWriteOffset reads what WriteOffset wrote; anything else is 0.
+// ParseWriteOffset is the inverse of WriteOffset. It returns 0 for invalid input.
 func ParseWriteOffset(offset string) uint64 {
 	if len(offset) != 8 {
 		return 0
@@ -47,7 +47,8 @@ func ParseWriteOffset(offset string) uint64 {
 // WriteOffsetText prints the offset of a row in the write partition.
 func WriteOffsetText(seq uint64) string { return strconv.FormatUint(seq, 10) }
 
-// LoadPartition is where batch loads put the segments of a table with a stream, apart from the stream's own.
+// LoadPartition holds the batch-loaded segments of a stream table, separate from the stream's
+// partitions.
 const LoadPartition = WritePartition + 1
 
 // InPlace reports whether seg covers an offset range of a stream partition or the write partition.

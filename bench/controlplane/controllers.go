@@ -32,7 +32,7 @@ type Options struct {
 	Segments, Tables, Servers, Columns int
 	// Changes is the number of state changes to time.
 	Changes int
-	// Port is the first of thirty that are used.
+	// Port is the first of 30 consecutive ports that the benchmark uses.
 	Port int
 	// Program is the binary that runs the controllers; empty runs them in this process.
 	Program string
@@ -105,7 +105,7 @@ func (b *controllersBench) run(ctx context.Context) (*Report, error) {
 	if err := b.startServers(ctx); err != nil {
 		return nil, err
 	}
-	if err := b.allVote(ctx); err != nil {
+	if err := b.awaitVoters(ctx); err != nil {
 		return nil, err
 	}
 	r := &Report{}
@@ -210,8 +210,9 @@ func (b *controllersBench) startController(ctx context.Context, i int) error {
 	return b.until(ctx, "GET", m.http, "/health/readiness", "")
 }
 
-// allVote waits until the cluster survives the loss of a controller.
-func (b *controllersBench) allVote(ctx context.Context) error {
+// awaitVoters waits until all controllers are Raft voters, so that the cluster can survive the loss
+// of one.
+func (b *controllersBench) awaitVoters(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout())
 	defer cancel()
 	for {

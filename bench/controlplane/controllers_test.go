@@ -21,15 +21,14 @@ func TestControllers(t *testing.T) {
 	r.Print(t.Output(), o)
 	own := 2 * o.Segments / o.Servers
 	if r.ServerSegments < own/2 || r.ServerSegments > 2*own {
-		t.Errorf("a server was told of %d segments, and holds some %d", r.ServerSegments, own)
+		t.Errorf("a server was sent %d segments, but holds about %d", r.ServerSegments, own)
 	}
 	if r.Failover > 30*time.Second {
 		t.Errorf("the cluster decided nothing for %v", r.Failover)
 	}
 }
 
-// freeRange returns the first of n free ports in a row, below those that the system
-// gives to others meanwhile.
+// freeRange returns the first of n consecutive free ports below the ephemeral range.
 func freeRange(t *testing.T, n int) int {
 	t.Helper()
 	free := func(port int) bool {

@@ -74,8 +74,7 @@ func (w *Writer) Int(x int32) {
 	v.Int32s = append(v.Int32s, x)
 }
 
-// Long writes a value of the kind int64: also a NUMERIC, in units of its last
-// digit.
+// Long writes an int64 value, or a NUMERIC as its scaled integer.
 func (w *Writer) Long(x int64) {
 	v := w.col()
 	v.Int64s = append(v.Int64s, x)

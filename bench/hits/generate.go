@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// sites is the number of counters; site 0 has the identity mainCounter and
-	// about one view in thirteen.
+	// sites is the number of distinct CounterID values. Site 0 has the ID mainCounter and gets
+	// about one page view in thirteen.
 	sites       = 6000
 	mainCounter = 62
 	firstSecond = 1_372_636_800 // 2013-07-01
@@ -50,7 +50,7 @@ func (g *Generator) Next(n int, b *column.Batch) bool {
 	return n > 0
 }
 
-// UserID is the identity of a user.
+// UserID returns the value of the UserID column for a user number.
 func UserID(user int) int64 { return int64(data.Hash(uint64(user)+1<<50) >> 1) }
 
 // pageHash is the hash of the address of a page.
@@ -58,7 +58,7 @@ func pageHash(site, page int) int64 {
 	return int64(data.Hash(uint64(site)<<32|uint64(page)+1<<55) >> 1)
 }
 
-// counterID is the identity of a site.
+// counterID returns the value of the CounterID column for a site number.
 func counterID(site int) int32 {
 	if site == 0 {
 		return mainCounter
@@ -66,7 +66,7 @@ func counterID(site int) int32 {
 	return int32(100 + (site*7919)%200_000)
 }
 
-// visitor holds what does not change for a user.
+// visitor holds the attributes that are the same in all of a user's page views.
 type visitor struct {
 	id                    int64
 	ip, region            int32
@@ -105,7 +105,7 @@ func (g *Generator) visitor(user int) (v visitor) {
 	return v
 }
 
-// view holds what is drawn for a row before its columns are written.
+// view holds the random choices for one page view, from which its columns are derived.
 type view struct {
 	visitor
 	second               int64
@@ -116,7 +116,7 @@ type view struct {
 	engine, adv, traffic int32
 }
 
-// user mixes the few busy users with the many others.
+// user picks a user: from a Zipf distribution for one row in ten, and uniformly otherwise.
 func (g *Generator) user() int {
 	if g.rng.Chance(10) {
 		return g.rng.Zipf(g.users)
@@ -159,7 +159,7 @@ func (g *Generator) view() (v view) {
 	return v
 }
 
-// refer draws where the user came from.
+// refer picks the referrer of a page view.
 func (g *Generator) refer(v *view) {
 	r := &g.rng
 	g.buf = g.buf[:0]

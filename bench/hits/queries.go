@@ -17,8 +17,8 @@ type Query struct {
 // month restricts to the views of the main site within the month.
 const month = `CounterID = 62 AND EventDate >= '2013-07-01' AND EventDate <= '2013-07-31'`
 
-// Queries returns the 43 queries for a table of that many rows; q00 to q42 have
-// ClickBench's order and shapes. Bounds on the size of groups follow the rows.
+// Queries returns q00 to q42, which correspond to ClickBench's queries. Their HAVING thresholds
+// scale with the number of rows.
 func Queries(rows int) []Query {
 	var out []Query
 	add := func(sql string, more ...string) {
@@ -31,7 +31,7 @@ func Queries(rows int) []Query {
 		}
 		out = append(out, q)
 	}
-	// tie adds columns to ORDER BY of the checked form.
+	// tie adds a query whose Check variant has tie-breaking columns in its ORDER BY.
 	tie := func(sql, columns string) {
 		at := strings.LastIndex(sql, " LIMIT ")
 		if at < 0 {
@@ -91,7 +91,7 @@ func Queries(rows int) []Query {
 	return out
 }
 
-// domains is q28, whose pattern is written otherwise for ClickHouse.
+// domains returns q28, which needs a different regular expression for ClickHouse.
 func domains(rows int, pattern, tie string) string {
 	return fmt.Sprintf(`SELECT regexp_replace(Referer, %s) AS k, avg(length(Referer)) AS l, count(*) AS c, min(Referer) FROM hits WHERE Referer <> '' GROUP BY k HAVING count(*) > %d ORDER BY l DESC%s LIMIT 25`,
 		pattern, rows/1000, tie)

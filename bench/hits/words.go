@@ -37,7 +37,7 @@ var (
 	}
 )
 
-// domain is the site of a counter.
+// domain returns the domain name of a site.
 func domain(counter int) string {
 	h := data.Hash(uint64(counter) + 77)
 	tld := []string{"ru", "ru", "ru", "com", "com", "net", "ua", "org"}[h%8]

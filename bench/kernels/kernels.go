@@ -165,7 +165,7 @@ func (c *loopsInC) compare(l loop) (ours, plain, theirs float64, err error) {
 	return ours, plain, theirs, nil
 }
 
-// kernelData holds what loops.c fills in the same order.
+// kernelData holds the kernels' input. loops.c generates the same arrays in the same order.
 type kernelData struct {
 	ids, groups, docs []uint32
 	v32               []int32

@@ -188,7 +188,7 @@ func summarize(clients []client, length time.Duration) (r Result) {
 	return r
 }
 
-// text puts a key into the statement.
+// text returns the SQL with key substituted for $1.
 func (j *Job) text(key string) string {
 	if key == "" {
 		return j.SQL

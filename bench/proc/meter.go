@@ -28,7 +28,7 @@ const (
 // StartMeter resets the peak RSS of a process, if permitted, and starts sampling its memory.
 func StartMeter(pid int) *Meter {
 	m := &Meter{pid: pid, quit: make(chan struct{}), done: make(chan struct{})}
-	// Without the right to reset, the peak is that of the process's life.
+	// If the reset is not permitted, the peak covers the whole lifetime of the process.
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 	go m.watch()
 	return m

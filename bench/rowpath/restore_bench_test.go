@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// BenchmarkRestore takes up a consuming segment of ten million rows from its
-// files, as a server does after it was killed.
+// BenchmarkRestore recovers a consuming segment of ten million rows from its files, as a server
+// does after a crash.
 func BenchmarkRestore(b *testing.B) {
 	const batch, rows = 500, 10_000_000
 	table, dir := demoTable(), b.TempDir()

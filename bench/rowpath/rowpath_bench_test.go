@@ -54,10 +54,9 @@ func demoRecords(n int) []ingest.Record {
 	return out
 }
 
-// BenchmarkDecodeAppend decodes, appends and commits batches of 500 records,
-// beginning a segment every 5 million rows; with its rows kept in files as a
-// server does every second, and without. The time of the processor, writes
-// included, is reported apart.
+// BenchmarkDecodeAppend decodes, appends and commits batches of 500 records, and starts a new
+// segment every 5 million rows. It runs with and without persisting the rows, which a server does
+// every second. CPU time, including the writes, is reported separately.
 func BenchmarkDecodeAppend(b *testing.B) {
 	b.Run("memory", func(b *testing.B) { decodeAppend(b, false) })
 	b.Run("kept", func(b *testing.B) { decodeAppend(b, true) })

@@ -38,7 +38,7 @@ func BenchmarkGenerate(b *testing.B) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "rows/s")
 }
 
-// inTables tells which column of the five tables holds one of the flat table.
+// inTables maps a column of the flat table to its table and column in the star schema.
 func inTables(name string) (table, column string) {
 	switch name {
 	case "lo_orderyear":

@@ -5,7 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The schemas of the five tables that the flat one joins.
+// The five tables of the star schema. The flat table is their join.
 var (
 	lineorderSchema = makeSchema("lineorder", lineorderFields)
 	customerSchema  = makeSchema("customer", func(s *schema.Schema) {
@@ -34,9 +34,8 @@ func makeSchema(name string, fill func(*schema.Schema)) *schema.Schema {
 	return s
 }
 
-// Tables returns lineorder with that many rows, the first columns of the flat
-// table, and the four tables that it refers to. Together they hold what the flat
-// table of as many rows does.
+// Tables returns the fact table lineorder with the given number of rows, and its four dimension
+// tables. Their join equals the flat table of the same size.
 func Tables(rows int) []data.Table {
 	g := New(rows)
 	table := func(s *schema.Schema, rows int, write func(*data.Writer, int)) data.Table {
@@ -79,7 +78,7 @@ func lineorder(rows int) data.Table {
 	}
 }
 
-// writeDate writes the day of an order date.
+// writeDate writes row i of the date dimension.
 func writeDate(w *data.Writer, i int) {
 	date := firstDay.AddDate(0, 0, i)
 	_, week := date.ISOWeek()

@@ -48,7 +48,8 @@ func (l *line) status() string {
 	return "F"
 }
 
-// lineCount draws the number of lines of an order: the first of its random numbers.
+// lineCount returns the number of line items of an order. It must be the first draw from the
+// order's generator.
 func lineCount(r *data.Rand) int { return r.Between(1, maxLines) }
 
 // lines returns the number of lines of all orders.
@@ -61,8 +62,8 @@ func (s *scale) lines() int {
 	return n
 }
 
-// order makes order i. Of 32 keys 8 are used, and a third of the customers never
-// order.
+// order generates order i into o. As in the specification, only 8 of every 32 order keys are used,
+// and a third of the customers have no orders.
 func (s *scale) order(o *order, i int) {
 	r := random(seedOrder, i)
 	o.n = lineCount(&r)
@@ -93,7 +94,7 @@ func (s *scale) line(l *line, r *data.Rand, ordered int32) {
 	}
 }
 
-// status is F or O as all lines are, else P.
+// status returns o_orderstatus: F or O if all line items have that status, and P otherwise.
 func (o *order) status() string {
 	first := o.lines[0].status()
 	for k := range o.n {
@@ -143,8 +144,8 @@ func lineitemFields(s *schema.Schema) {
 type lineWriter struct {
 	*scale
 	order order
-	next  int // order
-	at    int // line of the current one
+	next  int // index of the next order
+	at    int // position in the current order's line items
 }
 
 func (l *lineWriter) write(w *data.Writer, i int) {

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Each kind of row has random numbers of its own, which depend on the row alone.
+// Each kind of row has its own seed, so a row's values depend only on its kind and index.
 const (
 	seedSupplier = iota + 1
 	seedCustomer
@@ -76,7 +76,7 @@ func (s *scale) writeSupplier(w *data.Writer, i int) {
 	r := random(seedSupplier, i)
 	writeParty(w, &r, "Supplier", i)
 	text := comment(&r, 25, 100)
-	// Of 2,000 suppliers one was complained about and one was praised.
+	// One supplier in 2,000 has a customer complaint in its comment, and one has a recommendation.
 	switch i % min(2000, s.suppliers) {
 	case 13:
 		text = fmt.Appendf(nil, "Customer %s Complaints", text[:len(text)/2])

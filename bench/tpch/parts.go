@@ -53,8 +53,8 @@ func retailPrice(partkey int) int64 {
 	return int64(90_000 + partkey/10%20_001 + 100*(partkey%1000))
 }
 
-// supplierOf is the key of supplier k of a part, of 0 to 3: the same for orders
-// as for partsupp.
+// supplierOf returns the key of a part's kth supplier, for k from 0 to 3. Both lineitem and
+// partsupp use it, so that their keys match.
 func (s *scale) supplierOf(partkey, k int) int {
 	n := s.suppliers
 	return (partkey+k*(n/suppliersOfPart+(partkey-1)/n))%n + 1

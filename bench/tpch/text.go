@@ -9,8 +9,7 @@ import (
 // poolBytes is the size of the text that comments are cut from.
 const poolBytes = 4 << 20
 
-// pool is text in sentences, the same on every machine. Comments are pieces of
-// it, which begin and end anywhere.
+// pool is deterministic pseudo-text. Comment columns are random substrings of it.
 var pool = sync.OnceValue(func() []byte {
 	r := data.Rand(77)
 	out := make([]byte, 0, poolBytes+200)

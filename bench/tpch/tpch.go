@@ -17,13 +17,13 @@ var money = schema.NumericOf(15, 2)
 // scale holds the sizes of the tables.
 type scale struct{ suppliers, parts, customers, orders, clerks int }
 
-// leastScale is the least scale factor: with fewer suppliers a part would have the same
-// one twice.
-const leastScale = 0.01
+// minScale is the minimum scale factor. With fewer suppliers, the suppliers of a part would not
+// be distinct.
+const minScale = 0.01
 
 // scaled returns the sizes for a scale factor.
 func scaled(sf float64) *scale {
-	sf = max(sf, leastScale)
+	sf = max(sf, minScale)
 	n := func(base float64) int { return int(base*sf + 0.5) }
 	return &scale{suppliers: n(10_000), parts: n(200_000), customers: n(150_000), orders: n(1_500_000), clerks: n(1000)}
 }
@@ -35,7 +35,7 @@ type writer func(w *data.Writer, i int)
 type table struct {
 	name   string
 	rows   int
-	files  int // zero means several
+	files  int // zero means the default of data.Table.Files
 	fields func(*schema.Schema)
 	write  func() writer
 	// foreign lists the foreign keys, which get inverted indexes, and low the low-cardinality text

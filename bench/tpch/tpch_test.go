@@ -32,7 +32,7 @@ func all(t *testing.T, table data.Table, chunk int) *column.Batch {
 }
 
 func TestRowsDoNotDependOnChunks(t *testing.T) {
-	for _, table := range Tables(leastScale) {
+	for _, table := range Tables(minScale) {
 		table.Rows = min(table.Rows, 5000)
 		a, b := all(t, table, 100), all(t, table, 1777)
 		for k, v := range a.Cols {
@@ -44,10 +44,10 @@ func TestRowsDoNotDependOnChunks(t *testing.T) {
 	}
 }
 
-// TestKeysFindPartners checks foreign keys, also that of two columns.
-func TestKeysFindPartners(t *testing.T) {
+// TestForeignKeysMatch checks referential integrity, including the composite foreign key.
+func TestForeignKeysMatch(t *testing.T) {
 	keys := map[string][]int64{}
-	for _, table := range Tables(leastScale) {
+	for _, table := range Tables(minScale) {
 		b := all(t, table, 8192)
 		for k, f := range table.Schema.Fields {
 			v := b.Cols[k]
@@ -71,7 +71,7 @@ func TestKeysFindPartners(t *testing.T) {
 		}
 		for _, k := range from {
 			if known[k] != 1 {
-				t.Fatalf("key %d has %d partners", k, known[k])
+				t.Fatalf("key %d has %d matching rows", k, known[k])
 			}
 		}
 		if len(from) == 0 {

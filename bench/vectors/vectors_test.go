@@ -55,7 +55,8 @@ type filter struct{ lots, parts int32 }
 
 func (f filter) String() string { return fmt.Sprintf("passing=%v%%", float64(f.lots)/float64(f.parts)) }
 
-// first returns the first lot that passes in a query. The checked ones begin with 0.
+// first returns the lowest lot value that the filter selects for a query. It is 0 for the queries
+// whose results are verified.
 func (f filter) first(query int) int32 {
 	if query < checked {
 		return 0
@@ -119,7 +120,8 @@ func BenchmarkConsuming(b *testing.B) {
 	searchAll(b, grow(all.N-lacking, all.N), asked, answers(vectors, all.Cols[1], asked))
 }
 
-// covered returns the rows that the index of a consuming segment has. Asking for it makes it catch up.
+// covered returns the number of rows in a consuming segment's vector index. The call also triggers
+// indexing of newer rows.
 func covered(b *testing.B, seg segment.Segment, q []float32) uint32 {
 	c, err := seg.Column(3)
 	must(b, err)
@@ -152,7 +154,7 @@ func write(b *testing.B, path string, vectors, asked [][]float32) {
 	must(b, os.WriteFile(path+".json", text, 0o666))
 }
 
-// answers returns the right answers of the checked queries, for each filter.
+// answers returns the exact nearest neighbors of the verified queries, for each filter.
 func answers(vectors [][]float32, lots *column.Vector, asked [][]float32) map[string][][]uint32 {
 	want := map[string][][]uint32{}
 	for _, f := range filters {
@@ -177,7 +179,7 @@ func searchAll(b *testing.B, seg segment.Segment, asked [][]float32, want map[st
 
 func search(b *testing.B, seg segment.Segment, asked [][]float32, f filter, want [][]uint32) {
 	if len(want) == 0 {
-		b.Fatal("the answers that were kept lack this filter: remove the file that ends in .json")
+		b.Fatal("the cached results lack this filter: remove the .json file")
 	}
 	ctx, engine := &fn.Context{Context: context.Background()}, exec.New(exec.Config{NoResults: true})
 	var leaves []*plan.Leaf

@@ -1,6 +1,5 @@
-// Package wide generates two tables that are large in one way: one with
-// thousands of columns, and one with a text column of millions of values. Row i
-// is the same on every machine.
+// Package wide generates two extreme tables: one with thousands of columns, and one with a text
+// column of millions of distinct values. The data is deterministic.
 package wide
 
 import (
@@ -37,8 +36,7 @@ var ColumnQueries = []Query{
 	{"one row", `SELECT * FROM wide WHERE id = 4711`},
 }
 
-// Names returns a table with a text column of as many values as rows, in a
-// dictionary.
+// Names returns a table with a dictionary-encoded text column whose values are all distinct.
 func Names() data.Table {
 	s := &schema.Schema{Name: "names", Version: 1}
 	data.Fields(s, schema.Text, schema.Dimension, "name")

@@ -440,7 +440,7 @@ func TestIngestResumesAfterKill(t *testing.T) {
 	in.run(in.ingest(args...), 0, `resuming load \d+: \d+ segments`, "loaded 96,000 rows in 48 segments")
 	in.count(96_000)
 	if left, _ := filepath.Glob(filepath.Join(in.dir, "alluvium-ingest-*")); len(left) > 0 {
-		t.Errorf("temporary folders are left: %v", left)
+		t.Errorf("temporary directories remain: %v", left)
 	}
 }
 

@@ -164,7 +164,7 @@ func TestPrivacy(t *testing.T) {
 		(SELECT string_agg(page, '') FROM counted), (SELECT string_agg(zip, '') FROM people), (SELECT sum(customer) FROM quotas FOR SYSTEM_TIME ALL FOR VALID_TIME ALL))`
 	s.expect(left, "/ / / / 80 5")
 	if files := s.filesWith(annsPage) + s.filesWith("ann@"); files != "" {
-		t.Errorf("something of hers is in %s", files)
+		t.Errorf("erased data remains in %s", files)
 	}
 
 	// Replay the stream from the start, with one more record of the erased person.

@@ -85,6 +85,6 @@ func checkPermissions(t *testing.T, dir string) {
 		return err
 	})
 	if err != nil || files == 0 {
-		t.Errorf("%d files were looked at, %v", files, err)
+		t.Errorf("checked %d files, %v", files, err)
 	}
 }

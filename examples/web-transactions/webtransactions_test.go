@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
-// table puts the example's table together; the documents give no warnings.
+// table parses the example's schema and config, which must produce no warnings.
 func table(t *testing.T, config []byte) *schema.Table {
 	t.Helper()
 	s, warnings, err := pinotconf.ParsePinotSchema(webtransactions.SchemaJSON())
@@ -46,7 +46,7 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// TestEventsFitTheSchema decodes generated events: none is refused.
+// TestEventsFitTheSchema checks that the decoder accepts every generated event.
 func TestEventsFitTheSchema(t *testing.T) {
 	tab := table(t, webtransactions.TableJSON("h:1"))
 	dec, err := decode.New(tab.Config.Stream.Decoder, tab.Schema, decode.Options{TimeColumn: tab.Config.TimeColumn})

@@ -133,7 +133,7 @@ func read(err error) *Error {
 	case strings.HasPrefix(e.Message, "Signature expired"), strings.HasPrefix(e.Message, "Signature not yet current"):
 		e.Kind = ClockSkew
 	case e.Code == "" && strings.Contains(err.Error(), "get identity: get credentials"):
-		e.Kind = BadIdentity // the SDK has no type for it
+		e.Kind = BadIdentity // the SDK has no error type for this failure
 	case e.Kind == Other && e.Status == http.StatusMovedPermanently:
 		e.Kind = OtherRegion
 	}

@@ -13,7 +13,7 @@ func TestAsOf(t *testing.T) {
 	const consuming, durable = pb.SegmentStatus_SEGMENT_CONSUMING, pb.SegmentStatus_SEGMENT_DURABLE
 	table := &Table{}
 	for _, s := range []*pb.Segment{
-		// Partition 1 is a stream: a and b were merged by entry 30, c took rows then.
+		// Partition 1 comes from a stream. Log entry 30 merged a and b while c was consuming.
 		{Name: "a", Partition: 1, Sequence: 0, Status: durable, VisibleIndex: 10, Rows: 100, RetiredIndex: 30, RetiredMicros: 1},
 		{Name: "b", Partition: 1, Sequence: 1, Status: durable, VisibleIndex: 12, FirstSeq: 100, Rows: 50, RetiredIndex: 30, RetiredMicros: 1, Dead: []*pb.DeadSet{{Index: 20}, {Index: 25}}},
 		{Name: "ab", Partition: 1, Sequence: 0, Status: durable, VisibleIndex: 30, Rows: 150, Load: 25},
@@ -45,7 +45,7 @@ func TestAsOf(t *testing.T) {
 	f(12, 120, "[a b x]", "map[1:120]", 0)
 	f(20, 150, "[a b x]", "map[]", 20)
 	f(26, 180, "[a b c x]", "map[1:180]", 25)
-	f(29, 230, "[a b c d x]", "map[1:230]", 25) // the server knew more than the broker
+	f(29, 230, "[a b c d x]", "map[1:230]", 25) // the server had rows of d before the broker saw d
 	f(30, 210, "[ab c x]", "map[]", 0)
 	f(40, 230, "[ab c d y]", "map[1:230]", 0)
 	if n := table.NumSegments(); n != 8 {

@@ -15,7 +15,7 @@ type blocks struct {
 	m treemap.Map[seq, *pb.WriteBlock]
 }
 
-// seq is the number of a row.
+// seq is a row's sequence number in the write partition.
 type seq uint64
 
 // Compare implements treemap.Key.

@@ -67,7 +67,7 @@ type commitEvents struct {
 	erasures []uint64
 }
 
-// tableCommit is a commit as one of its tables sees it.
+// tableCommit pairs a commit with its changes to one table.
 type tableCommit struct {
 	*pb.TableCommit
 	commit *pb.Commit

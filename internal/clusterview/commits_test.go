@@ -115,7 +115,7 @@ func TestCommitsBeforeTable(t *testing.T) {
 		{Entity: &pb.Change_Commit{Commit: &pb.Commit{Number: 1, Tables: []*pb.TableCommit{{TableId: 7, EndSeq: 4}}}}},
 	}})
 	if st.HasPartialTables() || len(st.Tables) > 0 {
-		t.Error("a commit makes a table")
+		t.Error("a commit for an unknown table created the table")
 	}
 	st = st.apply(&pb.WatchEvent{Index: 6, Changes: []*pb.Change{{Entity: &pb.Change_Table{Table: &pb.Table{Id: 7}}}}})
 	if n, _ := st.Tables[7].CommitOf(3); n != 1 {

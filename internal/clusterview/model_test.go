@@ -104,7 +104,7 @@ func (m model) snapshot(index uint64, rng *rand.Rand) []*pb.WatchEvent {
 	return append(out, snapshot(index, "c1", true))
 }
 
-// dump prints a state, but for its versions.
+// dump formats a state for comparison, omitting its version counters.
 func dump(st *State) string {
 	var out []string
 	for id, t := range st.Tables {
@@ -185,7 +185,7 @@ func TestFollowingEqualsSnapshots(t *testing.T) {
 	})
 }
 
-// A table whose documents cannot be read says so and keeps its segments.
+// A table with an unparsable definition reports the error and keeps its segments.
 func TestUnreadableTableIsVisible(t *testing.T) {
 	bad := tableChange(1, "t", false)
 	bad.GetTable().SchemaJson = []byte("{")
@@ -218,6 +218,6 @@ func TestOnDeletedPrecedesPublish(t *testing.T) {
 		}
 	}
 	if told != 1 {
-		t.Errorf("told of %d deletions", told)
+		t.Errorf("notified of %d deletions", told)
 	}
 }

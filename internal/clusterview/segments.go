@@ -116,8 +116,8 @@ func (t *Table) names() (m treemap.Map[name, *pb.Segment]) {
 	return m
 }
 
-// Changed iterates over the segments of all tables that differ from those of an
-// earlier state, as Table.Changed does.
+// Changed is Table.Changed for all tables: it yields the segments that differ from an earlier
+// state.
 func (s *State) Changed(before *State) iter.Seq2[*pb.Segment, *pb.Segment] {
 	return func(yield func(was, is *pb.Segment) bool) {
 		for _, id := range s.changedTables(before) {

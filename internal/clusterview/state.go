@@ -33,7 +33,7 @@ type Table struct {
 	history  *pb.TableHistory
 	blocks   blocks
 	writes   *pb.Segment   // consuming segment of the write partition, or nil
-	past     commitHistory // of a temporal table
+	past     commitHistory // set only for temporal tables
 }
 
 // Lineage returns clusterstate.Lineage of the table.
@@ -112,7 +112,8 @@ func newState() *State {
 	return &State{Tables: map[uint32]*Table{}, Instances: map[string]*pb.Instance{}, Users: map[string]*pb.User{}}
 }
 
-// Boundary returns the time boundary that an OFFLINE table holds, nil for none.
+// Boundary returns the time boundary of a hybrid table, which is stored with its OFFLINE half, or
+// nil if there is none.
 func (t *Table) Boundary() *pb.TimeBoundary {
 	if t == nil {
 		return nil
@@ -166,8 +167,8 @@ func (s *State) With(changes []*pb.Change) *State {
 // committed.
 func (t *Table) Pending() *pb.PendingTable { return t.msg.GetPending() }
 
-// apply returns the state after an event. Only what the event touches is
-// copied.
+// apply returns the state after an event. It copies only the maps and tables that the event
+// changes.
 func (s *State) apply(ev *pb.WatchEvent) *State {
 	n := *s
 	b := builder{State: &n, ownTables: map[uint32]bool{}, ownParts: map[*Table]bool{}}
@@ -187,14 +188,14 @@ func (s *State) apply(ev *pb.WatchEvent) *State {
 	return &n
 }
 
-// builder copies maps of a state at their first change.
+// builder derives the next State by copy-on-write: it copies each map before its first change.
 type builder struct {
 	*State
 	ownTables                          map[uint32]bool
 	ownParts                           map[*Table]bool // tables whose partition map has been copied
 	ownTableMap, ownInstances, ownUser bool
 	ownGaps                            bool
-	unlinked                           bool // commits have changed that some table may have inherited
+	unlinked                           bool // inherited commits may have changed, so relink must run
 }
 
 func (b *builder) change(c *pb.Change) {
@@ -318,7 +319,7 @@ func (b *builder) table(id uint32) *Table {
 	return t
 }
 
-// ownPartitions copies the map of partitions of a table that may be changed.
+// ownPartitions copies t's partition map before its first change. t must be a mutable copy.
 func (b *builder) ownPartitions(t *Table) {
 	if !b.ownParts[t] {
 		t.Partitions, b.ownParts[t] = maps.Clone(t.Partitions), true
@@ -343,7 +344,7 @@ func (b *builder) tableChanged(p *pb.Table, deleted bool) {
 		if b.tableFor(p.Id, true) != nil {
 			delete(b.Tables, p.Id)
 		}
-		// Gaps are sent again if the table returns.
+		// Drop the table's gaps. The controller resends them if the table becomes visible again.
 		of := func(g *pb.Gap) bool { return g.TableId == p.Id }
 		if slices.ContainsFunc(b.Gaps, of) {
 			b.Gaps, b.ownGaps = slices.DeleteFunc(slices.Clone(b.Gaps), of), true

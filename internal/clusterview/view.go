@@ -21,7 +21,7 @@ var (
 	// ErrOtherCluster is returned for events from a different cluster. Following it would drop all
 	// local data.
 	ErrOtherCluster = errors.New("the controller belongs to another cluster")
-	// ErrBehind is returned for a snapshot that is older than what is known.
+	// ErrBehind is returned for a snapshot that is older than the view's current state.
 	ErrBehind = errors.New("the controller's state is stale")
 )
 

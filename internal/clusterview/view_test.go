@@ -56,8 +56,8 @@ func step(index uint64, changes ...*pb.Change) *pb.WatchEvent {
 	return &pb.WatchEvent{Index: index, ClusterId: "c1", Changes: changes}
 }
 
-// script is a controller whose watches give the events of one list each and
-// then break; after the last the watch stays open.
+// script is a fake controller. Each Watch call sends the next list of events and then fails. Once
+// the lists are exhausted, Watch blocks.
 type script struct {
 	api.Controller
 	watches [][]*pb.WatchEvent
@@ -151,7 +151,7 @@ func TestViewExpectsItsCluster(t *testing.T) {
 		}
 		v, _ = follow(t, func(v *View) { v.Expect("c1") }, []*pb.WatchEvent{snapshot(3, "c1", true)})
 		if !v.State().Synced || v.MismatchReason() != "" {
-			t.Error("the own cluster was refused")
+			t.Error("the view rejected its own cluster")
 		}
 	})
 }
@@ -167,7 +167,7 @@ func TestOnDeleted(t *testing.T) {
 				step(3, segmentChange(1, "late", 1, true)),
 			})
 		if want := []string{"old", "s", "late"}; !slices.Equal(told, want) {
-			t.Errorf("told of %v, want %v", told, want)
+			t.Errorf("notified of %v, want %v", told, want)
 		}
 		if n := len(v.State().Tables); n != 0 {
 			t.Errorf("%d tables are left of deletions", n)
@@ -175,7 +175,8 @@ func TestOnDeleted(t *testing.T) {
 	})
 }
 
-// TestGapsGoWithTheirTable has a table go to other brokers and come back.
+// TestGapsGoWithTheirTable checks that a broker drops the gaps of a table that moves to other
+// brokers, and has them again when the table returns.
 func TestGapsGoWithTheirTable(t *testing.T) {
 	gap := &pb.Change{Entity: &pb.Change_Gap{Gap: &pb.Gap{TableId: 1, FromOffset: []byte("a")}}}
 	other := &pb.Change{Entity: &pb.Change_Gap{Gap: &pb.Gap{TableId: 2, FromOffset: []byte("a")}}}
@@ -289,10 +290,10 @@ func TestTablesOfOtherBrokers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v, s := follow(t, func(v *View) { v.WantServedTables(&pb.Instance{Id: "Broker_1"}) },
 			[]*pb.WatchEvent{snapshot(5, "c1", true, segmentChange(1, "s0", 0, false), tableChange(1, "t", false), tableChange(2, "u", false))},
-			[]*pb.WatchEvent{step(6, hidden("x")), step(7, segmentChange(1, "s1", 1, false))}, // a part of the table comes again
+			[]*pb.WatchEvent{step(6, hidden("x")), step(7, segmentChange(1, "s1", 1, false))}, // the table is only partially resent
 		)
 		if n := len(s.tables); n != 3 || len(s.tables[0]) != 0 || !slices.Equal(s.tables[1], []uint32{1, 2}) || !slices.Equal(s.tables[2], []uint32{2}) {
-			t.Errorf("the watches told that these tables are known: %v", s.tables)
+			t.Errorf("known tables in the watch requests: %v", s.tables)
 		}
 		st := v.State()
 		if tab := st.Elsewhere[1]; tab == nil || clusterstate.BrokerTenant(tab) != "x" || st.Tables[1].Def != nil {

@@ -110,8 +110,8 @@ var ErrNumericOverflow = errors.New("numeric field overflow")
 
 var maxCoef = new(big.Int).Sub(new(big.Int).Exp(big.NewInt(10), big.NewInt(38), nil), big.NewInt(1))
 
-// most38 is the largest number of 38 digits.
-var most38 = Int128{Hi: 0x4B3B4CA85A86C47A, Lo: 0x098A223FFFFFFFFF}
+// max38Digits is the largest number of 38 digits.
+var max38Digits = Int128{Hi: 0x4B3B4CA85A86C47A, Lo: 0x098A223FFFFFFFFF}
 
 // Int128FromBig returns b as an Int128, or ErrNumericOverflow beyond 38 digits.
 func Int128FromBig(b *big.Int) (Int128, error) {
@@ -278,7 +278,7 @@ func (d Decimal) Rescale(scale uint8) (Decimal, error) {
 func (d Decimal) rescaled(up int) (Int128, bool) {
 	if up >= 0 {
 		c, ok := d.Coef.scaledUp(up)
-		return c, ok && c.Cmp(most38) <= 0 && c.Cmp(most38.Neg()) >= 0
+		return c, ok && c.Cmp(max38Digits) <= 0 && c.Cmp(max38Digits.Neg()) >= 0
 	}
 	if -up >= len(PowersOfTen) || !d.Coef.IsInt64() {
 		return d.Coef, false

@@ -38,7 +38,7 @@ func (e *Encoded) AppendTo(v *Vector) {
 	e.appendTo(v, 0, e.N)
 }
 
-// appendTo appends rows from..to, which have ids.
+// appendTo appends the rows [from, to) to v. e must be dictionary-encoded.
 func (e *Encoded) appendTo(v *Vector, from, to int) {
 	first, ids, text := v.N, e.IDs[from:to], v.Kind() == schema.KindBytes
 	if !(text && e.Nulls.Any()) && v.gather(e.Values, ids) {

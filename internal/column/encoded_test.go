@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestEncodedRows appends rows of every form to a vector that has some, and compares them one by one.
+// TestEncodedRows appends rows in every encoding to a non-empty vector and checks each value.
 func TestEncodedRows(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	value := func(typ schema.Type, i int) Value {
@@ -62,7 +62,7 @@ func sameValue(a, b *Vector, i, j int) bool {
 	return x.Null == y.Null && (x.Null || x.I == y.I && x.F == y.F && string(x.B) == string(y.B))
 }
 
-// TestFlattenConst: each row has the value.
+// TestFlattenConst checks that flattening a constant vector repeats its value in every row.
 func TestFlattenConst(t *testing.T) {
 	for _, x := range []Value{IntValue(schema.Int32, -7), IntValue(schema.Int64, 1<<40), NullValue(schema.Int32), TextValue("text")} {
 		v := NewConst(x, 70).Flatten()

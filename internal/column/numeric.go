@@ -21,7 +21,7 @@ type Numeric struct {
 	Infinity int8 // ±1 for infinities, else 0
 }
 
-// NumericOf returns d, which is not wide, as a Numeric.
+// NumericOf converts d to a Numeric. d must not be stored out of line (see Decimal.IsWide).
 func NumericOf(d Decimal) Numeric {
 	if d.IsSpecial() {
 		return Numeric{Infinity: int8(d.rank() % 2)}

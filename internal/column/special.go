@@ -48,7 +48,7 @@ func (n Numeric) Sign() float64 {
 	return float64(n.Coef.Sign())
 }
 
-// special returns n, or 0 for a finite number.
+// special returns n if it is NaN or an infinity, and 0 otherwise.
 func (n Numeric) special() Numeric {
 	if n.Coef != nil {
 		return Numeric{Coef: new(big.Int)}
@@ -56,7 +56,8 @@ func (n Numeric) special() Numeric {
 	return n
 }
 
-// rank orders the special values among the finite numbers, which are 0.
+// rank returns a sort key for the order -Infinity < finite < Infinity < NaN. All finite numbers
+// have rank 0.
 func (d Decimal) rank() int {
 	switch {
 	case !d.IsSpecial():

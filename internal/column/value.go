@@ -4,8 +4,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Value is one scalar outside the hot loops: a constant, a bound, a group key
-// to show. Which field is used follows from Type.Kind().
+// Value is a single scalar for use outside hot loops, such as a constant, a range bound or a group
+// key. Type.Kind() determines which field is used.
 type Value struct {
 	Type schema.Type
 	Null bool

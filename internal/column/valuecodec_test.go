@@ -79,7 +79,7 @@ func FuzzDecodeValue(f *testing.F) {
 		again := AppendValue(nil, v)
 		w, _, err := DecodeValue(again)
 		if err != nil || !bytes.Equal(AppendValue(nil, w), again) {
-			t.Fatalf("%d bytes do not survive a second round: %v", n, err)
+			t.Fatalf("%d bytes do not round-trip: %v", n, err)
 		}
 	})
 }

@@ -54,8 +54,8 @@ func TestDigitCount(t *testing.T) {
 	}
 }
 
-// TestWideRows moves wide and other numbers through every way in which vectors
-// copy their rows.
+// TestWideRows checks that every vector copy operation preserves both inline and out-of-line
+// numerics.
 func TestWideRows(t *testing.T) {
 	texts := []string{"1.5", "1e40", "-1e-300", "NaN", "-123456789012345678901234567890123456789012345.678"}
 	v := New(schema.Numeric, 0)
@@ -70,7 +70,7 @@ func TestWideRows(t *testing.T) {
 			switch row := got.Value(i); {
 			case (first+i)%2 == 1:
 				if !row.Null {
-					t.Errorf("%s: row %d is no NULL", what, i)
+					t.Errorf("%s: row %d is not NULL", what, i)
 				}
 			case row.Numeric().String() != want.String() || got.Numeric(i).String() != want.String():
 				t.Errorf("%s: row %d is %s, want %s", what, i, row.Numeric(), want)

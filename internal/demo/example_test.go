@@ -70,6 +70,6 @@ func TestLines(t *testing.T) {
 		t.Errorf("%d records, %d at their place, %v", len(lines), early, err)
 	}
 	if _, err := (&Records{Record: "{{nothing}}"}).Lines(); err == nil {
-		t.Error("a function that does not exist is taken")
+		t.Error("an unknown function was accepted")
 	}
 }

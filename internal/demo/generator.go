@@ -86,8 +86,8 @@ func (g *Generator) below(n int) int {
 
 func (g *Generator) fraction() float64 { return float64(g.next()>>11) / (1 << 53) }
 
-// AppendEvent appends one event as JSON. The timestamp is a 12-hour clock
-// without AM or PM, as the feed that the example follows writes it.
+// AppendEvent appends one event as JSON. The timestamp uses a 12-hour clock without AM or PM, like
+// the feed that the example imitates.
 func (g *Generator) AppendEvent(dst []byte, now time.Time) []byte {
 	g.advance(now)
 	p := &products[g.products.pick(g.fraction())]
@@ -126,8 +126,8 @@ func (g *Generator) advance(now time.Time) {
 	}
 }
 
-// zipf picks ranks with a probability that falls with rank^-s, by a table of
-// cumulated probabilities.
+// zipf samples ranks with a probability proportional to rank^-s, using a cumulative distribution
+// table.
 type zipf struct{ cumulated []float64 }
 
 func newZipf(n int, s float64) zipf {

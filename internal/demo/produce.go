@@ -84,7 +84,7 @@ func (f *failure) get() error {
 	return f.err
 }
 
-// tick is how often a paced producer sends its share.
+// tick is the interval between the batches of a rate-limited producer.
 const tick = 10 * time.Millisecond
 
 // pace calls send to produce rate events per second until ctx ends or send fails. After a delay it

@@ -108,7 +108,7 @@ func TestProduceKinesis(t *testing.T) {
 		Region: "us-east-1", BaseEndpoint: aws.String(fake.URL()),
 		Credentials: credentials.NewStaticCredentialsProvider("k", "s", ""),
 	})
-	for range 2 { // a fault is waited out
+	for range 2 { // the producer retries after a failure
 		before := fake.Calls("PutRecords")
 		testutil.Eventually(t, func() error {
 			if calls := fake.Calls("PutRecords") - before; calls < 5 {
@@ -138,6 +138,6 @@ func TestProduceKinesisRefused(t *testing.T) {
 	defer fake.Close()
 	fake.Fail("CreateStream", 1, "AccessDeniedException")
 	if err := ProduceKinesis(context.Background(), fake.URL(), "us-east-1", "made", 10); err == nil {
-		t.Error("a stream that cannot be made was no error")
+		t.Error("a failure to create the stream was not reported")
 	}
 }

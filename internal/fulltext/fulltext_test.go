@@ -92,7 +92,7 @@ func TestParseErrors(t *testing.T) {
 	f(strings.Repeat("(", 300), "too deeply")
 }
 
-// FuzzParse parses anything; what parses is evaluated.
+// FuzzParse checks that parsing and evaluating arbitrary queries does not panic.
 func FuzzParse(f *testing.F) {
 	f.Add(`+a -b "c d" (e* OR /f.g/) AND NOT h?i \x`, "a c d")
 	f.Fuzz(func(_ *testing.T, query, text string) {

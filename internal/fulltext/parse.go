@@ -164,7 +164,7 @@ func (p *parser) phrase() (*Query, error) {
 	return anyWord(words), p.suffix()
 }
 
-// until reads up to a closing delimiter and takes backslashes out before it.
+// until reads up to the closing delimiter end, and unescapes any backslash-escaped delimiters.
 func (p *parser) until(end byte) (string, error) {
 	var b strings.Builder
 	for i := p.pos + 1; i < len(p.s); i++ {

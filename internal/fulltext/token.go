@@ -49,8 +49,8 @@ func appendLower(dst, s []byte) []byte {
 	return dst
 }
 
-// wordEnd returns the end of the word that begins at i, i when none does, and
-// whether it is all ASCII.
+// wordEnd returns the end of the word that begins at i, or i if no word begins there. It also
+// reports whether the word is all ASCII.
 func wordEnd(text []byte, i int) (end int, ascii bool) {
 	start, ascii := i, true
 	var before rune

@@ -144,7 +144,7 @@ func areaContainsArea(a, b *Geometry) bool {
 	return all
 }
 
-// sharedEdge reports whether two polygons have the point on their boundary.
+// sharedEdge reports whether p is on the boundary of more than one polygon of g.
 func sharedEdge(g *Geometry, p Point) bool {
 	n := 0
 	g.eachSimple(func(s *Geometry) {

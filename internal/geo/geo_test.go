@@ -286,7 +286,7 @@ func FuzzParseWKT(f *testing.F) {
 	})
 }
 
-// FuzzParseBytes reads any bytes.
+// FuzzParseBytes checks the WKB parser on arbitrary input.
 func FuzzParseBytes(f *testing.F) {
 	for _, s := range samples {
 		g := mustWKT(f, s)

@@ -61,13 +61,12 @@ type Point struct{ X, Y float64 }
 type Geometry struct {
 	Kind      Kind
 	Geography bool
-	// Points are the position of a point (none when it is empty) or those of a
-	// line.
+	// Points holds the vertices of a line, or the single position of a non-empty point.
 	Points []Point
 	// Rings are the outer ring of a polygon and its holes; each ends where it
 	// begins.
 	Rings [][]Point
-	// Parts are the elements of the other kinds.
+	// Parts holds the elements of a multi-geometry or collection.
 	Parts []Geometry
 }
 
@@ -97,8 +96,8 @@ func (g *Geometry) SetGeography(geography bool) {
 	}
 }
 
-// dimension is the greatest of the parts': 0 for points, 1 lines, 2 areas, -1
-// for an empty geometry.
+// dimension returns the highest dimension of any part: 0 for points, 1 for lines, 2 for polygons,
+// and -1 for an empty geometry.
 func (g *Geometry) dimension() int {
 	d := -1
 	g.eachSimple(func(s *Geometry) {

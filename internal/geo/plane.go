@@ -173,7 +173,7 @@ func notPoint(a, b *Geometry) *Geometry {
 	return b
 }
 
-// planarDistance is the least distance of the parts.
+// planarDistance returns the minimum Euclidean distance between the parts of two geometries.
 func planarDistance(a, b *Geometry) float64 {
 	least := math.Inf(1)
 	a.eachSimple(func(s *Geometry) {

@@ -13,7 +13,7 @@ const radians = math.Pi / 180
 // OnEarth reports whether p is within the valid range of longitude and latitude.
 func OnEarth(p Point) bool { return math.Abs(p.Y) <= 90 && math.Abs(p.X) <= 180 }
 
-// errOffEarth names what is wrong with a position.
+// errOffEarth returns the error for a longitude or latitude that is out of range.
 func errOffEarth(p Point) error {
 	if !(math.Abs(p.Y) <= 90) {
 		return fmt.Errorf("%w: latitude %v is not between -90 and 90", ErrArgument, p.Y)
@@ -21,8 +21,8 @@ func errOffEarth(p Point) error {
 	return fmt.Errorf("%w: longitude %v is not between -180 and 180", ErrArgument, p.X)
 }
 
-// Origin is a position from which great-circle distances are measured; what
-// depends only on it is computed once.
+// Origin is a position from which great-circle distances are measured. It caches the sine and
+// cosine of its latitude.
 type Origin struct {
 	lon, sin, cos float64
 }

@@ -244,7 +244,8 @@ func (r *wkbReader) point() Point {
 	return Point{math.Float64frombits(r.order.Uint64(b)), math.Float64frombits(r.order.Uint64(b[8:]))}
 }
 
-// position reads the position of a point, none where it is NaN.
+// position reads the coordinates of a point. It returns nil for NaN coordinates, which encode an
+// empty point.
 func (r *wkbReader) position() []Point {
 	p := r.point()
 	switch {

@@ -127,8 +127,8 @@ func TestRolesProveTheSecret(t *testing.T) {
 	}
 }
 
-// TestSilentConnections holds many connections open at every port and expects
-// that nobody else is kept out. It asserts a deadline, so it does not run in parallel.
+// TestSilentConnections checks that many idle connections on every port do not lock out other
+// clients. It asserts a deadline, so it does not run in parallel.
 func TestSilentConnections(t *testing.T) {
 	testutil.Slow(t)
 	n := guarded(t, nil)
@@ -226,7 +226,7 @@ func TestStreamSecretsStaySecret(t *testing.T) {
 		return health
 	})
 	if !strings.Contains(health, "********") {
-		t.Errorf("the stream's fault is not told: %s", health)
+		t.Errorf("the stream error is not reported: %s", health)
 	}
 	seen := log.String()
 	for _, flag := range httpFlags {

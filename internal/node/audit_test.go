@@ -149,7 +149,7 @@ func auditedRefusals(t *testing.T, n *Node) {
 	root := dial(t, url("root:of%20the%20root"))
 	awaitAnswer(t, root, "SELECT count(*) FROM pg_roles WHERE rolname = 'ann'", "1")
 	if _, err := pgx.Connect(t.Context(), url("eve:guess")); err == nil {
-		t.Fatal("eve is in")
+		t.Fatal("eve logged in with invalid credentials")
 	}
 	ann := dial(t, url("ann:ann's%20own"))
 	for _, sql := range []string{"SELECT count(*) FROM system.audit", "REPEAT AUDIT 1", "DROP TABLE plain"} {

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// s3Cluster is a standalone process whose deep store is the bucket deep, beside a bucket in.
+// s3Cluster is a standalone node with two S3 buckets: "deep" is its deep store, and "in" holds
+// input files.
 type s3Cluster struct {
 	*batchCluster
 	s3   *s3test.Server

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// salesRow is a row of the table as the test knows it.
+// salesRow is a row in the test's model of the table.
 type salesRow struct {
 	city string
 	n    int64

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// watchOf is a watch of the cluster with the given ID.
+// watchOf is a fake watch stream that reports a given cluster ID.
 type watchOf struct {
 	grpc.ClientStream
 	cluster string

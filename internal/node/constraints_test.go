@@ -21,7 +21,7 @@ func scripted(t *testing.T, conn *pgx.Conn, script string) {
 			continue
 		}
 		if _, err := conn.Exec(context.Background(), sql); sqlState(err) != want {
-			t.Errorf("%s: %v, want the state %q", sql, err, want)
+			t.Errorf("%s: %v, want SQLSTATE %q", sql, err, want)
 		}
 	}
 }
@@ -204,7 +204,7 @@ INSERT INTO c VALUES (1, 1)`)
 		scripted(t, conn, "CREATE TABLE e (q int REFERENCES q)\nINSERT INTO e VALUES (1)")
 		for i, want := range []string{"23503", ""} {
 			if _, err := other.Exec(context.Background(), "gone", i+1); sqlState(err) != want {
-				t.Errorf("a row of q goes: %v, want the state %q", err, want)
+				t.Errorf("deleting a row of q: got %v, want SQLSTATE %q", err, want)
 			}
 		}
 		scripted(t, other, "none -- 0A000")

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// timed is a standalone whose seals and scans are measured.
-type timed struct {
+// timedNode is a standalone node with the measured durations of its seals and scans.
+type timedNode struct {
 	*Node
 	b            *testing.B
 	conn         *pgx.Conn
@@ -25,7 +25,7 @@ type timed struct {
 
 const timedRows = 1_000_000
 
-func newTimed(b *testing.B, key string) *timed {
+func newTimed(b *testing.B, key string) *timedNode {
 	cfg := testConfig(b)
 	if key != "" {
 		cfg.Encryption.ClusterKey, cfg.Encryption.Dir = "file:"+key, b.TempDir()
@@ -34,19 +34,19 @@ func newTimed(b *testing.B, key string) *timed {
 		}
 	}
 	n := start(b, cfg)
-	t := &timed{Node: n, b: b, conn: connect(b, n)}
+	t := &timedNode{Node: n, b: b, conn: connect(b, n)}
 	t.exec(`SET result_cache = off; CREATE TABLE t (id bigint, city text, url text, amount float8, n int)`)
 	return t
 }
 
-func (t *timed) exec(sql string) {
+func (t *timedNode) exec(sql string) {
 	if _, err := t.conn.Exec(t.b.Context(), sql); err != nil {
 		t.b.Fatal(err)
 	}
 }
 
 // sealing returns the seconds that the server has spent on building, committing and uploading, and the number of uploads.
-func (t *timed) sealing() (seconds float64, uploads int) {
+func (t *timedNode) sealing() (seconds float64, uploads int) {
 	families, err := t.registry.Gather()
 	if err != nil {
 		t.b.Fatal(err)
@@ -68,7 +68,7 @@ func (t *timed) sealing() (seconds float64, uploads int) {
 	return seconds, uploads
 }
 
-func (t *timed) seal() {
+func (t *timedNode) seal() {
 	t.exec(fmt.Sprintf(`INSERT INTO t SELECT i, 'city ' || i %% 900, 'https://example.com/' || md5((i * 7919 %% 200003)::text), i * 7919 %% 100003 / 7.0, i * 31 %% 5000
 		FROM generate_series(1::bigint, %d) i; SELECT count(*) FROM t`, timedRows))
 	before, uploads := t.sealing()
@@ -86,7 +86,7 @@ func (t *timed) seal() {
 	t.seals = append(t.seals, after-before)
 }
 
-func (t *timed) scan() {
+func (t *timedNode) scan() {
 	start := time.Now()
 	t.exec(`SELECT city, sum(amount), max(id) FROM t WHERE n > 100 GROUP BY city`)
 	t.scans = append(t.scans, time.Since(start).Seconds())
@@ -95,7 +95,7 @@ func (t *timed) scan() {
 // BenchmarkEncryption alternates between an encrypted and an unencrypted node, and reports medians.
 // Run it with -benchtime 9x.
 func BenchmarkEncryption(b *testing.B) {
-	both := []*timed{newTimed(b, ""), newTimed(b, "k")}
+	both := []*timedNode{newTimed(b, ""), newTimed(b, "k")}
 	for b.Loop() {
 		for _, t := range both {
 			t.seal()

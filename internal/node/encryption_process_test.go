@@ -72,8 +72,9 @@ func (p *process) kill() {
 	}
 }
 
-// objectsInClear returns the keys of the objects of a deep store that are not encrypted or have the marker, and how many there are in all.
-func (m *moto) objectsInClear(uri string) (found []string, all int) {
+// plaintextObjects returns the keys of the deep store objects that are unencrypted or contain
+// marker, and the total number of objects.
+func (m *moto) plaintextObjects(uri string) (found []string, all int) {
 	store, err := objstore.Open(m.t.Context(), uri, objstore.Options{})
 	m.must(nil, err)
 	defer store.Close()
@@ -104,10 +105,10 @@ func TestEncryptedProcess(t *testing.T) {
 	s := newSecrets(p.s3Cluster, "file:k")
 	check := func(when string) {
 		t.Helper()
-		s.whole()
+		s.awaitAllRows()
 		s.nothingInClear(when)
-		if found, all := m.objectsInClear(deep); found != nil || all == 0 {
-			t.Errorf("in clear %s, of %d objects: %v", when, all, found)
+		if found, all := m.plaintextObjects(deep); found != nil || all == 0 {
+			t.Errorf("plaintext %s, among %d objects: %v", when, all, found)
 		}
 	}
 	for range 3 {
@@ -181,8 +182,8 @@ func TestEncryptedProcess(t *testing.T) {
 	check("after a restore")
 }
 
-// goesLater matches the plaintext files that are eventually replaced instead of being re-encrypted.
-var goesLater = regexp.MustCompile(`^(controller/|deep-store/state/|server/blocks/|server/hot-columns.json)`)
+// replacedLater matches the plaintext files that are eventually replaced instead of being re-encrypted.
+var replacedLater = regexp.MustCompile(`^(controller/|deep-store/state/|server/blocks/|server/hot-columns.json)`)
 
 // TestEncryptedProcessFromClear enables encryption on a cluster with data, and then rotates the
 // key.
@@ -202,12 +203,12 @@ func TestEncryptedProcessFromClear(t *testing.T) {
 	for _, flags := range [][]string{{"--cluster-key=file:a", "--accept-clear"}, {"--cluster-key=file:b"}} {
 		p.kill()
 		p.start(append(flags, "--key-dir", keys)...)
-		s.whole()
+		s.awaitAllRows()
 		s.seal()
 		s.eventually("SELECT count(*) FROM system.keys WHERE NOT is_current", 0)
 		s.until("no file of the server and no segment is in clear", func() (bool, any) {
-			found := slices.DeleteFunc(inClear(t, s.cfg.DataDir), func(name string) bool {
-				return goesLater.MatchString(name)
+			found := slices.DeleteFunc(plaintextFiles(t, s.cfg.DataDir), func(name string) bool {
+				return replacedLater.MatchString(name)
 			})
 			return len(found) == 0, found
 		})

@@ -21,16 +21,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// marker is in every row of the tables that are encrypted.
+// marker is written to every row of the encrypted tables, so finding it in a file proves a
+// plaintext leak.
 const marker = "NOT-IN-CLEAR"
 
 // withoutRows matches the files without an encryption header: identifiers, markers, credentials,
 // and the Raft log, whose entries are encrypted individually.
 var withoutRows = regexp.MustCompile(`^(LOCK|ENCRYPTED|cluster-secret|[^/]*\.pem|server/(CLUSTER|CLUSTER\.sum|FOLDER)|controller/raft/([^/]+|log/.*|snapshots/.*/meta\.(json|sum)))$`)
 
-// inClear returns the files below dir that contain the marker or are unencrypted. Compression could
+// plaintextFiles returns the files below dir that contain the marker or are unencrypted. Compression could
 // hide the marker.
-func inClear(t *testing.T, dir string) (found []string) {
+func plaintextFiles(t *testing.T, dir string) (found []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error {
 		if raw, err := os.ReadFile(path); err == nil && len(raw) > 0 { // otherwise a directory, or deleted concurrently
@@ -79,11 +80,11 @@ func (s *secrets) add() {
 		records = append(records, &kgo.Record{Value: fmt.Appendf(nil, `{"n":%d,"note":"%s"}`, s.streamed, marker)})
 	}
 	s.produce(records...)
-	s.whole()
+	s.awaitAllRows()
 }
 
-// whole waits until all rows are there.
-func (s *secrets) whole() {
+// awaitAllRows waits until all written and streamed rows are queryable.
+func (s *secrets) awaitAllRows() {
 	s.t.Helper()
 	for table, n := range map[string]int64{"notes": s.written, "events": s.streamed} {
 		s.eventually(fmt.Sprintf("SELECT sum(n)::bigint FROM %s WHERE note LIKE '%s%%'", table, marker), n*(n+1)/2)
@@ -99,7 +100,7 @@ func (s *secrets) seal() {
 
 func (s *secrets) nothingInClear(when string) {
 	s.t.Helper()
-	if found := inClear(s.t, s.cfg.DataDir); found != nil {
+	if found := plaintextFiles(s.t, s.cfg.DataDir); found != nil {
 		s.t.Errorf("in clear %s: %v", when, found)
 	}
 }
@@ -123,7 +124,7 @@ func (s *secrets) locked(key, state string) {
 	if _, body := s.try("GET", "/v1/keys", nil); !strings.Contains(string(body), `"`+state+`"`) {
 		s.t.Errorf("keys: %s", body)
 	}
-	s.eventually("SELECT count(*) FROM sales", 0) // it has another key
+	s.eventually("SELECT count(*) FROM sales", 0) // sales uses another key and stays readable
 }
 
 func TestEncryption(t *testing.T) {
@@ -165,7 +166,7 @@ SELECT o FROM pg_class, unnest(reloptions) o WHERE relname = 'notes' AND o LIKE 
 	s.restart()
 	s.locked("aws-kms:first", "DISABLED")
 	fake.Set("first", keyfake.Enabled)
-	s.whole()
+	s.awaitAllRows()
 
 	s.conn = s.connect()
 	s.exec(`ALTER TABLE events SET (encryption_key = 'vault:transit/second')`)
@@ -173,13 +174,13 @@ SELECT o FROM pg_class, unnest(reloptions) o WHERE relname = 'notes' AND o LIKE 
 	for _, table := range []string{"notes", "events"} {
 		s.do("PUT", "/v1/tables/"+table+"/key", []byte(`{"key":"vault:transit/second"}`), nil)
 	}
-	s.eventually("SELECT count(*) FROM system.keys WHERE key = 'vault:transit/second'", 2) // the broker knows of it
+	s.eventually("SELECT count(*) FROM system.keys WHERE key = 'vault:transit/second'", 2) // wait until the broker sees the new key
 	s.eventually(`SELECT count(*) FROM system.segments WHERE state IN ('ENDED', 'COMMITTED') OR state = 'CONSUMING'
 		AND created_at < (SELECT max(changed_at) FROM system.table_versions v WHERE segments.table_name LIKE v.table_name || '%')`, 0)
 	s.eventually("SELECT count(*) FROM system.keys WHERE key = 'aws-kms:first' AND segments > 0", 0)
 	fake.Set("first", keyfake.Deleted)
 	s.restart()
-	s.whole()
+	s.awaitAllRows()
 	s.Close()
 	s.nothingInClear("after all")
 
@@ -249,13 +250,14 @@ RESET SESSION AUTHORIZATION
 	c.eventually("SELECT count(*) FROM system.keys WHERE is_current AND key NOT IN ('aws-kms:cluster', 'aws-kms:chosen')", 0)
 }
 
-// Without a key the same search finds rows, and no table gets one.
+// TestNoEncryption is the control for the encryption tests. Without a cluster key, the search for
+// plaintext finds rows, and a table cannot be given a key.
 func TestNoEncryption(t *testing.T) {
 	t.Parallel()
 	c := &s3Cluster{batchCluster: newBatchCluster(t)}
 	c.conn = c.connect()
 	c.exec(`INSERT INTO sales (city, ts) VALUES ('` + marker + `', '2024-01-01')`)
-	if found := inClear(t, c.cfg.DataDir); len(found) == 0 {
+	if found := plaintextFiles(t, c.cfg.DataDir); len(found) == 0 {
 		t.Error("the row is found in no file")
 	}
 	if _, err := c.conn.Exec(t.Context(), `CREATE TABLE t (n int) WITH (encryption_key = 'file:k')`); err == nil || !strings.Contains(err.Error(), "--cluster-key") {

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// programText matches Go internals that must not appear in error messages.
-var programText = regexp.MustCompile(`runtime error|goroutine \d|\.go:\d|strconv\.|json: |unmarshal|reflect\.|interface ?\{|nil pointer|panic|%!|` +
+// goInternals matches Go internals that must not appear in error messages.
+var goInternals = regexp.MustCompile(`runtime error|goroutine \d|\.go:\d|strconv\.|json: |unmarshal|reflect\.|interface ?\{|nil pointer|panic|%!|` +
 	`rpc error|Go (struct|value)|\*?\b(http|url|pb|schema|sqlerr|plan|fmt|errors|controller)\.[A-Z]\w+`)
 
 var bodies = []string{
@@ -48,7 +48,7 @@ func TestAnswersToNonsense(t *testing.T) {
 			r.Body, r.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
 		})
 		failed := status != 200 || strings.Contains(answer, `"exceptions":[{`)
-		if found := programText.FindString(answer); status >= 500 && status != 503 || failed && found != "" {
+		if found := goInternals.FindString(answer); status >= 500 && status != 503 || failed && found != "" {
 			t.Errorf("%s %.80s: %d shows %q in %.300s", route, body, status, found, answer)
 		}
 	}
@@ -94,7 +94,7 @@ func TestHostileStarts(t *testing.T) {
 	for _, flag := range []string{"pg-addr", "controller-addr", "broker-addr", "server-http-addr", "controller-grpc-addr", "server-addr", "raft-addr"} {
 		for _, s := range starts {
 			answer := speak(t, n.Addr(flag), s)
-			tells := flag != "raft-addr" && programText.MatchString(answer) // raft answers with random bytes, which may look like anything
+			tells := flag != "raft-addr" && goInternals.MatchString(answer) // raft answers with random bytes, which may look like anything
 			if tells || strings.Contains(answer, testSecret) {
 				t.Errorf("%s answers %.80q with %.300q", flag, s, answer)
 			}

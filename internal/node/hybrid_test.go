@@ -20,7 +20,7 @@ const salesStream = `{"tableName":"sales","tableType":"REALTIME","segmentsConfig
   "stream.kafka.decoder.class.name":"json","stream.kafka.consumer.prop.auto.offset.reset":"smallest"}},
  "task":{"taskTypeConfigsMap":{"RealtimeToOfflineSegmentsTask":{"bucketTimePeriod":"1d","bufferTimePeriod":"1d","maxNumRecordsPerSegment":"60"}}}}`
 
-// produceDays sends 100 rows for each of some days, as batchCluster.segment has them.
+// produceDays sends 100 records for each given day, shaped like the rows of batchCluster.segment.
 func produceDays(t *testing.T, broker string, days ...int) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic("sales"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -132,7 +132,8 @@ func TestHybridTable(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Both halves and the boundary are in a manifest, before rows were moved and after.
+	// The clone (taken after rows were moved) and the backup (taken before) must each include both
+	// halves of the hybrid table and its time boundary.
 	c.do("POST", "/v1/tables/sales/clone", []byte(`{"name":"twin"}`), nil)
 	c.do("DELETE", "/tables/sales", nil, nil)
 	c.do("POST", "/v1/backups/before/restore", nil, nil)

@@ -44,7 +44,7 @@ ldap: {url: %q, ca: %q, userBase: dc=x, roles: {"cn=sales,dc=x": [shop]}, attrib
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	v.nodes = rolesApart(t, func(c *Config) { c.ClusterCerts, c.IdentityFile = v.roles(), file })
+	v.nodes = startSeparateRoles(t, func(c *Config) { c.ClusterCerts, c.IdentityFile = v.roles(), file })
 	return v
 }
 
@@ -59,7 +59,7 @@ func (v *authCluster) await(t *testing.T, c *http.Client, login, route, body, wa
 	t.Helper()
 	method, path, _ := strings.Cut(route, " ")
 	awaitText(t, want, func() string {
-		answer = httpSay(t, c, method, v.nodes["controller"].URL("controller-addr")+path, login, body)
+		answer = httpResponse(t, c, method, v.nodes["controller"].URL("controller-addr")+path, login, body)
 		return answer
 	})
 	return answer
@@ -68,10 +68,10 @@ func (v *authCluster) await(t *testing.T, c *http.Client, login, route, body, wa
 // call is await without a certificate.
 func (v *authCluster) call(t *testing.T, login, route, body, want string) string {
 	t.Helper()
-	return v.await(t, tlsWeb(v.client("")), login, route, body, want)
+	return v.await(t, tlsClient(v.client("")), login, route, body, want)
 }
 
-// pgURL is the address of the broker; cert is the folder of a certificate, or "".
+// pgURL returns the broker's connection URL. cert is the directory of a client certificate, or "".
 func (v *authCluster) pgURL(user, password, cert string) string {
 	u := "postgres://" + url.UserPassword(user, password).String() + "@" + v.nodes["broker"].Addr("pg-addr") + "/alluvium?sslmode=verify-full&sslrootcert=" + v.ca()
 	if cert != "" {
@@ -102,7 +102,7 @@ func (v *authCluster) token(t *testing.T, login, request string) (made struct{ T
 	return made
 }
 
-// endsWith waits until the broker ends a session that does nothing.
+// endsWith waits until the broker terminates an idle session, and checks the error against want.
 func endsWith(t *testing.T, conn *pgx.Conn, want string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
@@ -138,7 +138,7 @@ func (v *authCluster) checkOIDC(t *testing.T) {
 	// The name admin at the identity provider grants no privileges.
 	v.call(t, "Bearer "+token, "PUT /users/admin", `{"password":"that of a thief"}`, "403")
 
-	browser := tlsWeb(v.client(""))
+	browser := tlsClient(v.client(""))
 	browser.Jar, _ = cookiejar.New(nil)
 	v.call(t, "", "GET /v1/login", "", `{"oidc":true}`)
 	v.await(t, browser, "", "GET /v1/session", "", "401")
@@ -160,10 +160,10 @@ func (v *authCluster) checkLDAP(t *testing.T) {
 func (v *authCluster) checkCertificates(t *testing.T) {
 	v.call(t, asAdmin, "POST /users", `{"username":"robot","password":"never typed","role":"USER"}`, "200")
 	good, expired := v.user("robot", time.Hour), v.user("robot", -time.Minute)
-	v.await(t, tlsWeb(v.client(good)), "", "POST /sql", whoAmIJSON, "I am robot.")
-	v.await(t, tlsWeb(v.client(expired)), "", "GET /v1/session", "", "alluvium certs user")
-	v.await(t, tlsWeb(v.client(newPKI(t).user("robot", time.Hour))), "", "GET /v1/session", "", "401")
-	v.await(t, tlsWeb(v.client(v.roles())), "", "GET /v1/session", "", "401")
+	v.await(t, tlsClient(v.client(good)), "", "POST /sql", whoAmIJSON, "I am robot.")
+	v.await(t, tlsClient(v.client(expired)), "", "GET /v1/session", "", "alluvium certs user")
+	v.await(t, tlsClient(v.client(newPKI(t).user("robot", time.Hour))), "", "GET /v1/session", "", "401")
+	v.await(t, tlsClient(v.client(v.roles())), "", "GET /v1/session", "", "401")
 	v.wire(t, v.pgURL("robot", "", good), whoAmI, "I am robot.")
 	v.wire(t, v.pgURL("robot", "", expired), whoAmI, "alluvium certs user")
 	v.wire(t, v.pgURL("admin", "", good), whoAmI, "28P01")
@@ -175,7 +175,7 @@ func (v *authCluster) checkCertificates(t *testing.T) {
 		ended <- fmt.Sprint(err)
 	}()
 	go func() {
-		ended <- httpSay(t, tlsWeb(v.client(good)), "POST", v.nodes["controller"].URL("controller-addr")+"/sql", "", `{"sql":"SELECT pg_sleep(600)","queryOptions":"timeoutMs=600000"}`)
+		ended <- httpResponse(t, tlsClient(v.client(good)), "POST", v.nodes["controller"].URL("controller-addr")+"/sql", "", `{"sql":"SELECT pg_sleep(600)","queryOptions":"timeoutMs=600000"}`)
 	}()
 	v.wire(t, v.pgURL("admin", testPassword, ""), "SELECT count(*) || ' sleep' FROM pg_stat_activity WHERE usename = 'robot' AND query LIKE '%sleep%'", "2 sleep")
 	v.call(t, asAdmin, "DELETE /users/robot", "", "200")
@@ -185,7 +185,7 @@ func (v *authCluster) checkCertificates(t *testing.T) {
 			t.Errorf("a statement ended with %s", got)
 		}
 	}
-	v.await(t, tlsWeb(v.client(good)), "", "GET /v1/session", "", "401")
+	v.await(t, tlsClient(v.client(good)), "", "GET /v1/session", "", "401")
 }
 
 func (v *authCluster) checkEmergency(t *testing.T) {
@@ -219,7 +219,8 @@ func (v *authCluster) checkTokens(t *testing.T) {
 	v.call(t, "", "POST /v1/shared/"+own+"/panels/0", `{}`, "403")
 }
 
-// checkRows follows roles, attributes and filters from each way of logging in to the rows that are seen.
+// checkRows checks, for each authentication method, that the login's roles, attributes and filters
+// determine the visible rows.
 func (v *authCluster) checkRows(t *testing.T) {
 	admin := dial(t, v.pgURL("admin", testPassword, ""))
 	run := func(statements ...string) {

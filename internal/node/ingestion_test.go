@@ -100,13 +100,13 @@ func TestAvroOfTwoTopics(t *testing.T) {
 	c.eventually("SELECT sum(n)::bigint FROM orders", 4321)
 	c.eventually("SELECT count(*) FROM system.ingestion_errors", 1)
 
-	// Segments keep the rules that they began with.
+	// A changed transform applies only to segments that are created after the change.
 	c.do("PUT", "/tables/orders", []byte(config("cents")), nil)
 	c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", 2)
 	produce(order("us", 1, 50000))
 	c.eventually("SELECT sum(n)::bigint FROM orders", 54321)
 	c.Close()
-	for _, folder := range []string{"deep-store", "server"} { // all is read from the stream again
+	for _, folder := range []string{"deep-store", "server"} { // force re-ingestion from the stream
 		if err := filepath.WalkDir(filepath.Join(c.cfg.DataDir, folder), func(path string, _ os.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(path, ".seg") {
 				err = os.Remove(path)
@@ -136,7 +136,7 @@ func TestAggregatedTable(t *testing.T) {
 		c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", i+1)
 	}
 	c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"moves"}`)
-	c.eventually("SELECT count(*) FROM moves", 4) // the last segment stays as it is
+	c.eventually("SELECT count(*) FROM moves", 4) // the newest segment is not merged
 	c.eventually("SELECT (100 * sum(n) + max(most))::bigint FROM moves WHERE NOT far", 908)
 	c.audited("moves")
 
@@ -190,7 +190,7 @@ func TestAggregatesOfFewSegments(t *testing.T) {
 	for _, table := range []string{"sums", "tills"} { // do not wait for the task scheduler
 		c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"`+table+`"}`)
 	}
-	answers(6) // the last segment stays as it is
+	answers(6) // the newest segment is not merged
 	c.audited("tills")
 }
 

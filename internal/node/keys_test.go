@@ -16,7 +16,7 @@ func TestPrimaryKey(t *testing.T) {
 	f := func(sql, wantState string, args ...any) {
 		t.Helper()
 		if _, err := conn.Exec(ctx, sql, args...); sqlState(err) != wantState {
-			t.Errorf("%s: %v, want the state %q", sql, err, wantState)
+			t.Errorf("%s: %v, want SQLSTATE %q", sql, err, wantState)
 		}
 	}
 	all := func(want string) {

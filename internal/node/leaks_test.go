@@ -69,10 +69,10 @@ func TestPoliciesBehindViewsOfPinot(t *testing.T) {
 	}
 	run(t, admin, "ALTER TABLE pay ENABLE ROW LEVEL SECURITY")
 	if got := answer(ann, "SELECT * FROM copied"); got != "ERROR 42501" {
-		t.Errorf("a mask stands for hidden rows: %s", got)
+		t.Errorf("a mask was accepted in place of row-level security: %s", got)
 	}
 	if got := askFiltered(t, n, "copied", "true", "SELECT * FROM copied"); !strings.Contains(got, "permission denied") {
-		t.Errorf("a filter of her own stands for hidden rows: %s", got)
+		t.Errorf("a user-written token filter bypassed row-level security: %s", got)
 	}
 }
 

@@ -115,7 +115,7 @@ func uploadCSV(t testing.TB, controller, table, csv string) {
 // day returns the start of a day of January 2024 in µs.
 func day(d int) int64 { return time.Date(2024, 1, d, 0, 0, 0, 0, time.UTC).UnixMicro() }
 
-// segment builds a segment whose rows all have the same number, at one day.
+// segment builds a segment whose rows all have the given number and the timestamp at.
 func (c *batchCluster) segment(name string, rows int, number, at int64) []byte {
 	c.t.Helper()
 	b := &column.Batch{N: rows}
@@ -260,7 +260,7 @@ func TestLoadsAreAtomicForQueries(t *testing.T) {
 	}
 }
 
-// A range of time is replaced, and queries of a range read only what it holds.
+// A load can replace a time range, and queries prune the segments outside their time range.
 func TestReplaceRangeAndPruning(t *testing.T) {
 	t.Parallel()
 	c := newBatchCluster(t)
@@ -302,7 +302,7 @@ func TestLoadsSurviveRestarts(t *testing.T) {
 	c.restart()
 	c.eventually("SELECT count(*) FROM sales", 100)
 	if again := c.begin(`{"key":"second","mode":"append"}`); again != open {
-		t.Errorf("the load taken up is %d, not %d", again, open)
+		t.Errorf("resumed load %d, want %d", again, open)
 	}
 	c.stage(open, "c", 100, 1, day(3))
 	c.commit(open, 2)

@@ -56,7 +56,7 @@ func checkSQL(t *testing.T, n *Node) {
 		t.Errorf("%d prices out of range", got)
 	}
 	if got := one[int64](t, conn, `SELECT count(*) FROM web_transactions WHERE "userID" = $1`, "no such user"); got != 0 {
-		t.Errorf("%d rows of nobody", got)
+		t.Errorf("got %d rows for a nonexistent user", got)
 	}
 	if got := one[int64](t, conn, `SELECT count(DISTINCT campaign) FROM web_transactions`); got != 3 {
 		t.Errorf("%d campaigns", got)
@@ -65,7 +65,7 @@ func checkSQL(t *testing.T, n *Node) {
 		t.Errorf("pg_class has %q", got)
 	}
 	if got := one[int64](t, conn, "SELECT count(*) FROM system.instances WHERE processor = $1 AND kernels = $2", simd.Processor(), simd.Summary()); got != 4 {
-		t.Errorf("%d of 4 roles tell their processor and kernels", got)
+		t.Errorf("%d of 4 roles report their processor and kernels", got)
 	}
 	_, err := conn.Exec(context.Background(), "SELECT depatment FROM web_transactions")
 	if err == nil || !strings.Contains(err.Error(), "42703") {
@@ -134,7 +134,7 @@ func TestDataDirIsLocked(t *testing.T) {
 	cfg := ephemeralConfig(t.TempDir())
 	start(t, cfg)
 	if _, err := StartStandalone(context.Background(), cfg); err == nil || !strings.Contains(err.Error(), "in use") {
-		t.Errorf("a second process on the same data folder: %v", err)
+		t.Errorf("a second process on the same data directory: %v", err)
 	}
 }
 

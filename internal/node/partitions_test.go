@@ -35,7 +35,7 @@ func checkPruned(t *testing.T, c *batchCluster) {
 	}
 	uploadCSV(t, c.Addr("controller-addr"), "visits_OFFLINE", csv.String())
 	c.eventually("SELECT count(*) FROM visits", 400)
-	for i := 200; i < 210; i++ { // within the least and the largest value of all segments
+	for i := 200; i < 210; i++ { // keys that min/max statistics cannot prune
 		var res struct {
 			Pruned int64 `json:"numSegmentsPrunedByBroker"`
 			Table  struct {

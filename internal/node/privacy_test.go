@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Rows of a temporal table find each other by the key as it is stored.
+// If a privacy rule transforms the key of a temporal table, rows are matched by the transformed
+// key.
 func TestTreatedKey(t *testing.T) {
 	c := &s3Cluster{batchCluster: sharedCluster(t)}
 	c.conn = c.connect()

@@ -84,7 +84,7 @@ func TestRightsChange(t *testing.T) {
 		"CREATE TABLE child (id int REFERENCES parent ON UPDATE CASCADE CHECK (id > 0), word text)", "INSERT INTO child VALUES (1, 'secret')")
 	_, err = ann.Exec(context.Background(), "UPDATE parent SET id = -1")
 	if refused := (*pgconn.PgError)(nil); !errors.As(err, &refused) || refused.Code != "23514" || refused.Detail != "" {
-		t.Errorf("a row that a foreign key makes break a constraint: %#v", err)
+		t.Errorf("constraint violation caused by a referential action: %#v", err)
 	}
 	if plan := answer(ann, "EXPLAIN SELECT word FROM t"); !strings.Contains(plan, "'secret'") || strings.Contains(plan, "rows=") || strings.Contains(plan, "egment") {
 		t.Errorf("the plan has a secret or figures:\n%s", plan)
@@ -183,7 +183,7 @@ func TestRolesOverHTTP(t *testing.T) {
 	f("old", "GET /tables/"+store+"/size", "", 403, "")
 	f("ops", "GET /tables/"+store+"/size", "", 200, "")
 
-	// A copy of a table has none of its policies, and shows nothing until it has its own.
+	// A copy of a table does not inherit its policies, and returns no rows until it gets its own.
 	f("old", "GET /v1/policies", "", 200, `"column":"y","mask":"NULL"`)
 	f("admin", "POST /v1/tables/a/clone", `{"name": "copy"}`, 200, "")
 	if got := answer(login(t, n, "old"), "SELECT count(*) FROM copy"); got != "0" {

@@ -59,7 +59,7 @@ func TestQuotasChargeWhatEndsEarly(t *testing.T) {
 		chargedEarly(t, n, n)
 	})
 	t.Run("apart", func(t *testing.T) {
-		nodes := rolesApart(t, func(*Config) {})
+		nodes := startSeparateRoles(t, func(*Config) {})
 		chargedEarly(t, nodes["controller"], nodes["broker"])
 	})
 }
@@ -76,7 +76,7 @@ func chargedEarly(t *testing.T, controller, broker *Node) {
 	} {
 		quota := fmt.Sprintf("user=admin; cpu=1ns/%dd", 365+i) // changing a quota resets its usage
 		awaitText(t, "200", func() string {
-			return httpSay(t, tlsWeb(nil), "POST", controller.URL("controller-addr")+"/cluster/configs", "Bearer "+testSecret, fmt.Sprintf(`{"alluvium.quota.q": %q}`, quota))
+			return httpResponse(t, tlsClient(nil), "POST", controller.URL("controller-addr")+"/cluster/configs", "Bearer "+testSecret, fmt.Sprintf(`{"alluvium.quota.q": %q}`, quota))
 		})
 		awaitAnswer(t, conn, "SELECT value FROM system.cluster_settings WHERE name = 'alluvium.quota.q'", quota)
 		testutil.Eventually(t, func() error { // a timeout may come before any work

@@ -81,7 +81,7 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 		}
 	}
 	n.Close()
-	if found := inClear(t, deep); len(found) > 0 {
+	if found := plaintextFiles(t, deep); len(found) > 0 {
 		t.Errorf("not encrypted: %v", found)
 	}
 

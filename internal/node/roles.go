@@ -139,8 +139,8 @@ func (n *Node) controllerDeepStore(ctx context.Context) (objstore.Store, error) 
 	return deep, nil
 }
 
-// parsePeers reads id=raft address=grpc address entries: the Raft addresses by id,
-// and the gRPC addresses.
+// parsePeers parses entries of the form id=raftAddress=grpcAddress. It returns the Raft addresses
+// by ID, and the gRPC addresses.
 func parsePeers(list []string) (peers map[string]string, grpc []string, err error) {
 	peers = map[string]string{}
 	for _, p := range list {

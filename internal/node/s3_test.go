@@ -103,7 +103,8 @@ func prefixAsSource(t *testing.T) {
 	c.eventually(fmt.Sprintf("SELECT count(*) FROM system.consumers WHERE state = 'RETRYING' AND error LIKE '%%%s%%'", why), 1)
 	c.is(sum, 80)
 
-	// A file that is deleted before it could be read leaves a gap, and holds no other back.
+	// A file that is deleted before it is read is recorded as a gap, and does not block later
+	// files.
 	c.s3.Delete("in", "p/d.json")
 	c.s3.Put("in", "p/e.json", `{"id":6,"n":6000}`)
 	c.s3.Intercept(nil)
@@ -116,7 +117,7 @@ func prefixAsSource(t *testing.T) {
 	c.awaitHealth("")
 }
 
-// The options of an address hold for all requests of a COPY, those for Parquet too.
+// The options in an S3 URI apply to every request of a COPY, including Parquet reads.
 func copyAsPayer(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {

@@ -114,7 +114,7 @@ func (s *snapshots) transactions() {
 	f := func(sql, state string) {
 		t.Helper()
 		if _, err := s.conn.Exec(ctx, sql); sqlState(err) != state {
-			t.Errorf("%s: %v, want the state %q", sql, err, state)
+			t.Errorf("%s: %v, want SQLSTATE %q", sql, err, state)
 		}
 	}
 	count := func(want int64) {
@@ -135,7 +135,7 @@ func (s *snapshots) transactions() {
 			count(before + 2)
 		} else {
 			count(before + 2)
-			f("DELETE FROM notes WHERE id = 1", "") // it is there for the transaction
+			f("DELETE FROM notes WHERE id = 1", "") // the transaction still sees the row
 			f("COMMIT", "40001")
 			f("BEGIN", "")
 		}
@@ -155,7 +155,7 @@ func (s *snapshots) transactions() {
 	f("SELECT * FROM pg_class AS OF SNAPSHOT '"+token+"'", "42809")
 }
 
-// cursor takes some rows of a cursor, and the others from another session.
+// cursor fetches the first rows of a cursor in one session and the rest in another.
 func (s *snapshots) cursor() {
 	t := s.t
 	s.exec("BEGIN; DECLARE c CURSOR FOR SELECT id FROM notes ORDER BY id")

@@ -64,7 +64,7 @@ func (c *batchCluster) orphans() {
 	}
 	c.task("/v1/tasks", fmt.Sprintf(task, false))
 	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
-		c.t.Errorf("a forgotten file stays: %v", err)
+		c.t.Errorf("the orphaned file was not deleted: %v", err)
 	}
 	c.eventually("SELECT count(*) FROM sales", 12)
 }
@@ -89,7 +89,7 @@ func TestTasksUnderQueries(t *testing.T) {
 	}
 	c.eventually("SELECT count(DISTINCT _segment) FROM sales", 2) // A task does not wait for brokers.
 	if status, body := c.try("POST", "/v1/tables/sales/loads", []byte(`{"key":"all","mode":"append"}`)); status != 200 || !strings.Contains(string(body), `"COMMITTED"`) {
-		t.Errorf("a load whose segments were merged begins anew: %d %s", status, body)
+		t.Errorf("a load whose segments were merged was restarted: %d %s", status, body)
 	}
 	stop()
 	c.task("/v1/tasks", fmt.Sprintf(strings.ReplaceAll(merge, "1day", "2day"), "rollup", `,"2day.roundBucketTimePeriod":"1d"`))
@@ -107,7 +107,7 @@ func TestTasksUnderQueries(t *testing.T) {
 	c.task("/v1/tasks", fmt.Sprintf(refresh, ""))
 	var again struct{ Pieces []json.RawMessage }
 	if c.do("POST", "/v1/tasks", fmt.Appendf(nil, refresh, `,"dryRun":true`), &again); len(again.Pieces) > 0 {
-		t.Errorf("what was written anew is to be so again: %s", again.Pieces)
+		t.Errorf("rewritten segments are planned for another rewrite: %s", again.Pieces)
 	}
 	c.eventually("SELECT sum(n)::bigint FROM sales", 720)
 	c.orphans()

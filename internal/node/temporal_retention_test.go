@@ -36,7 +36,7 @@ func leaveOut(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 	})
 }
 
-// catchUp notes commits that changed nothing.
+// catchUp repeats the model's current state for each commit that did not change the table.
 func (w *world) catchUp() {
 	for head := int(one[int64](w.t, w.conn, "SELECT max(commit) FROM system.commits")); w.first+len(w.commits)-1 < head; {
 		w.commits = append(w.commits, w.now())
@@ -57,7 +57,7 @@ func (w *world) checkKnown(tagged int) {
 		w.compare(query+" WHERE k = 1", held)
 	}
 	if got, _ := answers(w.conn, "SELECT count(*) FROM HISTORY(world) WHERE sys_from < "+fmt.Sprint(w.horizon)); got != "0\n" {
-		w.t.Errorf("HISTORY reaches back behind the horizon: %s", got)
+		w.t.Errorf("HISTORY returns rows from before the retention horizon: %s", got)
 	}
 }
 

@@ -73,11 +73,11 @@ func (w *world) exec(sql, state string) {
 	w.t.Helper()
 	w.log = append(w.log, sql)
 	if _, err := w.conn.Exec(context.Background(), sql); sqlState(err) != state {
-		w.t.Fatalf("%s\n%v, want the state %q", strings.Join(w.log, ";\n"), err, state)
+		w.t.Fatalf("%s\n%v, want SQLSTATE %q", strings.Join(w.log, ";\n"), err, state)
 	}
 }
 
-// span picks days; the second may be beyond the last.
+// span returns a random non-empty range of days [from, to).
 func (w *world) span() (from, to int) {
 	from = w.rng.IntN(worldDays)
 	return from, from + 1 + w.rng.IntN(worldDays-from)
@@ -148,7 +148,7 @@ func (w *world) step() {
 		}
 		w.exec(fmt.Sprintf("ROLLBACK TABLE world TO VERSION %d", w.first+back), "")
 		next = w.commits[back]
-	case 7: // a transaction sees what it wrote, and nobody else does unless it commits
+	case 7: // writes are visible only to their transaction until it commits
 		w.exec("BEGIN", "")
 		key := w.rng.IntN(worldKeys)
 		w.exec(fmt.Sprintf("PUT INTO world VALUES (%d, 3, '%s', '%s')", key, januaryDay(from), januaryDay(to)), "")
@@ -163,7 +163,8 @@ func (w *world) step() {
 	w.commits = append(w.commits, next)
 }
 
-// compare asks for keys, values and their days, and compares each day.
+// compare runs a query that returns keys, values and valid periods, and compares each key's value
+// on each day with want.
 func (w *world) compare(query string, want [worldKeys][worldDays]int) {
 	w.t.Helper()
 	got, err := answers(w.conn, query)
@@ -189,7 +190,7 @@ func (w *world) compare(query string, want [worldKeys][worldDays]int) {
 	}
 }
 
-// check asks for states of the past, whole and at single days.
+// check compares as-of queries with the model, both over all valid time and on single days.
 func (w *world) check() {
 	w.t.Helper()
 	w.compare("SELECT k, v, vf, vt FROM world", w.now())
@@ -323,7 +324,7 @@ func TestTemporal(t *testing.T) {
 	runText(t, connect(t, n), auditor)
 	w := checkWorld(t, n, 1, 40)
 
-	n = restart(t, n) // nothing is lost, and nothing else
+	n = restart(t, n) // a restart must not change the history
 	w.conn = connect(t, n)
 	testutil.Eventually(t, func() error { // until the server has loaded its segments
 		_, err := answers(w.conn, "SELECT count(*) FROM rates; SELECT count(*) FROM world; SELECT count(*) FROM constituents")

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
-// temporalProgrammes is how many random histories TestTemporalModel writes and asks about.
+// temporalProgrammes is the number of random histories that TestTemporalModel writes and queries.
 var temporalProgrammes = flag.Int("temporal-programmes", 6, "random histories of temporal tables that are compared with the model over SQL")
 
 // TestTemporalModel compares as-of queries with a model after random writes, rollbacks and seals.
@@ -47,7 +47,7 @@ func TestTemporalMerged(t *testing.T) {
 			testutil.Eventually(t, func() error {
 				err := checkAnswer(conn, "SELECT (SELECT count(*) FROM "+h.Name+" FOR SYSTEM_TIME EVENTS) - (SELECT coalesce(sum(rows), 0)"+sealed+")", "0")
 				if err != nil {
-					c.try("POST", "/tables/"+h.Name+"/forceCommit", nil) // a segment ends with what its server has read by then
+					c.try("POST", "/tables/"+h.Name+"/forceCommit", nil) // seals only the rows consumed so far, so repeat it
 				}
 				return err
 			})

@@ -47,7 +47,7 @@ func (p *pki) at(now time.Time) *certs.Authority {
 func (p *pki) roles() string { return filepath.Join(p.dir, "roles") }
 func (p *pki) ca() string    { return filepath.Join(p.dir, certs.CAFile) }
 
-// user returns the folder of a new certificate.
+// user issues a client certificate and returns its directory.
 func (p *pki) user(name string, life time.Duration) string {
 	dir := p.t.TempDir()
 	if _, err := p.at(time.Now()).IssueUser(dir, name, life); err != nil {
@@ -73,13 +73,13 @@ func (p *pki) client(dir string) *tls.Config {
 	return conf
 }
 
-// tlsWeb is a client of HTTP that keeps no connection.
-func tlsWeb(conf *tls.Config) *http.Client {
+// tlsClient returns an HTTPS client that does not reuse connections.
+func tlsClient(conf *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: conf, DisableKeepAlives: true}}
 }
 
-// httpSay returns the status and body of a response. login is the Authorization header.
-func httpSay(t *testing.T, c *http.Client, method, url, login, body string) string {
+// httpResponse returns the status and body of a response. login is the Authorization header.
+func httpResponse(t *testing.T, c *http.Client, method, url, login, body string) string {
 	t.Helper()
 	req, err := http.NewRequest(method, url, strings.NewReader(body))
 	if err != nil {
@@ -97,8 +97,8 @@ func httpSay(t *testing.T, c *http.Client, method, url, login, body string) stri
 	return fmt.Sprint(res.StatusCode, " ", string(text), " ", err)
 }
 
-// rolesApart starts each role as a separate Node, and returns the nodes by role.
-func rolesApart(t *testing.T, change func(*Config)) map[string]*Node {
+// startSeparateRoles starts each role as a separate Node, and returns the nodes by role.
+func startSeparateRoles(t *testing.T, change func(*Config)) map[string]*Node {
 	nodes, deep := map[string]*Node{}, "file://"+t.TempDir()
 	for _, role := range []struct {
 		name  string
@@ -122,9 +122,9 @@ func rolesApart(t *testing.T, change func(*Config)) map[string]*Node {
 	return nodes
 }
 
-// takesClient reports whether a port accepts a TLS client. A certificate is rejected only after the
+// acceptsClient reports whether a port accepts a TLS client. A certificate is rejected only after the
 // handshake, so the client half-closes and checks for an alert.
-func takesClient(t *testing.T, flag, addr string, conf *tls.Config) bool {
+func acceptsClient(t *testing.T, flag, addr string, conf *tls.Config) bool {
 	t.Helper()
 	raw, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -156,7 +156,7 @@ func (r closingReader) Read(p []byte) (int, error) {
 func TestTLSOnEveryListener(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
-	nodes := rolesApart(t, func(c *Config) { c.ClusterCerts = p.roles() })
+	nodes := startSeparateRoles(t, func(c *Config) { c.ClusterCerts = p.roles() })
 	listeners := map[string]string{}
 	for _, n := range nodes {
 		maps.Copy(listeners, n.addrs)
@@ -167,9 +167,10 @@ func TestTLSOnEveryListener(t *testing.T) {
 	t.Run("settings", func(t *testing.T) { scanTLS(t, p, listeners) })
 	t.Run("plain text", func(t *testing.T) { checkNoPlainText(t, listeners) })
 
-	// Statements go from the controller to a broker, to the log and to a server.
+	// These statements cross the internal connections: from the controller to a broker, and from
+	// there to the Raft log and a server.
 	sql := func(text string) string {
-		return httpSay(t, tlsWeb(p.client("")), "POST", nodes["controller"].URL("controller-addr")+"/sql", "Bearer "+testSecret, `{"sql":"`+text+`"}`)
+		return httpResponse(t, tlsClient(p.client("")), "POST", nodes["controller"].URL("controller-addr")+"/sql", "Bearer "+testSecret, `{"sql":"`+text+`"}`)
 	}
 	awaitText(t, `"exceptions":[]`, func() string { return sql("CREATE TABLE IF NOT EXISTS t (a int)") })
 	conn := dial(t, "postgres://"+url.UserPassword("admin", testPassword).String()+"@"+listeners["pg-addr"]+"/alluvium?sslmode=verify-full&sslrootcert="+p.ca())
@@ -181,7 +182,7 @@ func TestTLSOnEveryListener(t *testing.T) {
 		return fmt.Sprint(pgwire.Peers{Secret: testSecret, TLS: nodes["server"].tls.PeerDialConfig()}.Activities(t.Context(), listeners["pg-addr"]))
 	})
 	awaitText(t, `alluvium_certificate_expiry_timestamp_seconds{of="role"}`, func() string {
-		return httpSay(t, tlsWeb(p.client("")), "GET", nodes["minion"].URL("minion-addr")+"/metrics", "", "")
+		return httpResponse(t, tlsClient(p.client("")), "GET", nodes["minion"].URL("minion-addr")+"/metrics", "", "")
 	})
 }
 
@@ -194,7 +195,7 @@ func scanTLS(t *testing.T, p *pki, listeners map[string]string) {
 			t.Helper()
 			conf := p.client(dir)
 			change(conf)
-			if got := takesClient(t, flag, addr, conf); got != want {
+			if got := acceptsClient(t, flag, addr, conf); got != want {
 				t.Errorf("%s takes %s: %v", flag, what, got)
 			}
 		}
@@ -215,7 +216,7 @@ func scanTLS(t *testing.T, p *pki, listeners map[string]string) {
 func checkNoPlainText(t *testing.T, listeners map[string]string) {
 	for _, flag := range append([]string{"minion-addr"}, httpFlags...) {
 		for path, want := range map[string]string{"/metrics": "requires TLS", "/debug/flags": "requires TLS", "/health/liveness": "200"} {
-			if got := httpSay(t, tlsWeb(nil), "GET", "http://"+listeners[flag]+path, "Bearer "+testSecret, ""); !strings.Contains(got, want) {
+			if got := httpResponse(t, tlsClient(nil), "GET", "http://"+listeners[flag]+path, "Bearer "+testSecret, ""); !strings.Contains(got, want) {
 				t.Errorf("%s of %s: %s", path, flag, got)
 			}
 		}
@@ -224,7 +225,8 @@ func checkNoPlainText(t *testing.T, listeners map[string]string) {
 		t.Errorf("the PostgreSQL wire: %v", err)
 	}
 	for _, flag := range []string{"controller-grpc-addr", "server-addr", "raft-addr"} {
-		// As long as the first message of Raft, and the greeting of gRPC: either would be answered.
+		// The probe is a valid gRPC preface and as long as Raft's first message, so either port
+		// would respond if it accepted plaintext.
 		if answer := speak(t, listeners[flag], "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"); answer != "" {
 			t.Errorf("%s answers %q", flag, answer)
 		}

@@ -98,7 +98,7 @@ func TestPartialUpsertIgnoresLateRowOfStatement(t *testing.T) {
 	mustAnswer(t, conn, "SELECT * FROM late_partial ORDER BY id", "1|6|stored\n2|2|first")
 }
 
-// stateOf is a row of a table of states as the test knows it.
+// stateOf is a row in the test's model of the upsert table.
 type stateOf struct{ n, at int64 }
 
 type states map[string]stateOf
@@ -152,7 +152,7 @@ func writeStates(t *testing.T, c *batchCluster, conn *pgx.Conn) states {
 	}
 	script(t, conn, "DROP TABLE parts")
 	if _, err := conn.Exec(t.Context(), "CREATE TABLE parts (k int PRIMARY KEY, gone boolean) WITH (mode = upsert, deleted_by = gone)"); err == nil {
-		t.Error("deleted_by is taken without a stream")
+		t.Error("deleted_by was accepted without a stream")
 	}
 	return all
 }

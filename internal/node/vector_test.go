@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestVectorIndexOfALiveTable adds the index to rows that are sealed already, and deletes the nearest of them.
+// TestVectorIndexOfALiveTable adds a vector index to sealed segments, and then deletes the nearest
+// neighbor.
 func TestVectorIndexOfALiveTable(t *testing.T) {
 	c := sharedCluster(t)
 	var rows strings.Builder
@@ -90,7 +91,7 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 	c.do("POST", "/tables", config(`SELECT "day" * 86400000 AS ts, SUM(delay) AS delays FROM flights GROUP BY "day" * 86400000`), nil)
 	c.eventually("SELECT count(*) FROM daily", 50)
 	c.eventually("SELECT delays FROM daily WHERE ts = '1970-01-02'", 1+51)
-	script(t, conn, "INSERT INTO flights VALUES (1, NULL)") // which is its default, as in all of Pinot's answers
+	script(t, conn, "INSERT INTO flights VALUES (1, NULL)") // Pinot's dialect reads NULL as the default, MinInt32
 	c.eventually("SELECT delays FROM daily WHERE ts = '1970-01-02'", 1+51+math.MinInt32)
 	script(t, conn, "DELETE FROM flights WHERE day > 1")
 	c.eventually("SELECT count(*) FROM daily", 2)

@@ -26,7 +26,7 @@ type facts struct {
 	at  int64
 }
 
-// next makes a row. No two have the same time.
+// next returns a random row with a unique timestamp.
 func (f *facts) next() (key int, x fact) {
 	f.at++
 	return f.rng.IntN(12), fact{n: f.rng.Int64N(20), at: f.rng.Int64N(30)*1000 + f.at, gone: f.rng.IntN(6) == 0}
@@ -231,6 +231,6 @@ func partialWrites(t *testing.T, conn *pgx.Conn, cl *kgo.Client, with string) {
 		}
 	}
 	if _, err := answers(conn, "UPDATE sums SET n = 1"); sqlState(err) != "0A000" {
-		t.Errorf("a column that is a sum is set: %v", err)
+		t.Errorf("UPDATE of a summed column: got %v, want 0A000", err)
 	}
 }

@@ -58,7 +58,7 @@ func TestWrites(t *testing.T) {
 	f := func(sql, wantState string, args ...any) {
 		t.Helper()
 		if _, err := conn.Exec(ctx, sql, args...); sqlState(err) != wantState {
-			t.Errorf("%s: %v, want the state %q", sql, err, wantState)
+			t.Errorf("%s: %v, want SQLSTATE %q", sql, err, wantState)
 		}
 	}
 	count := func(want int64) {
@@ -151,7 +151,7 @@ func checkCopy(t *testing.T, conn *pgx.Conn) {
 		}
 		if e != nil {
 			if left := one[int64](t, conn, "SELECT count(*) FROM notes"); left != 0 {
-				t.Errorf("%s %q: %d rows are left of a refused copy", options, data, left)
+				t.Errorf("%s %q: a rejected COPY left %d rows", options, data, left)
 			}
 		}
 	}

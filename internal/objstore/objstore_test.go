@@ -97,19 +97,19 @@ func testStore(t *testing.T, s Store) {
 		t.Errorf("get of a deleted object: %v", err)
 	}
 	if _, err := s.Head(ctx, "none"); !errors.Is(err, ErrNotFound) {
-		t.Errorf("head of nothing: %v", err)
+		t.Errorf("Head of a missing object: %v", err)
 	}
 	if err := s.Put(ctx, "t/short", bytes.NewReader([]byte("abc")), 5); !errors.Is(err, ErrSize) {
 		t.Errorf("short object: %v", err)
 	}
 	if _, err := s.Get(ctx, "t/short"); !errors.Is(err, ErrNotFound) {
-		t.Errorf("a refused object is there: %v", err)
+		t.Errorf("a rejected object exists: %v", err)
 	}
 	if err := s.GetRange(ctx, "t/a.seg", 8, part); !errors.Is(err, ErrRange) {
 		t.Errorf("range over the end: %v", err)
 	}
 	if err := s.GetRange(ctx, "t/a.seg", 50, part); !errors.Is(err, ErrRange) {
-		t.Errorf("range behind the end: %v", err)
+		t.Errorf("range past the end: %v", err)
 	}
 	testRace(t, s)
 	key, err := s.Key(s.URI("t/a.seg"))
@@ -118,7 +118,7 @@ func testStore(t *testing.T, s Store) {
 		t.Errorf("key %q", key)
 	}
 	if _, err := s.Key("s3://other/x"); err == nil {
-		t.Error("a foreign address was taken")
+		t.Error("a foreign address was accepted")
 	}
 	for _, want := range []string{"segments/t/a-1.seg", "loads/segments/12/a-1.seg", "segments/loads/a-1.seg"} {
 		if key, err := s.Key("file:///old/segments/x/" + want); err != nil || key != want {
@@ -127,7 +127,7 @@ func testStore(t *testing.T, s Store) {
 	}
 	for _, bad := range []string{"", "/x", "a/../b", "a//b", ".", ".tmp/x"} {
 		if err := put(bad, "x"); err == nil {
-			t.Errorf("key %q was taken", bad)
+			t.Errorf("key %q was accepted", bad)
 		}
 	}
 }
@@ -177,7 +177,7 @@ func TestDirStoreRemovesPartialFiles(t *testing.T) {
 		t.Errorf("a failed put left %v, %v", left, err)
 	}
 
-	// What a killed process left is removed when it is old, and never listed.
+	// Temporary files of a killed process are never listed, and are removed once they are old.
 	old, young := filepath.Join(root, tempDir, "1-1"), filepath.Join(root, tempDir, "2-1")
 	for _, file := range []string{old, young} {
 		if err := os.WriteFile(file, []byte("part"), 0o600); err != nil {

@@ -36,7 +36,7 @@ const (
 // target is an object that is being written.
 type target struct {
 	key  string
-	name *string // in the bucket
+	name *string // key with the store's prefix
 	size int64
 	Storage
 	ifNoneMatch *string

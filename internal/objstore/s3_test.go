@@ -43,7 +43,7 @@ func testParts(t *testing.T, s *s3Store, partBytes int64, opts ...PutOption) {
 	}
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, data) {
-		t.Errorf("%d bytes of %d came back, or others: %v", len(got), len(data), err)
+		t.Errorf("content differs: read %d of %d bytes: %v", len(got), len(data), err)
 	}
 }
 
@@ -122,10 +122,10 @@ func TestStorageHeaders(t *testing.T) {
 	testParts(t, s, 1000, Encrypted(SSEKMS, "other"), InClass("ONEZONE_IA"))
 	f(nil, "ONEZONE_IA aws:kms other")
 	if err := put(InClass("GLACIER")); !errors.Is(err, ErrRefused) {
-		t.Errorf("a class that is not read at once: %v", err)
+		t.Errorf("archival storage class: %v", err)
 	}
 	if err := stores(t)["file"].Put(t.Context(), "k", strings.NewReader(""), 0, Encrypted(SSES3, "")); !errors.Is(err, ErrRefused) {
-		t.Errorf("encryption in a folder: %v", err)
+		t.Errorf("encryption in a directory store: %v", err)
 	}
 }
 
@@ -174,6 +174,6 @@ func TestPutEncrypted(t *testing.T) {
 		t.Errorf("an object that was not encrypted: %v", err)
 	}
 	if _, err := s.Head(t.Context(), "b"); err != nil {
-		t.Errorf("it is gone: %v", err)
+		t.Errorf("the object was deleted: %v", err)
 	}
 }

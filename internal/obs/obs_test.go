@@ -80,7 +80,7 @@ func TestNewLoggerRejectsUnknownLevel(t *testing.T) {
 	}
 }
 
-// header marks what passes a wrapper.
+// header returns middleware that sets a header, so that a test can see which middleware ran.
 func header(name string) func(http.Handler) http.Handler {
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

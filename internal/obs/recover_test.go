@@ -25,7 +25,7 @@ func checkPanicReport(t *testing.T, told, log string) {
 	t.Helper()
 	m := faultID.FindStringSubmatch(told)
 	if m == nil || strings.Contains(told, "secret thing") || strings.Contains(told, ".go") {
-		t.Errorf("the client is told %s", told)
+		t.Errorf("the client received %s", told)
 		return
 	}
 	if !strings.Contains(log, m[1]) || !strings.Contains(log, "secret thing") || !strings.Contains(log, "recover_test.go") {

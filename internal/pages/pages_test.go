@@ -36,7 +36,7 @@ func TestRight(t *testing.T) {
 	f("a … b\n", "a 17 c\n", false)
 	f("a …", "b", false)
 	if b := (Block{}); !b.Matches("what it may be") {
-		t.Error("a page without an answer is wrong")
+		t.Error("a block without expected output must match any output")
 	}
 }
 
@@ -53,6 +53,6 @@ func TestRunRetriesUntilMatch(t *testing.T) {
 	}
 	a.RetryFor = 0
 	if _, err := a.Run(t.Context(), &Block{Want: "3", HasWant: true}); err == nil {
-		t.Error("a wrong answer is no error")
+		t.Error("an output mismatch was not reported")
 	}
 }

@@ -18,7 +18,7 @@ type Account struct {
 	peak  atomic.Int64
 	// end cancels the statement when the pool picks it as the victim.
 	end     func(error)
-	done    <-chan struct{} // the statement is over
+	done    <-chan struct{} // closed when the statement ends
 	ended   atomic.Bool
 	closing atomic.Bool
 }

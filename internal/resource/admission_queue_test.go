@@ -43,7 +43,7 @@ func TestRules(t *testing.T) {
 	}
 	for _, bad := range []string{"user=a", "slots=2", "user=a; slots=0", "user=a; slots=x", "user=a; slots=1; queue=-1", "rows=0; slots=1"} {
 		if _, err := ParseRule(LanePrefix+"r", bad); err == nil {
-			t.Errorf("lane %q is taken", bad)
+			t.Errorf("lane %q was accepted", bad)
 		}
 	}
 	rules := ParseRules(map[string]string{BlockPrefix + "big": "text=*from big*", LanePrefix + "a": "user=b*; slots=1", "other": "x", BlockPrefix + "new": "planet=mars"})

@@ -43,7 +43,7 @@ type slotWaiter struct {
 // priority orders waiters.
 type priority struct {
 	backlog bool
-	used    time.Duration // by the query, or for the table
+	used    time.Duration // CPU time of the query, or of the table's ingestion backlog
 }
 
 // before reports whether a outranks b. backlogs selects the preferred class.

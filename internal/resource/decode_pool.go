@@ -25,7 +25,7 @@ type DecodePool struct {
 	size int64
 
 	mu         sync.Mutex
-	used       int64 // by the leases that do not overdraw
+	used       int64 // bytes leased, excluding leases that were allowed to exceed the pool
 	overdrafts int
 	waiters    []*leaseWaiter // oldest first
 	progress   time.Time      // when the oldest request began to wait or its predecessor was granted

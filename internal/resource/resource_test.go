@@ -81,15 +81,15 @@ func TestPoolEndsTheLargest(t *testing.T) {
 		if err := large.Reserve(900); err != nil {
 			t.Fatal(err)
 		}
-		small := p.Open(nil, 0, func(err error) { t.Errorf("the small one is ended: %v", err) })
+		small := p.Open(nil, 0, func(err error) { t.Errorf("the small statement was canceled: %v", err) })
 		if err := small.Reserve(200); err != nil {
-			t.Errorf("the small one fails: %v", err)
+			t.Errorf("the small statement failed: %v", err)
 		}
 		if sqlerr.Code(cause) != sqlerr.OutOfMemory || !strings.Contains(cause.Error(), "900 bytes") {
-			t.Errorf("the large one is told: %v", cause)
+			t.Errorf("cancellation cause of the large statement: %v", cause)
 		}
 		if err := small.Reserve(900); sqlerr.Code(err) != sqlerr.OutOfMemory {
-			t.Errorf("more than there is: %v", err)
+			t.Errorf("reserving more than the pool holds: %v", err)
 		}
 		small.Close()
 		small.Close()
@@ -99,7 +99,8 @@ func TestPoolEndsTheLargest(t *testing.T) {
 	})
 }
 
-// TestPoolDoesNotWaitForEver gives up when the large statement does not end.
+// TestPoolDoesNotWaitForEver checks that a reservation times out if the canceled statement never
+// releases its memory.
 func TestPoolDoesNotWaitForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(1000)
@@ -144,7 +145,7 @@ func TestAdjustGCLimit(t *testing.T) {
 	f := func(beside, want int64) {
 		t.Helper()
 		if adjustGCLimit(beside); debug.SetMemoryLimit(-1) != want {
-			t.Errorf("%d bytes beside the heap: the limit is %d, want %d", beside, debug.SetMemoryLimit(-1), want)
+			t.Errorf("%d off-heap bytes: the limit is %d, want %d", beside, debug.SetMemoryLimit(-1), want)
 		}
 	}
 	f(offHeapStep-1, before)

@@ -141,8 +141,8 @@ func normalizeShape(s string) string { return strings.TrimRight(normalize(s), ";
 // normalize lowercases s and collapses whitespace.
 func normalize(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), " ") }
 
-// like matches a pattern in which a star stands for any characters; an empty one
-// matches all.
+// like matches a glob pattern in which * stands for any string. An empty pattern matches
+// everything.
 func like(s, pattern string) bool {
 	if pattern == "" {
 		return true

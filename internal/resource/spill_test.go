@@ -97,10 +97,10 @@ func TestUnderPressure(t *testing.T) {
 		t.Fatal(err)
 	}
 	if a.UnderPressure(10) || !a.UnderPressure(11) {
-		t.Error("an account is pressed from half of its limit on")
+		t.Error("want memory pressure only above half of the account's limit")
 	}
 	if (*Account)(nil).UnderPressure(1 << 60) {
-		t.Error("no account, no limit")
+		t.Error("a nil account reports memory pressure")
 	}
 	p := NewPool(100 << 20)
 	big, small := p.Open(nil, 0, nil), p.Open(nil, 0, nil)
@@ -108,9 +108,9 @@ func TestUnderPressure(t *testing.T) {
 		t.Fatal(err)
 	}
 	if big.UnderPressure(0) || !big.UnderPressure(11<<20) || small.UnderPressure(10<<20) {
-		t.Error("a statement is pressed with half of the pool, a small one is not")
+		t.Error("want memory pressure above half of the pool, but not for a small statement")
 	}
 	if !big.UnderPressure(36 << 20) {
-		t.Error("nobody leaves a quarter of the pool free")
+		t.Error("want memory pressure when less than a quarter of the pool would be free")
 	}
 }

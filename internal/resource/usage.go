@@ -22,8 +22,8 @@ type Usage struct {
 	busy, queue float64
 }
 
-// Read returns the busy share of the cores, from 0 to 1, and how many queries waited
-// for each core, averaged over the last minute; -1 while they are not known.
+// Read returns the CPU utilization, from 0 to 1, and the number of waiting queries per core. Both
+// are averaged over the last minute, and are -1 until they have been measured.
 func (u *Usage) Read() (busy, queue float64) {
 	return u.read(time.Now(), processorTime(), u.Scheduler.waitedFor())
 }

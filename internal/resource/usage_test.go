@@ -29,10 +29,10 @@ func TestUsage(t *testing.T) {
 		t.Errorf("busy cores: %f, queue %f, want 1 and 2", b, q)
 	}
 	if b, _ := pass(10, false); b < 0.5 || b > 0.95 {
-		t.Errorf("after ten calm seconds: %f", b)
+		t.Errorf("after ten idle seconds: %f", b)
 	}
 	if b, q := pass(600, false); b > 0.01 || q > 0.01 {
-		t.Errorf("after ten calm minutes: %f %f", b, q)
+		t.Errorf("after ten idle minutes: %f %f", b, q)
 	}
 }
 

@@ -20,7 +20,8 @@ type reader struct {
 	err  error
 }
 
-// Decode reads what Append wrote, as runs of n rows. They do not share memory with data.
+// Decode parses a block that Append wrote, and returns its columns and row count. The columns do
+// not alias data.
 func Decode(data []byte) (cols []column.Encoded, n int, err error) {
 	r := &reader{data: data}
 	if v := r.bytes(1); r.err != nil || v[0] != version {
@@ -187,7 +188,7 @@ func fixed[T any](r *reader, n, size int, of func([]byte) T) []T {
 	return out
 }
 
-// numbers reads n numbers.
+// numbers reads n integers in frame-of-reference encoding.
 func numbers[T number](r *reader, n int) []T {
 	width := r.count(8)
 	low, used := binary.Varint(r.data)

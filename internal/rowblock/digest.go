@@ -147,7 +147,8 @@ func (d *digester) values(v *column.Vector, n int) {
 	}
 }
 
-// ends adds the lengths of strings or lists, and returns where the first begins and the last ends.
+// ends hashes the lengths of the first n strings or lists, and returns the range of bytes or
+// elements that they cover.
 func (d *digester) ends(v *column.Vector, n int) (from, to int) {
 	if n == 0 {
 		return 0, 0

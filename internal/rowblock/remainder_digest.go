@@ -19,7 +19,7 @@ type RemainderDigest struct {
 	First uint64
 	sum   []byte
 	part  uint64
-	rows  *column.Batch // of the part
+	rows  *column.Batch // buffered rows of the current part
 }
 
 // Add adds rows with sequence numbers seq(i). b must have the columns originally written.

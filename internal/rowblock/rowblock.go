@@ -58,7 +58,8 @@ func Append(dst []byte, b *column.Batch) ([]byte, error) {
 	return AppendRuns(dst, b.N, cols)
 }
 
-// AppendRuns is Append for n rows whose columns may have dictionaries. The block is the same.
+// AppendRuns is like Append for n rows whose columns may be dictionary-encoded. It produces the
+// same bytes as Append.
 func AppendRuns(dst []byte, n int, cols []column.Encoded) ([]byte, error) {
 	e := encoders.Get().(*encoder)
 	defer encoders.Put(e)

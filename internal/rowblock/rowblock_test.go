@@ -64,7 +64,7 @@ func randomBatch(r *rand.Rand, n int) *column.Batch {
 	return b
 }
 
-// text writes row i of a run.
+// text formats row i of a column.
 func text(e *column.Encoded, i int) string {
 	if e.IDs != nil {
 		if e.Nulls.Get(i) {
@@ -112,7 +112,7 @@ func TestRoundTrip(t *testing.T) {
 			}
 		}
 		if last := len(cols) - 1; n > minDictionaryRows && (cols[last].IDs != nil || cols[last-6].IDs == nil) {
-			t.Errorf("%d rows: texts that repeat have positions: %t, those that do not: %t", n, cols[last-6].IDs != nil, cols[last].IDs != nil)
+			t.Errorf("%d rows: dictionary for repeated strings: %t, for distinct strings: %t", n, cols[last-6].IDs != nil, cols[last].IDs != nil)
 		}
 	}
 }

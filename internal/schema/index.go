@@ -15,7 +15,7 @@ type IndexingConfig struct {
 	Bloom        map[string]BloomConfig // by column
 	JSON         map[string]JSONIndexConfig
 	Text         []string                     `json:",omitempty"` // full-text indexes
-	FST          []string                     `json:",omitempty"` // a dictionary for LIKE
+	FST          []string                     `json:",omitempty"` // Pinot's FST indexes, implemented as sorted dictionaries
 	Geo          map[string]GeoIndexConfig    `json:",omitempty"`
 	Vector       map[string]VectorIndexConfig `json:",omitempty"`
 	Timestamps   map[string][]Granularity     `json:",omitempty"` // timestamp indexes, by column

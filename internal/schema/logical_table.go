@@ -46,5 +46,6 @@ func (t *LogicalTable) Rename(now func(name string) string) {
 	}
 }
 
-// BoundaryAlias is the name under which the query of a logical table reads a table for its time boundary.
+// BoundaryAlias is the table alias that a logical table's generated query uses to compute the time
+// boundary.
 const BoundaryAlias = "time boundary"

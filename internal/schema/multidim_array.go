@@ -12,7 +12,8 @@ func NestedOf(t Type) Type {
 	return Type{ID: TypeNested, Length: int32(t.ID) | int32(t.More)<<8}
 }
 
-// Array returns the array type that a column of type t stands for; ok is false for all but TypeNested.
+// Array returns the multidimensional array type that a TypeNested column stores. ok is false for
+// any other type.
 func (t Type) Array() (array Type, ok bool) {
 	if t.ID != TypeNested || t.Length == 0 {
 		return t, false

@@ -10,8 +10,8 @@ type PlacementConfig struct {
 	CompletedTag string `json:",omitempty"`
 	// Tiers override the placement of sealed segments. The first match wins.
 	Tiers []TierConfig `json:",omitempty"`
-	// Groups says how servers are divided among replicas and partitions, by
-	// CONSUMING, COMPLETED, OFFLINE or the name of a tier.
+	// Groups configures replica groups. Its keys are CONSUMING, COMPLETED, OFFLINE or the name of a
+	// tier.
 	Groups map[string]GroupConfig `json:",omitempty"`
 	// Rebalance is "on" or "off" for automatic rebalancing; "" uses the cluster setting.
 	Rebalance string `json:",omitempty"`

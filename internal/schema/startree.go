@@ -53,8 +53,8 @@ func (m *StarTreeMetric) String() string {
 	return m.Function + "(" + strings.Join(append([]string{arg}, m.Params...), ", ") + ")"
 }
 
-// CanSplitStarTree reports whether columns of a type can be dimensions: they
-// have one value that a dictionary can hold.
+// CanSplitStarTree reports whether a column of the type can be a star-tree dimension: it must be
+// single-valued and support dictionary encoding.
 func CanSplitStarTree(t Type) bool {
 	return !t.List && t.Kind() != KindInterval && t.Kind() != KindInvalid && t.ID != TypeJSON && t.ID != TypeJSONB
 }

@@ -14,7 +14,7 @@ const (
 	TaskRefresh           = "RefreshSegmentTask"
 	TaskPurge             = "PurgeTask"
 	TaskRealtimeToOffline = "RealtimeToOfflineSegmentsTask"
-	TaskLoadFiles         = "SegmentGenerationAndPushTask" // the leader loads what TableConfig.Batch names
+	TaskLoadFiles         = "SegmentGenerationAndPushTask" // loads the files in TableConfig.Batch
 	TaskMaterializedView  = "MaterializedViewTask"         // the leader loads the result of a query
 	TaskRetention         = "RetentionTask"
 	TaskOrphans           = "OrphanDeletionTask"

@@ -25,7 +25,7 @@ func TestCanDivide(t *testing.T) {
 		}
 	}
 	f(true, Timestamp, "TIMESTAMP")
-	f(true, Date, "SIMPLE_DATE_FORMAT|dd.MM.yyyy") // a date whatever the records look like
+	f(true, Date, "SIMPLE_DATE_FORMAT|dd.MM.yyyy") // stored as a date, regardless of the input format
 	f(true, Int32, "EPOCH|DAYS|1")
 	f(true, Int64, "1:MILLISECONDS:EPOCH")
 	f(true, Int64, "SIMPLE_DATE_FORMAT|yyyyMMddHH")

@@ -85,7 +85,7 @@ const (
 	TypeXID
 	TypeCID
 	TypeXID8
-	TypePGLSN // a position in a log
+	TypePGLSN // a PostgreSQL log sequence number
 	TypeTID   // block and offset in 48 bits
 	TypeACLItem
 	TypePGNodeTree // an expression of the catalog, as its text
@@ -138,7 +138,8 @@ func NumericOf(precision, scale int) Type {
 // scaleBits masks the two's complement scale in a type modifier.
 const scaleBits = 0x7ff
 
-// Digits returns the precision and scale of a NUMERIC(p,s), 0 and 0 for one without.
+// Digits returns the precision and scale of a NUMERIC(p,s), or 0 and 0 for an unconstrained
+// NUMERIC.
 func (t Type) Digits() (precision, scale int) {
 	if t.Precision != wideModifiers {
 		return int(t.Precision), int(t.Scale)

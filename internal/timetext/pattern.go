@@ -25,8 +25,8 @@ type Pattern struct {
 	size int
 }
 
-// patternOp is one part of a pattern: a letter with the least and most
-// characters that it reads, or literal text (letter 0).
+// patternOp is one element of a pattern: a field letter with its minimum and maximum width, or
+// literal text if letter is 0.
 type patternOp struct {
 	letter   byte
 	count    int // repetitions of the letter
@@ -34,8 +34,8 @@ type patternOp struct {
 	literal  string
 }
 
-// numericWidths are the most digits that a numeric letter reads when no other
-// digits follow it directly.
+// numericWidths holds the maximum number of digits of each numeric field, unless another numeric
+// field follows it directly.
 var numericWidths = map[byte]int{'y': 6, 'Y': 6, 'u': 6, 'x': 6, 'w': 2, 'e': 1, 'M': 2, 'd': 2, 'D': 3,
 	'H': 2, 'k': 2, 'K': 2, 'h': 2, 'm': 2, 's': 2, 'S': 9}
 

@@ -60,8 +60,8 @@ func TestPatternParse(t *testing.T) {
 	f("yyyy-MM-dd HH:mm:ss Z", "", "2024-02-29 01:02:03 +0100", "2024-02-29T00:02:03")
 	f("yyyy-MM-dd HH:mm", "America/New_York", "2024-01-01 00:00", "2024-01-01T05:00:00")
 	f("yyyy-MM-dd HH:mm", "America/New_York", "2024-07-01 00:00", "2024-07-01T04:00:00")
-	f("yyyy-MM-dd HH:mm", "America/New_York", "2024-03-10 02:30", "2024-03-10T07:30:00") // skipped
-	f("yyyy-MM-dd HH:mm", "America/New_York", "2024-11-03 01:30", "2024-11-03T06:30:00") // repeated
+	f("yyyy-MM-dd HH:mm", "America/New_York", "2024-03-10 02:30", "2024-03-10T07:30:00") // skipped when DST starts
+	f("yyyy-MM-dd HH:mm", "America/New_York", "2024-11-03 01:30", "2024-11-03T06:30:00") // occurs twice when DST ends
 	f("yyyy-MM-dd HH:mm", "Europe/Paris", "2024-03-31 02:30", "2024-03-31T01:30:00")
 	f("xxxx-'W'ww-e", "", "2020-W53-5", "2021-01-01T00:00:00")
 	f("xxxx-'W'ww", "", "2021-W01", "2021-01-04T00:00:00")
@@ -182,8 +182,8 @@ func TestCivilAgainstTime(t *testing.T) {
 	}
 }
 
-// FuzzPattern compares the two ways to read a pattern of digits, and looks for
-// panics in all of them.
+// FuzzPattern compares the fixed-width fast path with the general parser, and checks that no
+// pattern panics.
 func FuzzPattern(f *testing.F) {
 	f.Add("yyyy-MM-dd hh:mm:ss", "2026-11-24 12:00:00")
 	f.Add("EEE MMM dd HH:mm:ss z yyyy", "Sat Jul 10 05:34:56 GMT 2021")
@@ -203,7 +203,7 @@ func FuzzPattern(f *testing.F) {
 	})
 }
 
-// FuzzParseTimestamp compares what both accept with package time.
+// FuzzParseTimestamp compares ParseTimestamp with package time on the inputs that both accept.
 func FuzzParseTimestamp(f *testing.F) {
 	f.Add("2024-02-29T12:34:56.123456Z")
 	f.Add("2024-02-29 12:34:56+01:00")

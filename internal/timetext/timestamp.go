@@ -56,8 +56,7 @@ func (c *civil) validDate() bool {
 	return c.month >= 1 && c.month <= 12 && c.day >= 1 && c.day <= daysInMonth(c.year, c.month)
 }
 
-// resolve returns the point in µs since 1970. loc (nil means UTC) applies
-// where the text named no zone.
+// resolve returns the time in Unix µs. loc (nil means UTC) applies if the input had no zone.
 func (c *civil) resolve(loc *time.Location) int64 {
 	s := daysFromCivil(c.year, c.month, c.day)*86400 + int64(c.hour*3600+c.minute*60+c.second)
 	switch {
@@ -81,8 +80,7 @@ func OffsetAtLocal(loc *time.Location, local int64) int64 {
 	return before
 }
 
-// OffsetAt returns the seconds east of UTC of a zone at a point in time, in seconds
-// since 1970.
+// OffsetAt returns a zone's offset, in seconds east of UTC, at a time given in Unix seconds.
 func OffsetAt(loc *time.Location, at int64) int64 {
 	_, off := time.Unix(at, 0).In(loc).Zone()
 	return int64(off)

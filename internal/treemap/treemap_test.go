@@ -14,7 +14,7 @@ type number int
 // Compare implements Key.
 func (n number) Compare(o number) int { return cmp.Compare(n, o) }
 
-// version is a map with what it must hold.
+// version pairs a Map with its expected contents.
 type version struct {
 	m    Map[number, int]
 	want map[number]int
@@ -65,7 +65,7 @@ func (v version) check(t *rapid.T) {
 		i++
 	}
 	if i != len(keys) {
-		t.Fatalf("%d entries were told, want %d", i, len(keys))
+		t.Fatalf("iterated over %d entries, want %d", i, len(keys))
 	}
 	for _, k := range []number{-1, 0, 17, 500, 1500, 4000} {
 		x, ok := v.m.Get(k)
@@ -117,7 +117,8 @@ func checkDiff(t *rapid.T, a, b version) {
 	}
 }
 
-// The difference of two large maps looks at little more than what changed.
+// Diff skips shared subtrees, so its cost depends on the number of changes rather than the map
+// size.
 func TestDiffSkipsSharedNodes(t *testing.T) {
 	var m Map[counted, int]
 	for i := range 100_000 {

@@ -128,7 +128,7 @@ func TestSegmentBuildCleansUpOnError(t *testing.T) {
 	writeFile(t, schemaFile, salesSchema)
 	out, err := segmentCommand(t, "build", "--out", filepath.Join(dir, "out"), "--schema", schemaFile, good, bad)
 	if err == nil || !strings.Contains(err.Error(), bad) {
-		t.Errorf("no word of %s: %v\n%s", bad, err, out)
+		t.Errorf("no mention of %s: %v\n%s", bad, err, out)
 	}
 	if left, _ := os.ReadDir(filepath.Join(dir, "out")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
@@ -185,7 +185,7 @@ func TestSegmentConvert(t *testing.T) {
 		back := filepath.Join(dir, format)
 		mustSegment(t, "build", "--out", back, "--schema", schemaFile, rows)
 		if files := segFiles(t, back); len(files) != 1 || rowSum(t, files[0]) != rowSum(t, seg) {
-			t.Errorf("%s: other rows came back", format)
+			t.Errorf("%s: the returned rows differ", format)
 		}
 	}
 	if out := mustSegment(t, "convert", "--to", "csv", "--out", "-", seg); !strings.HasPrefix(out, "city,price,at\nWien,0,2026-11-01 10:00:00") {

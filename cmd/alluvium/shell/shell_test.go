@@ -82,7 +82,7 @@ func TestCharts(t *testing.T) {
 		t.Errorf("\n%s", b.String())
 	}
 	if parseRows("word", "x").chart(&b, "auto", 40) {
-		t.Error("words were drawn")
+		t.Error("a chart was drawn without a numeric column")
 	}
 }
 
@@ -105,7 +105,7 @@ func TestCopyStatements(t *testing.T) {
 		}
 	}
 	if _, _, ok := parseCopyCommand("t from"); ok {
-		t.Error("a missing file is taken")
+		t.Error("a missing file was accepted")
 	}
 }
 

@@ -171,8 +171,8 @@ func number(n json.Number) string {
 	return d.String()
 }
 
-// AppendString quotes a string as PostgreSQL does: only what must be
-// escaped is.
+// AppendString appends a JSON string. Like PostgreSQL, it escapes only the characters that JSON
+// requires.
 func AppendString(dst []byte, s string) []byte {
 	const hexDigits = "0123456789abcdef"
 	dst = append(dst, '"')

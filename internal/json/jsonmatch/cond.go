@@ -15,7 +15,7 @@ const (
 	OpTest Op = iota // Path leads to a scalar that passes Test
 	OpAnd
 	OpOr
-	OpNot // no form satisfies Args[0]
+	OpNot // no choice of array elements satisfies Args[0]
 )
 
 // Cond is a condition over a JSON document. It is read-only once parsed and

@@ -159,7 +159,7 @@ func TestTooManyForms(t *testing.T) {
 	}
 }
 
-// FuzzParse parses anything; what parses is evaluated.
+// FuzzParse checks that parsing and evaluating arbitrary conditions does not panic.
 func FuzzParse(f *testing.F) {
 	f.Add(`"$.addresses[*].country" = 'us' AND NOT ("$.a[0]" IN (1, 'b') OR REGEXP_LIKE("$.c", 'x'))`, person)
 	f.Add(`"$" IS NULL`, `[1`)

@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
-// ErrTooManyForms is returned when a document has too many distinct flattened forms.
+// ErrTooManyForms is returned when a document has too many distinct flattened forms. A flattened
+// form is the document with one element chosen from each array.
 var ErrTooManyForms = errors.New("cannot evaluate the condition: the document has too many combinations of array elements")
 
 // maxForms bounds the distinct sets of test results per document.
@@ -79,8 +80,8 @@ func (m *Matcher) Match(doc []byte) (bool, error) {
 	return anyForm(m.cond, forms), nil
 }
 
-// anyForm reports whether a form satisfies the condition. forms are the sets of passed tests, a bit
-// each.
+// anyForm reports whether any flattened form of the document satisfies c. Each element of forms is
+// the bit set of the tests that one form passes.
 func anyForm(c *Cond, forms []uint64) bool {
 	return slices.ContainsFunc(forms, func(f uint64) bool { return c.holds(f, forms) })
 }
@@ -136,7 +137,8 @@ func (n *pathNode) forms(value []byte) ([]uint64, error) {
 	return []uint64{passed}, nil
 }
 
-// objectForms combines the forms of the members that paths name.
+// objectForms returns the cross product of the flattened forms of the object members that the
+// condition references.
 func (n *pathNode) objectForms(value []byte) (out []uint64, err error) {
 	out = nothing
 	for _, m := range n.members {

@@ -169,7 +169,7 @@ func PathOfKey(key string) Path {
 		case c == keyMember:
 			p = append(p, Step{})
 		case len(p) == 0 || p[len(p)-1].Array:
-			return p // no key
+			return p // malformed key
 		case c == keyEscape && i+1 < len(key):
 			i++
 			p[len(p)-1].Key += string([]byte{key[i] - keyElement - 1})
@@ -180,8 +180,8 @@ func PathOfKey(key string) Path {
 	return p
 }
 
-// lastArray returns the number of steps up to and including the last one to an
-// element of an array, 0 when there is none.
+// lastArray returns the length of the longest prefix of p that ends in an array step, or 0 if p has
+// no array step.
 func (p Path) lastArray() int {
 	for i := len(p) - 1; i >= 0; i-- {
 		if p[i].Array {

@@ -26,7 +26,7 @@ func Explain(err error) string {
 	return strings.TrimPrefix(err.Error(), "json: ")
 }
 
-// kindText names what a Go type takes in JSON.
+// kindText describes the kind of JSON value that a Go type accepts.
 func kindText(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.Pointer:

@@ -119,8 +119,7 @@ func EachItem(b []byte, f func(value []byte) (more bool)) bool {
 	return true
 }
 
-// Unquote returns the text of a JSON string in quotes; without escapes it
-// shares b.
+// Unquote decodes a quoted JSON string. The result aliases b if the string has no escapes.
 func Unquote(b []byte) []byte {
 	if len(b) < 2 {
 		return b

@@ -44,7 +44,7 @@ func TestScalar(t *testing.T) {
 	f("", "", false)
 }
 
-// FuzzWalk walks anything; nothing may be read beyond the text.
+// FuzzWalk checks that navigating arbitrary input never reads out of bounds.
 func FuzzWalk(f *testing.F) {
 	f.Add([]byte(`{"a":[1,{"b":"\\"}],"c":null}`), "a", 0)
 	f.Add([]byte(`{"a`), "a", -1)

@@ -27,7 +27,7 @@ type Server struct {
 // Interceptor runs before each request and reports whether it handled it.
 type Interceptor func(http.ResponseWriter, *http.Request) bool
 
-// Start starts a server with buckets for the time of a test, with Credentials.
+// Start runs a server with the given buckets until the test ends. It also calls Credentials.
 func Start(t testing.TB, buckets ...string) *Server {
 	t.Helper()
 	s := &Server{t: t, backend: s3mem.New()}

@@ -37,7 +37,7 @@ func (r *tableReader) readProtection(o *object) {
 	n.Privacy = append(n.Privacy, p)
 }
 
-// privacy checks that the columns can be treated as the config says.
+// privacy checks that each rule of privacyConfigs is valid for its column.
 func (v *validator) privacy(cfg *schema.TableConfig) {
 	const path = "ingestionConfig.privacyConfigs"
 	for _, p := range cfg.Ingestion.Privacy {

@@ -146,7 +146,7 @@ var nonColumnKeys = map[string]bool{
 // holdsExpression are the keys whose values are expressions.
 var holdsExpression = map[string]bool{"expression": true, "transformFunction": true, "filterFunction": true}
 
-// aggregations renames the metrics whose aggregation is set for a type of task.
+// aggregations renames the column in task settings of the form <metric>.aggregationType.
 func (r *renamer) aggregations(section any) {
 	const suffix = ".aggregationType"
 	task, _ := section.(map[string]any)

@@ -146,7 +146,7 @@ func (v *validator) starTrees(ix *schema.IndexingConfig) {
 func (v *validator) starTreeDimension(path, name string, ix *schema.IndexingConfig) {
 	i := v.schema.Index(name)
 	if column, _, ok := schema.ParseTruncated(name); ok && i < 0 {
-		v.columns(path, []string{column}) // timestamps checks its type
+		v.columns(path, []string{column}) // validator.timestamps checks the column's type
 		return
 	}
 	switch {

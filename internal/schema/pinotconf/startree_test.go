@@ -26,6 +26,6 @@ func TestStarTreeOfTruncatedTimes(t *testing.T) {
 	}
 	s.Fields[0].Type = schema.Text
 	if err := Validate(cfg, s); err == nil {
-		t.Error("texts are truncated")
+		t.Error("a timestamp index on a text column was accepted")
 	}
 }

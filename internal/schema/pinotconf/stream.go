@@ -93,8 +93,8 @@ func (r *tableReader) readConsumer(o *object) {
 	}
 }
 
-// readStart reads where a new partition begins. Kinesis may also say it with
-// shardIteratorType, which the source reads itself.
+// readStart reads the start position of new partitions. For Kinesis, shardIteratorType can also set
+// it; the stream source interprets that key.
 func (r *tableReader) readStart(o *object) {
 	key := "stream." + r.cfg.Stream.Kind + ".consumer.prop.auto.offset.reset"
 	v, ok := o.str(key)

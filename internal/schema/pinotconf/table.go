@@ -40,7 +40,7 @@ type tableReader struct {
 	cfg  *schema.TableConfig
 	name string
 	typ  schema.TableType
-	// stream is where the stream's keys were found, nil if nowhere.
+	// stream is the JSON object that holds the stream settings, or nil if the config has none.
 	stream *object
 	others []*object // additional streams
 	// refresh is segmentPushType REFRESH, which batchIngestionConfig may overrule.

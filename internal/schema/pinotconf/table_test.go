@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestTableGolden prints what is understood of every table config of testdata.
+// TestTableGolden compares the parsed form of each table config in testdata with its golden file.
 func TestTableGolden(t *testing.T) {
 	files, err := filepath.Glob("testdata/pinot/*.table.json")
 	if err != nil || len(files) == 0 {
@@ -40,7 +40,7 @@ func TestTableGolden(t *testing.T) {
 	}
 }
 
-// tableDoc is a REALTIME table with more keys and more stream keys.
+// tableDoc returns a REALTIME table config with additional top-level keys and stream keys.
 func tableDoc(more, stream string) string {
 	return `{"tableName":"t","tableType":"REALTIME","tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
 "stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"` + stream + `}}` + more + `}`

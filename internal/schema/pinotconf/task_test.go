@@ -42,7 +42,8 @@ func TestTaskConfigs(t *testing.T) {
 	f(`{"PurgeTask":{}}`, "/v1/tables/t/purge", "")
 }
 
-// TestAggregatedMetricsExist: a misspelt metric would be summed.
+// TestAggregatedMetricsExist checks that an aggregation for an unknown metric is rejected. With a
+// typo, the intended metric would silently be summed.
 func TestAggregatedMetricsExist(t *testing.T) {
 	s, _, err := ParsePinotSchema([]byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"city","dataType":"STRING"}],"metricFieldSpecs":[{"name":"price","dataType":"LONG"}]}`))
 	if err != nil {

@@ -26,7 +26,8 @@ type Rights struct {
 	actions, tables Privileges
 	// login holds the rights before SET ROLE. It is nil for administrators and without SET ROLE.
 	login *Rights
-	// author wrote the statements that the login runs, see LimitedTo. It is nil if the login did.
+	// author holds the rights of the user who wrote the statements that the login runs (see
+	// LimitedTo). It is nil if the login runs its own statements.
 	author     *Rights
 	attributes map[string]string
 	filters    map[string]string

@@ -169,7 +169,7 @@ func (m *Model) putACL(o Object, a ACL) *pb.Command {
 	switch unneeded := string(next.Definition) == string(plain.object(o, nil).Definition); {
 	case old == nil && unneeded, old != nil && string(next.Definition) == string(old.Definition):
 		return nil
-	case (unneeded || a.dropped) && a.For != "": // it would keep its role from being dropped
+	case (unneeded || a.dropped) && a.For != "": // leftover default privileges would block DROP ROLE
 		return &pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: old.Id}}}
 	}
 	return &pb.Command{Body: &pb.Command_PutObject{PutObject: &pb.PutObject{Object: next, ExpectedVersion: old.GetVersion()}}}

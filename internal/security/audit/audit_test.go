@@ -28,7 +28,7 @@ func policy(pairs ...string) *Policy {
 
 func TestPolicy(t *testing.T) {
 	if policy() != nil || policy(SettingEvents, "none") != nil || policy().Records(Trail, "a") {
-		t.Error("something is recorded that nobody asked for")
+		t.Error("an event that the policy does not select is recorded")
 	}
 	p := policy(SettingEvents, "changes, query", SettingExcept, "grafana,dash_*", SettingMode, "buffered")
 	if !p.Records(DDL, "grafana") || p.Records(Query, "dash_1") || !p.Records(Query, "ann") || p.Records(Write, "ann") || p.IsSynchronous(Query) || !p.IsSynchronous(Rights) {
@@ -157,7 +157,7 @@ func TestRecorderKeepsEachEntryOnce(t *testing.T) {
 		time.Sleep(2 * Linger)
 		r.Add(Entry{User: "last"})
 		if n := c.count("lingers"); n != 1 {
-			t.Errorf("an entry that nobody waits for is there %d times", n)
+			t.Errorf("an asynchronous entry was recorded %d times", n)
 		}
 		if r.Close(); c.count("last") != 1 {
 			t.Error("the last entry is lost")
@@ -188,7 +188,7 @@ func TestRecorderWithoutControllers(t *testing.T) {
 		time.Sleep(time.Minute)
 		kept := c.count(`"long"`)
 		if c.count(`"done"`) != 1 || c.count("rescuer") != 1 || c.count(`"refused"`) != 0 || kept == many || c.count(fmt.Sprintf(`"count":%d}`, many-kept)) != 1 || r.Err() != nil {
-			t.Errorf("%d of %d are kept, and the trail ends with %s", kept, many, c.text[len(c.text)-300:])
+			t.Errorf("%d of %d entries were recorded, and the audit log ends with %s", kept, many, c.text[len(c.text)-300:])
 		}
 	})
 }
@@ -215,7 +215,7 @@ func TestFloodOfLogins(t *testing.T) {
 			}
 		}
 		if refused != tries || v.Last.Seq != perWindow+maxSums+2 || c.count(`"ann"`) != 1 || len(c.text) > 40<<10 {
-			t.Errorf("%d entries of %d bytes tell of %d refusals", v.Last.Seq, len(c.text), refused)
+			t.Errorf("%d entries of %d bytes record %d rejections", v.Last.Seq, len(c.text), refused)
 		}
 	})
 }

@@ -21,7 +21,7 @@ func TestVerifier(t *testing.T) {
 		t.Errorf("verifier %s", v)
 	}
 	if !CheckPassword(v, "secret") || CheckPassword(v, "Secret") || CheckPassword(v, "") || CheckPassword("x", "secret") {
-		t.Error("passwords are not told apart")
+		t.Error("correct and wrong passwords are not distinguished")
 	}
 	if w, _ := NewVerifier("secret"); w == v {
 		t.Error("two verifiers have the same salt")
@@ -68,17 +68,17 @@ func FuzzParseVerifier(f *testing.F) {
 	})
 }
 
-// An unknown user has a verifier like anybody else, always the same one.
+// An unknown user gets a deterministic mock verifier that looks like a real one.
 func TestMockVerifier(t *testing.T) {
 	v := MockVerifier("cluster", "bob")
 	if _, err := ParseVerifier(v); err != nil {
 		t.Errorf("%s: %v", v, err)
 	}
 	if v != MockVerifier("cluster", "bob") || v == MockVerifier("cluster", "ann") || v == MockVerifier("other", "bob") {
-		t.Error("it does not depend on secret and name alone")
+		t.Error("the mock verifier must be determined by the secret and the user name")
 	}
 	if CheckPassword(v, "") || CheckPassword(v, "bob") {
-		t.Error("a password satisfies it")
+		t.Error("a password matches the mock verifier")
 	}
 }
 
@@ -87,22 +87,22 @@ func TestCheckerCache(t *testing.T) {
 	c := NewChecker(func() time.Time { return now })
 	v, _ := NewVerifier("secret")
 	if !c.Check(v, "secret") || c.Check(v, "wrong") {
-		t.Fatal("passwords are not told apart")
+		t.Fatal("correct and wrong passwords are not distinguished")
 	}
 	k := c.hash(v, "secret")
 	if !c.remembered(k) || c.remembered(c.hash(v, "wrong")) {
-		t.Error("only right passwords are to be remembered")
+		t.Error("only correct passwords may be cached")
 	}
 	w, _ := NewVerifier("other")
 	if c.Check(w, "secret") {
-		t.Error("the password of before a change is taken")
+		t.Error("the old password was accepted after a change")
 	}
 	if !c.Cached(v, "secret") || c.Cached(v, "wrong") {
-		t.Error("Remembers tells something else")
+		t.Error("Cached must be true only for the correct password")
 	}
 	now = now.Add(CacheTime)
 	if c.remembered(k) {
-		t.Error("remembered for too long")
+		t.Error("the cache entry did not expire")
 	}
 	c.Check(v, "secret")
 	c.Clear()

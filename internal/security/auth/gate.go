@@ -36,7 +36,7 @@ type Accounts interface {
 
 type loginKey struct{}
 
-// LoginOf returns the login that a Gate found for the request, nil for none.
+// LoginOf returns the request's authenticated login, or nil.
 func LoginOf(ctx context.Context) *Login {
 	l, _ := ctx.Value(loginKey{}).(*Login)
 	return l
@@ -50,7 +50,7 @@ func PrincipalOf(ctx context.Context) *Principal {
 	return nil
 }
 
-// User returns the user that a Gate found for the request, "" for none.
+// User returns the request's authenticated user name, or "".
 func User(ctx context.Context) string {
 	if p := PrincipalOf(ctx); p != nil {
 		return p.User
@@ -58,7 +58,7 @@ func User(ctx context.Context) string {
 	return ""
 }
 
-// IsAdmin reports whether a Gate found the request to come from an administrator.
+// IsAdmin reports whether the request was authenticated as an administrator.
 func IsAdmin(ctx context.Context) bool {
 	l := LoginOf(ctx)
 	return l != nil && l.Admin

@@ -84,7 +84,7 @@ func newGateFixture(t *testing.T) *gateFixture {
 	return b
 }
 
-// another returns the gate of another process, which knows no provider.
+// another returns the Gate of a second process, which has no identity providers.
 func (b *gateFixture) another() *Gate {
 	return NewGate(b.fakeUsers, "cluster secret", func() bool { return false })
 }
@@ -110,7 +110,7 @@ func (b *gateFixture) mint(by *Login, req TokenRequest) string {
 	return token
 }
 
-// expect checks what a token is at another process: a principal in JSON, or an error.
+// expect authenticates a token at a second process. want is the principal as JSON, or the error.
 func (b *gateFixture) expect(token, want string) *Login {
 	b.t.Helper()
 	l, err := b.another().bearer(b.t.Context(), Client{}, strings.TrimPrefix(token, bearerPrefix))
@@ -415,7 +415,7 @@ func TestBrowserLogin(t *testing.T) {
 	}
 	for _, cookies := range [][]*http.Cookie{nil, begin("").Cookies()} {
 		if _, err := finish(begin(""), cookies); !strings.Contains(fmt.Sprint(err), "started in another browser") {
-			t.Errorf("the login of somebody else: %v", err)
+			t.Errorf("another user's login: %v", err)
 		}
 	}
 }

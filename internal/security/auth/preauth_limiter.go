@@ -124,7 +124,7 @@ func (s *Slot) releaseLocked() bool {
 	return true
 }
 
-// Len returns the number of connections without credentials.
+// Len returns the number of unauthenticated connections.
 func (l *PreAuthLimiter) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -41,7 +41,7 @@ func TestPreAuthLimiterEvictsOldest(t *testing.T) {
 		time.Sleep(PreAuthTimeout)
 		synctest.Wait()
 		if isClosed(ends[2]) || !isClosed(ends[3]) || l.Len() != 0 {
-			t.Error("only who stayed in the lobby is to be turned out in the end")
+			t.Error("the timeout must close exactly the unauthenticated connections")
 		}
 		seats[3].Release()
 	})
@@ -70,13 +70,13 @@ func TestPreAuthLimiterIsFair(t *testing.T) {
 		enter("10.0.0.2")
 	}
 	if !user.Release() {
-		t.Error("another address lost its seat")
+		t.Error("a connection from another address was evicted")
 	}
 	if !speaker.Release() {
-		t.Error("a connection that speaks lost its seat to silent ones")
+		t.Error("idle connections evicted an active one")
 	}
 	if n := len(l.from); n != 1 || l.Len() != 1 {
-		t.Errorf("%d addresses, %d seats are left", n, l.Len())
+		t.Errorf("%d addresses and %d slots remain", n, l.Len())
 	}
 }
 
@@ -122,6 +122,6 @@ func TestPreAuthLimiterOverHTTP(t *testing.T) {
 	f("/", "ann", 200, false)
 	f("/open", "", 200, false) // over the same connection
 	if n := lobby.Len(); n > 8 {
-		t.Errorf("%d connections in a lobby of 8", n)
+		t.Errorf("%d unauthenticated connections with a limit of 8", n)
 	}
 }

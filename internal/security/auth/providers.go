@@ -15,7 +15,7 @@ import (
 type Providers struct {
 	Issuer    Issuer
 	Directory Directory
-	// ClientCAs returns the authorities whose certificates name users; nil means none.
+	// ClientCAs returns the CAs that are trusted to issue user certificates; nil means none.
 	ClientCAs func() *x509.CertPool
 	// SessionTime is the browser session lifetime for external users.
 	SessionTime time.Duration

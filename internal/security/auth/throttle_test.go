@@ -34,10 +34,10 @@ func TestThrottleSlowsGuessing(t *testing.T) {
 			t.Errorf("1000 wrong passwords took %v, at least %v were expected", took, want)
 		}
 		if d := attempt(t, p, "admin", "10.0.0.1:7", true); d > time.Second {
-			t.Errorf("from the same address the right one waits for %v", d)
+			t.Errorf("the correct password from the same address waited %v", d)
 		}
 		if d := attempt(t, p, "admin", "10.0.0.2:5", true); d != 0 {
-			t.Errorf("from another address the right one waits for %v", d)
+			t.Errorf("the correct password from another address waited %v", d)
 		}
 		time.Sleep(time.Minute)
 		if d := attempt(t, p, "admin", "10.0.0.1:5", false); d != 0 {
@@ -57,7 +57,7 @@ func TestThrottleSlowsSpraying(t *testing.T) {
 			t.Errorf("10000 names took %v, at least %v were expected", took, want)
 		}
 		if len(p.debt) > maxThrottleKeys {
-			t.Errorf("%d debts are kept", len(p.debt))
+			t.Errorf("the throttle retains %d entries", len(p.debt))
 		}
 	})
 }
@@ -95,7 +95,7 @@ func TestThrottleExemptsReturningUsers(t *testing.T) {
 			t.Errorf("a stranger: %v", err)
 		}
 		if d := attempt(t, p, "grafana", "10.0.0.1:9", true); d != 0 {
-			t.Errorf("the regular waits for %v", d)
+			t.Errorf("a returning user waited %v", d)
 		}
 		time.Sleep(time.Minute) // the guesses end
 	})
@@ -127,7 +127,7 @@ func TestThrottleQueues(t *testing.T) {
 			}
 		}
 		if most := int(maxThrottleWait/userPenalty) + 2; refused < cap(answers)-most {
-			t.Errorf("%d were refused, at most %d were to wait", refused, most)
+			t.Errorf("%d attempts were rejected; at most %d may wait", refused, most)
 		}
 	})
 }

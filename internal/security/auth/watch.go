@@ -43,7 +43,7 @@ func (g *Gate) currentVerifier(l *Login) (verifier string, err error) {
 	}
 	p := l.owner()
 	if l.creator != nil && p.Trusted && p.User == LoopbackUser && !g.open() {
-		return "", errBarred // the demo has users now
+		return "", errBarred // passwordless demo access has ended
 	}
 	if _, name, _ := strings.Cut(p.User, ":"); p.External && g.accounts.Disabled(name) {
 		return "", errBarred

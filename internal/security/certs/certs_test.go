@@ -216,6 +216,6 @@ func TestAuthorityIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := CreateAuthority(w.dir, w.now()); err == nil {
-		t.Error("an authority whose key was put away is replaced")
+		t.Error("a CA without its key file was replaced")
 	}
 }

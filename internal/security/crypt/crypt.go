@@ -195,7 +195,8 @@ func (s *scratch) buffer(n int64) []byte {
 	return s.stored[:n]
 }
 
-// number is the nonce of a chunk, or the offset that a record is bound to.
+// number is a buffer for an encoded integer: the nonce of a WriteOnce chunk, or the offset that is
+// authenticated with an Appendable record.
 type number [nonceBytes]byte
 
 func (b *number) of(n int64) []byte {

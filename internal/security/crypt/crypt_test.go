@@ -69,7 +69,7 @@ func checkRanges(t *testing.T, what string, want []byte, rng *rand.Rand, read fu
 		off := rng.IntN(len(want) + 1)
 		p := make([]byte, rng.IntN(len(want)-off+1))
 		if err := read(p, int64(off)); err != nil || !bytes.Equal(p, want[off:][:len(p)]) {
-			t.Fatalf("%s of %d bytes: %d from %d are others: %v", what, len(want), len(p), off, err)
+			t.Fatalf("%s of %d bytes: %d bytes at offset %d differ: %v", what, len(want), len(p), off, err)
 		}
 	}
 }
@@ -84,7 +84,7 @@ func TestFiles(t *testing.T) {
 			writeInPieces(fsys, "f", want, rng)
 			writeInPieces(fsys, "text", text(size), rng)
 			if stored := must(vfs.ReadFile(mem, "text")); bytes.Contains(stored, []byte(marker)) || form == WriteOnce && int64(len(stored)) != StoredBytes(int64(size)) {
-				t.Errorf("form %d: %d bytes are stored as %d, or in clear", form, size, len(stored))
+				t.Errorf("form %d: %d bytes are stored as %d, or in plaintext", form, size, len(stored))
 			}
 			f := must(fsys.Open("f"))
 			if got := must(vfs.ReadFile(fsys, "f")); !bytes.Equal(got, want) || must(fsys.Stat("f")).Size != int64(size) {
@@ -173,7 +173,7 @@ func TestAppendableTornWrite(t *testing.T) {
 	}
 	good := must(vfs.ReadFile(mem, "f"))
 	for cut := len(magic); cut <= len(good); cut++ {
-		for _, zeros := range []int{0, 100} { // which a loss of power may leave
+		for _, zeros := range []int{0, 100} { // a power loss can leave trailing zeros
 			if zeros > 0 && (cut < headerBytes || cut < len(good) && good[cut] == 0) {
 				continue
 			}
@@ -229,7 +229,7 @@ func TestKeyAway(t *testing.T) {
 	check(errors.Join(vfs.WriteFile(fsys, "f", text(99)), vfs.WriteFile(mem, "clear", text(99))))
 	for name, want := range map[string]bool{"f": false, "clear": true} {
 		if must(Outdated(fsys, ring, name)) != want || !must(Outdated(FS(ring, mem, always(WriteOnce, "")), ring, name)) {
-			t.Errorf("%s is taken to have another key than it has", name)
+			t.Errorf("Outdated returned the wrong result for %s", name)
 		}
 	}
 	check(os.Rename(filepath.Join(dir, "b"), filepath.Join(dir, "away")))
@@ -287,7 +287,7 @@ func TestStore(t *testing.T) {
 	}
 	check(a.PutIfAbsent(ctx, "text", bytes.NewReader(text(999)), 999))
 	if bytes.Contains(must(get(inner, "text")), []byte(marker)) || must(a.Head(ctx, "text")).EncryptedBy != "file:a" {
-		t.Error("what names no key does not get that of the cluster")
+		t.Error("an object put without a key is not encrypted with the cluster key")
 	}
 	if err := inner.Put(ctx, "clear", bytes.NewReader(nil), 0, objstore.EncryptedBy("file:a")); !errors.Is(err, objstore.ErrRefused) {
 		t.Errorf("a store that does not encrypt is given a key: %v", err)
@@ -295,7 +295,7 @@ func TestStore(t *testing.T) {
 	check(inner.Put(ctx, "clear", bytes.NewReader(text(5000)), 5000))
 	_, refused := get(a, "clear")
 	if !bytes.Equal(must(get(b, "clear")), text(5000)) || !errors.Is(refused, segment.ErrCorrupt) || !strings.Contains(refused.Error(), "--accept-clear") {
-		t.Errorf("an object in clear: %v", refused)
+		t.Errorf("plaintext object: %v", refused)
 	}
 	checkRanges(t, "object in clear", text(5000), rng, func(p []byte, off int64) error { return b.GetRange(ctx, "clear", off, p) })
 }
@@ -321,9 +321,9 @@ func TestBox(t *testing.T) {
 	check(os.Remove(filepath.Join(dir, "a")))
 	ring.Check(t.Context(), "file:a")
 	box.left = 0
-	second := must(box.Encrypt(text(40), []byte("2"))) // the log goes on
+	second := must(box.Encrypt(text(40), []byte("2"))) // the pinned data key still works
 	if !bytes.Equal(must(box.Decrypt(first, []byte("1"))), text(40)) || !bytes.Equal(must(box.Decrypt(second, []byte("2"))), text(40)) || bytes.Contains(first, []byte(marker)) {
-		t.Error("messages do not come back, or are in clear")
+		t.Error("messages do not round-trip, or are not encrypted")
 	}
 	_, moved := box.Decrypt(first, []byte("2"))
 	_, keyless := (*LogCipher)(nil).Decrypt(first, []byte("1"))
@@ -363,7 +363,7 @@ func FuzzRead(f *testing.F) {
 		file, _ := vfs.ReadFile(fsys, "f")
 		msg, _ := box.Decrypt(stored, nil)
 		if Encrypted(stored) && (!bytes.HasPrefix(text(40), file) || !bytes.HasPrefix(text(40), msg)) {
-			t.Errorf("bytes that nobody wrote: %q, %q", file, msg)
+			t.Errorf("decrypted bytes that were never written: %q, %q", file, msg)
 		}
 		if m, err := vfs.MapSparse(fsys, "f"); err == nil {
 			m.Fill(0, int64(len(m.Data)))

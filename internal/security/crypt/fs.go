@@ -167,7 +167,7 @@ func (s *fileSystem) Stat(name string) (vfs.Info, error) {
 	switch {
 	case err != nil && !errors.Is(err, segment.ErrCorrupt):
 		return vfs.Info{}, err
-	case h.form == WriteOnce: // it needs no key
+	case h.form == WriteOnce: // the size can be computed without the key
 		if size, err := plainBytes(stored); err == nil {
 			info.Size = size
 		}

@@ -49,7 +49,7 @@ func NewLogCipher(ctx context.Context, ring *keyring.Ring) (*LogCipher, error) {
 type pinnedKeys struct {
 	ring    *keyring.Ring
 	current *keyring.DataKey
-	secrets sync.Map // by their wrapped forms
+	secrets sync.Map // plaintext data keys, by wrapped key
 }
 
 // Current implements keys.

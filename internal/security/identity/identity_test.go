@@ -110,7 +110,7 @@ func TestKeysOfTheProvider(t *testing.T) {
 		verify(t, o, second, "not signed by")
 	}
 	if n := i.Fetches.Load(); n != 1 {
-		t.Errorf("unknown keys had them fetched %d times", n)
+		t.Errorf("unknown key IDs caused %d JWKS fetches", n)
 	}
 	now = now.Add(minFetchInterval)
 	verify(t, o, second, "oidc:ann")

@@ -97,9 +97,9 @@ type key struct {
 	// Guarded by Ring.mu.
 	status  Status
 	used    time.Time
-	current []byte // wrapped: the data key of new files
+	current []byte // wrapped data key for new files
 	made    time.Time
-	secrets map[string][]byte // by their wrapped forms
+	secrets map[string][]byte // plaintext data keys, by wrapped key
 	// rejected caches recent unwrap failures by wrapped key.
 	rejected map[string]Status
 }

@@ -96,7 +96,7 @@ func TestStates(t *testing.T) {
 		f(keyfake.Enabled, Usable, Usable)
 		_, err := r.Open(t.Context(), key, []byte("vault:v1:made up"))
 		if stateOf(err) != Replaced || current(t, r) == nil {
-			t.Errorf("%s: a data key that it never made: %v", key, err)
+			t.Errorf("%s: unwrapping a foreign data key: %v", key, err)
 		}
 	}
 }

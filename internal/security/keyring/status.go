@@ -29,7 +29,7 @@ type Status struct {
 	Key   string
 	State State
 	Err   error // nil for Usable
-	// Since is when the state was first seen, Checked when last.
+	// Since is when the key entered this state, and Checked is when the state was last confirmed.
 	Since, Checked time.Time
 }
 

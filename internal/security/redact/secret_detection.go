@@ -65,7 +65,7 @@ var (
 	// userInfo captures a URL's user and password.
 	userInfo   = regexp.MustCompile(`://([^/\s?#:@]*)(?::([^/\s?#]*))?@`)
 	secretForm = regexp.MustCompile(`(?i)LoginModule\s|PRIVATE KEY-----|^(basic|bearer)\s+[\w+/=.~-]{8,}$|\beyJ[\w-]{8,}\.[\w-]+\.`)
-	// pair is a name with its value in a text: a=b, a: b, "a": "b".
+	// pair matches a name/value pair such as a=b, a: b or "a": "b".
 	pair = regexp.MustCompile(`([A-Za-z][\w.-]*)\\?["']?\s*[=:]\s*(?:\\?"((?:[^"\\]|\\.)*)"|'([^']*)'|([^\s"'&;,]+))`)
 	port = regexp.MustCompile(`^\d{1,5}$`)
 )

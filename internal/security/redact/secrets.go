@@ -132,7 +132,7 @@ func Values(text string, secrets []string) string {
 	}
 	slices.SortFunc(forms, func(a, b string) int { return len(b) - len(a) }) // longest first, because one secret may contain another
 	re, err := regexp.Compile("(?i)" + strings.Join(forms, "|"))
-	if err != nil { // too long to look for
+	if err != nil { // the pattern is too large, so redact the whole text
 		return HiddenSecret
 	}
 	return re.ReplaceAllLiteralString(text, HiddenSecret)

@@ -109,7 +109,8 @@ func TestRedact(t *testing.T) {
 	}
 }
 
-// Messages name parts of a secret: the password of a URL, decoded or not.
+// Error messages may quote only part of a secret, such as the password of a URL, with or without
+// percent-encoding.
 func TestRedactParts(t *testing.T) {
 	_, kept := hidden(t, `{"u":"https://reg:p%40ss-w0rd@host/","v":"https://h/?client_secret=0ther"}`)
 	got := kept.Redact("login as reg with p@ss-w0rd (p%40ss-w0rd) and 0ther refused")

@@ -41,7 +41,7 @@ func TestAuditSurvivesKills(t *testing.T) {
 	var count atomic.Int64
 	var wg sync.WaitGroup
 	for i := range answered {
-		wg.Go(func() { answered[i] = askUntil(asking, c, i, &count) })
+		wg.Go(func() { answered[i] = queryUntil(asking, c, i, &count) })
 	}
 	for i := range kills {
 		waitProgress(t, &count, 200, recoveryTimeout)
@@ -56,7 +56,8 @@ func TestAuditSurvivesKills(t *testing.T) {
 	checkTrail(t, c, slices.Concat(answered...))
 }
 
-// auditVictim takes the roles in turn, and of the controllers the leader where one is known.
+// auditVictim picks the process to kill in round i. It cycles through the roles, and prefers the
+// leader among the controllers.
 func auditVictim(c *Cluster, rng *rand.Rand, i int) string {
 	all := c.Role([]string{"broker", "controller", "server"}[i%3])
 	var cluster struct{ Leader string }
@@ -68,8 +69,8 @@ func auditVictim(c *Cluster, rng *rand.Rand, i int) string {
 	return all[rng.IntN(len(all))].Name
 }
 
-// askUntil sends unique statements until ctx ends, and returns the successful ones.
-func askUntil(ctx context.Context, c *Cluster, client int, count *atomic.Int64) (done []string) {
+// queryUntil sends unique statements until ctx ends, and returns the successful ones.
+func queryUntil(ctx context.Context, c *Cluster, client int, count *atomic.Int64) (done []string) {
 	var conn *pgx.Conn
 	for n := 0; ctx.Err() == nil; n++ {
 		sql := fmt.Sprintf("SELECT count(*) FROM t WHERE n <> %d", n*10+client)

@@ -36,25 +36,25 @@ func TestAutoscaling(t *testing.T) {
 	binary := filepath.Join(c.Root, "bin/alluvium")
 	run(c.Root, binary, "ingest", "--controller", controller, "--create", "--table", "orders", "--rows-per-segment", "1000", files)
 	if held := servers(t, c); len(held) != 3 {
-		t.Fatalf("segments lie on %v", held)
+		t.Fatalf("segments are on %v", held)
 	}
 	// The leader gives no scaling advice until it has heard from every instance.
 	untilWithin(t, time.Minute, "the leader gives advice", func() error { return c.Call(t.Context(), "GET", "/v1/scale", nil, nil) })
 	run(filepath.Join(c.Root, "deploy/autoscaling/aws"), "python3", "-B", "-m", "unittest")
 	left := servers(t, c)
 	if len(left) != 2 {
-		t.Fatalf("after the first drain segments lie on %v", left)
+		t.Fatalf("after the first drain segments are on %v", left)
 	}
 
 	kubernetes := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"spec":{"replicas":2}}`)
 	}))
 	defer kubernetes.Close()
-	for _, pod := range []string{"server-1", "server-2"} { // the first one comes back
+	for _, pod := range []string{"server-1", "server-2"} { // the first pod is only restarting
 		run(c.Root, binary, "prestop", "--controller", controller, "--instance", left[0], "--pod", pod, "--kubernetes-api", kubernetes.URL)
 	}
 	if held := servers(t, c); len(held) != 1 || held[0] != left[1] {
-		t.Errorf("after the second drain segments lie on %v, want %s", held, left[1])
+		t.Errorf("after the second drain segments are on %v, want %s", held, left[1])
 	}
 	var got Content
 	must(t, c.Query(context.Background(), "SELECT count(*), sum(id)::bigint FROM orders", &got.Rows, &got.Sum))
@@ -63,7 +63,7 @@ func TestAutoscaling(t *testing.T) {
 	}
 }
 
-// servers returns those that hold segments of the table orders.
+// servers returns the servers that hold segments of the table "orders".
 func servers(t *testing.T, c *Cluster) (out []string) {
 	t.Helper()
 	var answer []struct {

@@ -94,7 +94,7 @@ func upsets(t *testing.T, c *Cluster, round int, tables []string) []func() {
 	}
 }
 
-// orderStream changes orders at random, and knows the latest state of each.
+// orderStream produces random order updates and tracks the latest state of each order.
 type orderStream struct {
 	c      *Cluster
 	client *kgo.Client

@@ -40,14 +40,13 @@ func init() {
 }
 `
 
-// SteppableClocks builds the program so that StepClock can put the wall clocks of its
-// processes wrong, one at a time, and returns the settings of Up for such a cluster. The
-// clock of the machine stays as it is. The first build takes minutes, for everything is
-// compiled against another time package.
+// SteppableClocks builds a binary whose wall clock StepClock can offset per process, and returns
+// the Up settings that use it. The machine's clock is unaffected. The first build takes minutes,
+// because everything is recompiled against a patched time package.
 func SteppableClocks(t *testing.T) []string {
 	t.Helper()
 	root := repositoryRoot(t)
-	// Always the same paths, or nothing would be found in the build cache.
+	// Use fixed paths, so that the build cache applies.
 	dir := filepath.Join(root, ".tools/clocks")
 	must(t, os.MkdirAll(dir, 0o755))
 	write := func(name, text string) string {
@@ -78,7 +77,7 @@ func SteppableClocks(t *testing.T) []string {
 		t.Fatalf("building with a clock that can be stepped: %v\n%s", err, out)
 	}
 	clocks := t.TempDir()
-	// Processes of other users read them.
+	// Cluster processes may run as other OS users and must be able to read the offset files.
 	for d := clocks; d != os.TempDir() && d != "/"; d = filepath.Dir(d) {
 		must(t, os.Chmod(d, 0o755))
 	}

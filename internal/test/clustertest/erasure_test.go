@@ -43,13 +43,13 @@ func TestErasure(t *testing.T) {
 	before := e.filesOfAnn()
 	for _, kind := range []string{`server-\d/.*\.blocks`, `server-\d/.*\.seg`, `controller-0/.*\.wal`, `controller-2/.*\.wal`, `s3/.*/segments/`, `s3/.*/state/`} {
 		if !slices.ContainsFunc(before, regexp.MustCompile(kind).MatchString) {
-			t.Fatalf("she is not found in %s, so that nothing would be proved; only in %q", kind, before)
+			t.Fatalf("the data to erase is not in %s, which makes the test vacuous; found only in %q", kind, before)
 		}
 	}
 
 	// Writes and queries continue during the erasure. Key 1 gets partial upserts that would merge
 	// with Ann's row.
-	stop := background(t, e.goOn)
+	stop := background(t, e.runWorkload)
 	began := time.Now()
 	receipt, err := e.run("privacy", "erase", "--yes", "--refresh-views", "email="+ann)
 	files := e.filesOfAnn()
@@ -76,7 +76,7 @@ func TestErasure(t *testing.T) {
 		left[table] += ", 4 eve early"
 	}
 	left["first"] = "1 bob old, 3 bob own, 4 eve early, 5 bob x"
-	delete(left, "seen") // as of its last refresh
+	delete(left, "seen") // the view has not been refreshed since
 	e.expectAll(left)
 
 	e.rewind("clicks")
@@ -87,12 +87,12 @@ func TestErasure(t *testing.T) {
 	for _, p := range append(e.Role("controller"), e.Role("server")...) {
 		e.Kill(t, p.Name)
 	}
-	must(t, os.RemoveAll(filepath.Join(e.Dir, "server-0", "data", "segments"))) // its copies are made anew
+	must(t, os.RemoveAll(filepath.Join(e.Dir, "server-0", "data", "segments"))) // the server must recover its replicas
 	e.script(t, "start", "controller-0", "controller-1", "controller-2", "server-0", "server-1", "server-2")
 	e.reload(t)
 	e.expectAll(left)
 	if files := e.filesOfAnn(); len(files) > 0 {
-		t.Errorf("she is back in %q", files)
+		t.Errorf("the erased data reappeared in %q", files)
 	}
 }
 
@@ -127,7 +127,7 @@ func (e *erasure) run(args ...string) ([]byte, error) {
 	return cmd.CombinedOutput()
 }
 
-// load loads a file with a row of hers.
+// load batch-loads a file that contains one of Ann's rows.
 func (e *erasure) load(table string) {
 	file := filepath.Join(e.t.TempDir(), "rows.csv")
 	must(e.t, os.WriteFile(file, []byte("k,email,note\n8,"+ann+","+secret+"\n"), 0o600))
@@ -156,7 +156,7 @@ func (e *erasure) fill() {
 	e.produce("events", second...)
 	e.produce("changes", second...)
 	e.exec(fmt.Sprintf(`INSERT INTO notes VALUES (1, '%s', '%s'), (2, 'bob', 'own')`, ann, secret))
-	e.exec(fmt.Sprintf(`INSERT INTO notes SELECT 1, '%s', '%s' || i FROM generate_series(1, 20000) i`, ann, secret)) // too many for the log
+	e.exec(fmt.Sprintf(`INSERT INTO notes SELECT 1, '%s', '%s' || i FROM generate_series(1, 20000) i`, ann, secret)) // too large to inline in the Raft log
 	e.exec(fmt.Sprintf(`INSERT INTO mixed VALUES (7, '%s', '%s', 1, false)`, ann, secret))
 	e.exec(fmt.Sprintf(`PUT INTO quotas VALUES (1, '%s', '%s', '2024-01-01', NULL), (2, 'bob', 'own', '2024-01-01', NULL)`, ann, secret))
 	e.expect("SELECT count(*) FROM clicks", "9")
@@ -173,8 +173,8 @@ func (e *erasure) fill() {
 	})
 }
 
-// goOn writes and queries until ctx ends. No query may fail or see a replaced row.
-func (e *erasure) goOn(ctx context.Context) {
+// runWorkload writes and queries until ctx ends. No query may fail or see a replaced row.
+func (e *erasure) runWorkload(ctx context.Context) {
 	for at := 3; ctx.Err() == nil; at++ {
 		var old, kept int
 		err := e.Query(e.t.Context(), `SELECT count(*) FILTER (WHERE note IN ('old', 'x', '`+secret+`') AND k <> 1 OR note = 'old'),
@@ -201,7 +201,8 @@ func (e *erasure) rewind(table string) {
 	e.expect("SELECT count(*) FROM "+table+" WHERE _segment = '"+was+"'", "0")
 }
 
-// filesOfAnn names the files of the cluster, logs too, that have her address or her secret, in clear or in zstd.
+// filesOfAnn lists the cluster's files, including logs, that contain Ann's address or secret,
+// either verbatim or zstd-compressed.
 func (e *erasure) filesOfAnn() (names []string) {
 	z, err := zstd.NewReader(nil)
 	must(e.t, err)

@@ -60,7 +60,7 @@ func TestExamplesThroughKills(t *testing.T) {
 	}
 }
 
-// standalone is a process with all roles, and a session of it.
+// standalone is a process with all roles, and a SQL connection to it.
 type standalone struct {
 	t        *testing.T
 	dir      string
@@ -71,7 +71,7 @@ type standalone struct {
 
 func (s *standalone) files() string { return filepath.Join(s.dir, "files") }
 
-// listeners are those of a standalone, in the order of their ports.
+// listeners names the listeners of a standalone process, in port order.
 var listeners = []string{"pg", "broker", "controller", "controller-grpc", "raft", "server", "server-http"}
 
 func (s *standalone) port(listener string) int {

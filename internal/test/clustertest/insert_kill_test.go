@@ -79,7 +79,8 @@ func insertUntil(ctx context.Context, c *Cluster, client int, count *atomic.Int6
 	return done
 }
 
-// verifyInserts reads by a broker that may hear of the last commits of another a moment later.
+// verifyInserts checks the table against the acknowledged inserts. It polls, because one broker may
+// briefly lag behind the commits of another.
 func verifyInserts(t *testing.T, c *Cluster, acknowledged [][]int32) {
 	t.Helper()
 	var there map[[2]int32]int
@@ -104,7 +105,7 @@ func verifyInserts(t *testing.T, c *Cluster, acknowledged [][]int32) {
 	t.Logf("%d rows, of which %d were acknowledged", len(there), n)
 }
 
-// missing names the rows that were acknowledged and are not there.
+// missing lists the acknowledged rows that the table lacks.
 func missing(there map[[2]int32]int, acknowledged [][]int32) (out []string) {
 	for client, list := range acknowledged {
 		for _, x := range list {
@@ -116,7 +117,7 @@ func missing(there map[[2]int32]int, acknowledged [][]int32) (out []string) {
 	return out
 }
 
-// written returns how often each row is there.
+// written returns the number of times that each row occurs in the table.
 func written(c *Cluster) (map[[2]int32]int, error) {
 	ctx := context.Background()
 	conn, err := connect(ctx, c.Role("broker")[0].Addresses["pg"])

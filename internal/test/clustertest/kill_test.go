@@ -75,8 +75,8 @@ func killLoop(t *testing.T, c *Cluster) {
 	verify(t, c, &ledger)
 }
 
-// pick takes the roles in turn, so that each is killed, and an instance of the
-// role by chance.
+// pick chooses the next process to kill. It cycles through the roles and picks a random instance of
+// the role.
 func pick(c *Cluster, rng *rand.Rand, i int) string {
 	role := []string{"server", "controller", "server", "broker"}[i%4]
 	ps := c.Role(role)

@@ -27,7 +27,7 @@ const (
  "tableIndexConfig":{"noDictionaryColumns":["price"]%s},"tenants":{},"metadata":{}}`
 )
 
-// loads is the test of batch loads on a cluster.
+// loads is the fixture of TestLoads.
 type loads struct {
 	*Cluster
 	t       *testing.T
@@ -66,13 +66,12 @@ func TestLoads(t *testing.T) {
 	}
 }
 
-// killLoop makes loads one after the other while servers, controllers and the
-// command are killed. A query sees the table before or after a load, never
-// between. LOAD_KILLS is how long it takes, such as 10m.
+// killLoop runs consecutive loads while it kills servers, controllers and the ingest command.
+// Queries must never see a partial load. LOAD_KILLS overrides the duration, for example 10m.
 func (l *loads) killLoop() {
 	limit := 12 * time.Second
 	if v, err := time.ParseDuration(os.Getenv("LOAD_KILLS")); err == nil {
-		limit = v // the long form
+		limit = v
 	}
 	var watchers []func(context.Context)
 	for _, pg := range l.brokers {
@@ -159,8 +158,8 @@ func (l *loads) command(args ...string) (*exec.Cmd, *bytes.Buffer) {
 	return cmd, out
 }
 
-// load runs the command until it has done its work; it and the processes that
-// it needs are killed meanwhile.
+// load reruns the ingest command until it succeeds. During the first attempts it kills the command
+// or a cluster process.
 func (l *loads) load(args []string) (kills, runs int) {
 	const most = 10
 	for runs < most {
@@ -168,7 +167,7 @@ func (l *loads) load(args []string) (kills, runs int) {
 		cmd, out := l.command(args...)
 		ended := make(chan error, 1)
 		go func() { ended <- cmd.Wait() }()
-		if runs < 4 { // then let it be
+		if runs < 4 { // later attempts run undisturbed
 			time.Sleep(time.Duration(l.rng.IntN(400)) * time.Millisecond)
 			kills++
 			l.killOne(cmd)
@@ -185,8 +184,7 @@ func (l *loads) load(args []string) (kills, runs int) {
 	return
 }
 
-// killOne kills the command, a server or a controller, and starts the latter
-// again.
+// killOne kills the ingest command, or kills and restarts a server or controller.
 func (l *loads) killOne(cmd *exec.Cmd) {
 	role := []string{"", "server", "controller"}[l.rng.IntN(3)]
 	if role == "" {
@@ -200,8 +198,8 @@ func (l *loads) killOne(cmd *exec.Cmd) {
 	l.Start(l.t, victim)
 }
 
-// liveIndexes gives the table indexes under queries, kills servers while they
-// build them, and finds them used.
+// liveIndexes adds indexes while queries run, kills servers during the index builds, and checks
+// that queries then use the indexes.
 func (l *loads) liveIndexes() {
 	ctx := l.t.Context()
 	const byCity = "SELECT count(*) FROM orders WHERE city = 'city 7'"
@@ -338,11 +336,11 @@ func (l *loads) segments() []string {
 	return out
 }
 
-// stored returns the names of the segments that the deep store and the servers
-// have files of, in order and as often as they have one.
+// stored returns the sorted names of the segments in the deep store and on the servers, with one
+// entry per file.
 func (l *loads) stored() (objects, files []string) {
 	collect := func(dir string, out *[]string, name func(string) string) {
-		filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // a file may go meanwhile
+		filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // files may be deleted concurrently
 			if err == nil && !e.IsDir() && strings.HasPrefix(e.Name(), "orders_load_") {
 				*out = append(*out, name(e.Name()))
 			}

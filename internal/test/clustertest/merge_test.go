@@ -53,7 +53,7 @@ func TestMerges(t *testing.T) {
 	t.Logf("%s, which leads, is killed", leader.Name)
 	c.Kill(t, leader.Name)
 	merges := waitMerges(waitMerges(1) + 2)
-	c.Start(t, leader.Name) // the audit may ask it
+	c.Start(t, leader.Name) // the final check may call this controller
 	stopQueries()
 	stopProducer()
 	verify(t, c, &ledger)
@@ -61,6 +61,6 @@ func TestMerges(t *testing.T) {
 	must(t, c.Query(ctx, "SELECT count(DISTINCT _segment) FROM kills", &segments))
 	t.Logf("%d queries, %d merges; %d rows are in %d segments", asked.Load(), merges, ledger.Records.Load(), segments)
 	if small := ledger.Records.Load() / 800; segments > small*2/3 {
-		t.Errorf("%d segments are left, without merges it were %d or more", segments, small)
+		t.Errorf("%d segments remain; without merges there would be at least %d", segments, small)
 	}
 }

@@ -53,7 +53,7 @@ func TestMoves(t *testing.T) {
 	if held() == 0 {
 		t.Fatalf("%s holds nothing before it is drained", drained)
 	}
-	run("POST", "/v1/instances/"+drained+"/drain", func() { // another leader goes on with it
+	run("POST", "/v1/instances/"+drained+"/drain", func() { // the next leader must resume the drain
 		killed, err := c.Leader(ctx)
 		must(t, err)
 		t.Logf("%s, which leads, is killed", killed.Name)

@@ -22,9 +22,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// TestRestore kills all processes at once, deletes all of their data folders, and
-// makes a new cluster from what the deep store has: it holds exactly what was
-// produced, and goes on consuming.
+// TestRestore kills all processes, deletes their data directories, and restores the cluster from
+// the deep store. The new cluster must hold exactly the produced records and continue consuming.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	t.Run("standalone", func(t *testing.T) { t.Parallel(); restore(t, Up(t, Standalone)) })
@@ -63,7 +62,7 @@ const filesTable = `{"tableName":"files","schema":{"schemaName":"files","metricF
 // killed beforehand, and the restored state includes a clone and a backup.
 func restoreLive(t *testing.T, c *Cluster) {
 	ctx := context.Background()
-	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off"}`), nil)) // segments keep their names
+	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off"}`), nil)) // merges would change the segment names
 	topic := createKillTable(t, c)
 	must(t, c.Call(ctx, "POST", "/tableConfigs", []byte(filesTable), nil))
 	var ledger Ledger
@@ -104,13 +103,14 @@ func restoreLive(t *testing.T, c *Cluster) {
 	if len(before) == 0 || backup.Rows == 0 || clone.Rows == 0 {
 		t.Errorf("%d segments were sealed; the backup has %d rows, the clone %d", len(before), backup.Rows, clone.Rows)
 	}
-	c.holdsOnce(t, "twin", "seq", clone.Rows)
-	c.holdsOnce(t, "files", "n", written)
-	c.holdsOnce(t, "again", "n", written)
+	c.awaitExactlyOnce(t, "twin", "seq", clone.Rows)
+	c.awaitExactlyOnce(t, "files", "n", written)
+	c.awaitExactlyOnce(t, "again", "n", written)
 	t.Logf("%d records and %d rows of files; %d checksums are as before", ledger.Records.Load(), written, len(before))
 }
 
-// putFiles writes files of rising numbers, under names in no order, until ctx ends.
+// putFiles uploads files of increasing numbers until ctx ends. The file names are not in upload
+// order.
 func putFiles(ctx context.Context, endpoint string, rows *int64) error {
 	store, err := objstore.Open(ctx, "s3://alluvium/incoming", objstore.Options{S3Endpoint: endpoint, Access: awsconf.Access{AccessKey: "alluvium", SecretKey: "alluvium-secret"}})
 	if err != nil {
@@ -130,8 +130,8 @@ func putFiles(ctx context.Context, endpoint string, rows *int64) error {
 	return nil
 }
 
-// holdsOnce waits until a table has as many rows as are wanted, and no value of a column twice.
-func (c *Cluster) holdsOnce(t *testing.T, table, column string, want int64) {
+// awaitExactlyOnce waits until a table has want rows, all with distinct values of column.
+func (c *Cluster) awaitExactlyOnce(t *testing.T, table, column string, want int64) {
 	t.Helper()
 	var n, distinct int64
 	untilWithin(t, time.Minute, fmt.Sprintf("%s has %d rows", table, want), func() error {
@@ -146,7 +146,7 @@ func (c *Cluster) holdsOnce(t *testing.T, table, column string, want int64) {
 	}
 }
 
-// checksums returns those of the sealed segments of both tables, by name.
+// checksums returns the checksums of the sealed segments of both tables, by segment name.
 func (c *Cluster) checksums(t *testing.T) map[string]string {
 	t.Helper()
 	sums := map[string]string{}
@@ -156,7 +156,7 @@ func (c *Cluster) checksums(t *testing.T) map[string]string {
 	return sums
 }
 
-// restore runs alluvium restore over the cluster's deep store, and returns what it says.
+// restore runs `alluvium restore` on the cluster's deep store and returns its output.
 func (c *Cluster) restore(t *testing.T, args ...string) string {
 	t.Helper()
 	if c.Role("controller")[0].Role != "standalone" {
@@ -174,7 +174,8 @@ func (c *Cluster) restore(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// wipeAndRestore kills all processes, deletes their data folders, and makes a new cluster of the deep store.
+// wipeAndRestore kills all processes, deletes their data directories, and restores the cluster from
+// the deep store.
 func (c *Cluster) wipeAndRestore(t *testing.T) {
 	t.Helper()
 	for _, p := range c.Processes() {

@@ -79,7 +79,7 @@ func TestRollingUpgrade(t *testing.T) {
 	})
 }
 
-// replace ends a process as operators do and starts it with another program.
+// replace stops a process gracefully and restarts it with another binary.
 func (c *Cluster) replace(t *testing.T, name, program string) {
 	t.Helper()
 	c.setProgram(t, name, program)

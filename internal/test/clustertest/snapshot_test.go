@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// snapshotQueries say what is in a table that a stream fills and in one that SQL writes.
+// snapshotQueries compute fingerprints of a stream table and of a table that is written with SQL.
 var snapshotQueries = []string{
 	"SELECT concat_ws('|', count(*), sum(seq), count(DISTINCT userID), sum(price)) FROM kills",
 	"SELECT concat_ws('|', count(*), sum(n), min(client), bit_xor(n * 31 + client)) FROM written",
@@ -79,7 +79,7 @@ func TestSnapshots(t *testing.T) {
 		checkSnapshot(t, c, rng, &taken[i])
 	}
 	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"1s"}`), nil))
-	old := &taken[0] // of a table whose first segments were merged since
+	old := &taken[0] // its segments have since been merged
 	until(t, "the first snapshot expires", func() error {
 		var rows string
 		err := c.Query(ctx, old.query+" AS OF SNAPSHOT '"+old.token+"'", &rows)

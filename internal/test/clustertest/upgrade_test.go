@@ -20,8 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// The settings that build this tree as an older release: one that knows only the
-// commands of the previous release, and one that reads no fragment of today's brokers.
+// Linker flags that make this tree act as an older release. oldCommands caps the version of Raft
+// commands, and oldFragments the version of plan fragments.
 const (
 	oldCommands  = "-X github.com/alluviumdb/alluvium/controller/state/cmdversion.knownCap=7"
 	oldFragments = "-X github.com/alluviumdb/alluvium/query/plan/fragcodec.knownCap=1"
@@ -87,7 +87,7 @@ func TestUpgrade(t *testing.T) {
 				want = want || p.Name == name
 			}
 			if strings.Contains(refused.Message, p.Instance) != want {
-				t.Errorf("the refusal should name %v: %s", behind, refused.Message)
+				t.Errorf("the error should name %v: %s", behind, refused.Message)
 			}
 		}
 	}
@@ -116,7 +116,7 @@ func TestUpgrade(t *testing.T) {
 		}
 		return fmt.Errorf("its health check returns %v", err)
 	})
-	must(t, c.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.expiry":"1h"}`), nil)) // the others go on
+	must(t, c.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.expiry":"1h"}`), nil)) // the other controllers keep working
 	c.install(t, "controller-2", today, true)
 	c.queriesOldServers(t, oldest)
 }
@@ -139,8 +139,8 @@ func (c *Cluster) proposeNewCommand(t *testing.T) error {
 	return api.FromStatus(err)
 }
 
-// queriesOldServers puts all servers back to a release that does not understand
-// today's queries.
+// queriesOldServers downgrades all servers to a release that cannot decode current plan fragments,
+// and then queries them.
 func (c *Cluster) queriesOldServers(t *testing.T, old string) {
 	t.Helper()
 	file := filepath.Join(c.Dir, "orders.csv")

@@ -19,7 +19,7 @@ import (
 // while machines are replaced.
 func TestStack(t *testing.T) {
 	t.Parallel()
-	c := newCloud(t, readTemplate(t, given(t, "ALLUVIUM_TEST_TEMPLATE")))
+	c := newCloud(t, readTemplate(t, requireEnv(t, "ALLUVIUM_TEST_TEMPLATE")))
 	s := &sample{t: t, cloud: c, rng: rand.New(rand.NewPCG(1, 2))}
 	s.kinesis("CreateStream", map[string]any{"ShardCount": 4})
 	roles := map[string][]*machine{}
@@ -41,10 +41,10 @@ func TestStack(t *testing.T) {
 
 	_, err := controllers[0].call("POST", "/tables/kinesisTable/forceCommit", "")
 	must(t, err)
-	broker.answers("require", "SELECT sum(rows) FROM system.segments WHERE state = 'DURABLE'", "6000")
+	broker.awaitResult("require", "SELECT sum(rows) FROM system.segments WHERE state = 'DURABLE'", "6000")
 	s.put(500)
 	s.check("sealed", broker)
-	broker.answers("require", "COPY kinesisTable TO 's3://bucket/files/orders/' (FORMAT parquet); SELECT 1", "1")
+	broker.awaitResult("require", "COPY kinesisTable TO 's3://bucket/files/orders/' (FORMAT parquet); SELECT 1", "1")
 	checkMonitoring(t, c, roles)
 
 	// Upgrade one controller, starting its replacement before it stops. Then lose all controllers
@@ -71,7 +71,7 @@ func TestStack(t *testing.T) {
 	c.lifecycle(fresh, "launch", "LAUNCHING")
 	c.lifecycle(old, "terminate", "TERMINATING")
 	if held, err := controllers[0].call("GET", "/segments/kinesisTable/servers", ""); err != nil || strings.Contains(held, "_"+old.address+"_") {
-		t.Errorf("%s is let go with segments: %s, %v", old.address, held, err)
+		t.Errorf("%s was released while it held segments: %s, %v", old.address, held, err)
 	}
 	must(t, old.terminate(syscall.SIGTERM))
 	s.put(500)

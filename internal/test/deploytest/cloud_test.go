@@ -39,7 +39,7 @@ type cloud struct {
 	*template
 	s3       http.Handler
 	kinesis  *kinesisfake.Server
-	programs string // the folder that is the PATH of user data
+	programs string // directory on the PATH of user data scripts
 	volumes  string
 
 	mu       sync.Mutex // guards the fields below, and those of machines
@@ -85,13 +85,13 @@ type machine struct {
 	*host
 	cloud                *cloud
 	group, iamRole, zone string
-	endpoint             string      // of all that it calls
+	endpoint             string      // URL of the fake services that the machine calls
 	signal               chan string // the status sent to CloudFormation
 	refused              chan struct{}
-	disk                 string // the folder of its volume
+	disk                 string // directory that stands in for its volume
 }
 
-// launch starts a machine of a group by its user data.
+// launch starts an instance of an Auto Scaling group by running its user data script.
 func (c *cloud) launch(group, zone string) *machine {
 	data := c.property(c.resources[group].at("Properties/LaunchTemplate/LaunchTemplateId"), "LaunchTemplateData")
 	script := c.resolve(data.at("UserData"))
@@ -123,7 +123,7 @@ func (c *cloud) launch(group, zone string) *machine {
 	return m
 }
 
-// signalled waits for what CloudFormation waits for.
+// signalled waits until the machine has sent its success signal to CloudFormation.
 func (m *machine) signalled() *machine {
 	m.t.Helper()
 	select {
@@ -150,7 +150,8 @@ func (m *machine) terminate(by os.Signal) error {
 	return err
 }
 
-// ServeHTTP is the machine's metadata service, Kinesis, S3, and the programs of its system.
+// ServeHTTP fakes the instance metadata service, Kinesis, S3 and the system commands of the
+// machine.
 func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var out string
 	var err error
@@ -197,7 +198,7 @@ func (m *machine) metadata(r *http.Request) (string, error) {
 	return value, nil
 }
 
-// run does what a program would.
+// run emulates a system command and returns its output.
 func (m *machine) run(args []string) (string, error) {
 	if args[0] == "sleep" {
 		time.Sleep(50 * time.Millisecond)
@@ -294,7 +295,7 @@ func (m *machine) startUnit(name string) error {
 		m.start(strings.Fields(setting("ExecStart"))[1:], append(strings.Fields(string(env)), "AWS_ENDPOINT_URL="+m.endpoint, "AWS_EC2_METADATA_SERVICE_ENDPOINT="+m.endpoint)))
 }
 
-// invoke runs a function of the stack with its environment, and returns what it logs.
+// invoke runs a Lambda function of the stack with its environment, and returns its log output.
 func (c *cloud) invoke(prefix string, event any) string {
 	c.t.Helper()
 	functions := c.all("Lambda::Function")
@@ -311,7 +312,7 @@ func (c *cloud) invoke(prefix string, event any) string {
 		json.NewEncoder(w).Encode(answer)
 	}))
 	defer api.Close()
-	code := filepath.Join(filepath.Dir(given(c.t, "ALLUVIUM_TEST_TEMPLATE")), "asset."+strings.TrimSuffix(f.at("Code/S3Key").text(), ".zip"))
+	code := filepath.Join(filepath.Dir(requireEnv(c.t, "ALLUVIUM_TEST_TEMPLATE")), "asset."+strings.TrimSuffix(f.at("Code/S3Key").text(), ".zip"))
 	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME"), "CLOUD=" + api.URL, "PYTHONPATH=" + code}
 	for name, value := range f.at("Environment/Variables").fields() {
 		env = append(env, name+"="+c.resolve(value))
@@ -320,7 +321,7 @@ func (c *cloud) invoke(prefix string, event any) string {
 	return output(c.t, env, "python3", "-B", "testdata/runtime.py", f.at("Handler").text(), string(raw))
 }
 
-// boto answers a call of a function.
+// boto handles an AWS API call that a Lambda function makes through boto3.
 func (c *cloud) boto(role, action string, args tree) (any, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

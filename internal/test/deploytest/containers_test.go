@@ -31,7 +31,7 @@ type container struct {
 type containers struct {
 	t     *testing.T
 	all   []*container
-	names map[string]string // addresses; also folders that containers share, by their path
+	names map[string]string // maps DNS names to addresses, and shared mount paths to directories
 	s3    string
 }
 
@@ -41,7 +41,7 @@ func newContainers(t *testing.T) *containers {
 	return &containers{t: t, names: map[string]string{}, s3: s3.URL}
 }
 
-// add makes a container with the image's environment. name is what DNS knows it by.
+// add creates a container with the image's environment and the given DNS name.
 func (d *containers) add(name string, args []string) *container {
 	c := &container{host: newHost(d.t, name, args[0]), args: args}
 	for _, line := range regexp.MustCompile(`(?m)^ENV (.*)`).FindAllStringSubmatch(read(d.t, "deploy/container/Dockerfile"), -1) {
@@ -85,7 +85,8 @@ func (d *containers) role(role string) []*container {
 	return slices.DeleteFunc(slices.Clone(d.all), func(c *container) bool { return c.role != role })
 }
 
-// run starts all, and has rows go from a broker to two servers and the deep store.
+// run starts all containers, and checks that rows written through a broker reach two servers and
+// the deep store.
 func (d *containers) run(sslmode string) {
 	d.t.Helper()
 	for _, c := range d.all {
@@ -108,8 +109,8 @@ func (d *containers) run(sslmode string) {
 	}
 	_, err := controller.call("POST", "/tables/notes/forceCommit", "")
 	must(d.t, err)
-	broker.answers(sslmode, "SELECT sum(rows) FROM system.segments WHERE state = 'DURABLE'", "100")
-	broker.answers(sslmode, "SELECT sum(id) FROM notes", "5050")
+	broker.awaitResult(sslmode, "SELECT sum(rows) FROM system.segments WHERE state = 'DURABLE'", "100")
+	broker.awaitResult(sslmode, "SELECT sum(id) FROM notes", "5050")
 }
 
 func parseYAML(t *testing.T, text string) (documents []tree) {
@@ -136,7 +137,7 @@ func TestCompose(t *testing.T) {
 	})
 	for name, service := range parseYAML(t, text)[0].at("services").fields() {
 		if service.at("hostname").text() != name {
-			t.Errorf("%s would tell the others a name that they cannot look up", name)
+			t.Errorf("%s would advertise a name that its peers cannot resolve", name)
 		}
 		c := d.add(name, service.at("command").texts())
 		for key, value := range service.at("environment").fields() {
@@ -168,12 +169,12 @@ func TestECS(t *testing.T) {
 	}
 }
 
-// TestChart starts the pods that the chart renders, and lets the servers become fewer and more again.
+// TestChart starts the pods that the Helm chart renders, and scales the servers down and up again.
 func TestChart(t *testing.T) {
 	t.Parallel()
 	d := newContainers(t)
 	objects := map[string]tree{}
-	for _, o := range parseYAML(t, output(t, nil, given(t, "ALLUVIUM_TEST_HELM"), "template", "shop", root+"/deploy/helm/alluvium", "--namespace=data", "--kube-version=1.27",
+	for _, o := range parseYAML(t, output(t, nil, requireEnv(t, "ALLUVIUM_TEST_HELM"), "template", "shop", root+"/deploy/helm/alluvium", "--namespace=data", "--kube-version=1.27",
 		"--set=image.repository=alluvium,image.tag=test,deepStore=s3://bucket/chart,existingSecret=mine", "--set-json=server.flags.cache-bytes=100000000")) {
 		objects[o.at("kind").text()+"/"+o.at("metadata/name").text()] = o
 	}
@@ -214,7 +215,7 @@ func TestChart(t *testing.T) {
 	d.exec(last, append(specs[last].at("lifecycle/preStop/exec/command").texts(), "--kubernetes-api="+api.URL, "--pod=shop-alluvium-server-2")...)
 	drained(true)
 	must(t, last.stop(syscall.SIGTERM))
-	broker.answers("require", "SELECT sum(id) FROM notes", "5050")
+	broker.awaitResult("require", "SELECT sum(id) FROM notes", "5050")
 	d.start(last)
 	drained(false)
 }

@@ -23,7 +23,7 @@ import (
 // waitTimeout bounds every wait.
 const waitTimeout = 3 * time.Minute
 
-// password is that of the user admin in all clusters.
+// password is the admin password of every test cluster.
 const password = "deploy-test"
 
 var binary, _ = filepath.Abs(root + "/bin/alluvium")
@@ -68,7 +68,7 @@ func (h *host) localize(text string) string {
 	return strings.ReplaceAll(systemPath.ReplaceAllString(text, "${1}"+h.folder+"${2}"), "0.0.0.0", h.address)
 }
 
-// start runs the binary with nothing of this process's environment.
+// start runs the binary without inheriting this process's environment.
 func (h *host) start(args, env []string) error {
 	log, err := os.OpenFile(h.path("/log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -97,7 +97,7 @@ func (h *host) stop(by os.Signal) error {
 	return h.process.Wait()
 }
 
-// call makes a request as admin and returns the answer, which must be a success.
+// call sends a request as admin and returns the response, which must have a success status.
 func (h *host) call(method, path, body string) (string, error) {
 	req, err := http.NewRequestWithContext(h.t.Context(), method, h.url()+path, strings.NewReader(body))
 	if err != nil {
@@ -135,8 +135,8 @@ func (h *host) query(sslmode, sql string) (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
-// answers waits until a broker gives an answer.
-func (h *host) answers(sslmode, sql, want string) {
+// awaitResult waits until a query on the host's broker returns want.
+func (h *host) awaitResult(sslmode, sql, want string) {
 	h.t.Helper()
 	eventually(h.t, func() error {
 		got, err := h.query(sslmode, sql)
@@ -153,7 +153,7 @@ type instance struct {
 	Alive          bool
 }
 
-// instances asks a controller for all, by their hosts.
+// instances returns the instances that a controller lists, by host.
 func (h *host) instances() (map[string]instance, error) {
 	text, err := h.call("GET", "/v1/instances", "")
 	if err != nil {
@@ -194,8 +194,9 @@ func output(t *testing.T, env []string, args ...string) string {
 	return string(out)
 }
 
-// given returns what scripts/ci/deploy-check.sh has made or installed.
-func given(t *testing.T, variable string) string {
+// requireEnv returns an environment variable that scripts/ci/deploy-check.sh sets, or skips the
+// test if it is empty.
+func requireEnv(t *testing.T, variable string) string {
 	if os.Getenv(variable) == "" {
 		t.Skipf("%s is not set: scripts/ci/deploy-check.sh runs this test", variable)
 	}

@@ -34,7 +34,7 @@ type controlPlane struct {
 func startControlPlane(t *testing.T) *controlPlane {
 	etcd, api, manager := newHost(t, "etcd", ""), newHost(t, "kube-apiserver", ""), newHost(t, "kube-controller-manager", "")
 	etcdURL := "http://" + etcd.address + ":2379"
-	etcd.startProgram(given(t, "ALLUVIUM_TEST_ETCD"), "--data-dir=data", "--listen-client-urls="+etcdURL, "--advertise-client-urls="+etcdURL,
+	etcd.startProgram(requireEnv(t, "ALLUVIUM_TEST_ETCD"), "--data-dir=data", "--listen-client-urls="+etcdURL, "--advertise-client-urls="+etcdURL,
 		"--listen-peer-urls=http://"+etcd.address+":2380")
 
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -42,7 +42,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 	must(t, os.WriteFile(api.path("key.pem"), pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
 	must(t, os.WriteFile(api.path("tokens.csv"), []byte(password+",admin,admin,system:masters\n"), 0o600))
 	// The self-signed certificate is valid for the bind address.
-	api.startProgram(given(t, "ALLUVIUM_TEST_KUBE_APISERVER"), "--etcd-servers="+etcdURL, "--bind-address="+api.address, "--secure-port=6443",
+	api.startProgram(requireEnv(t, "ALLUVIUM_TEST_KUBE_APISERVER"), "--etcd-servers="+etcdURL, "--bind-address="+api.address, "--secure-port=6443",
 		"--advertise-address=192.0.2.1", "--cert-dir=certs", "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
 		"--service-cluster-ip-range=10.0.0.0/24", "--service-account-issuer=test", "--service-account-key-file=key.pem",
 		"--service-account-signing-key-file=key.pem")
@@ -64,7 +64,7 @@ clusters: [{name: test, cluster: {server: %q, certificate-authority: %q}}]
 users: [{name: admin, user: {token: %q}}]
 contexts: [{name: test, context: {cluster: test, user: admin, namespace: default}}]
 `, k.url, k.caFile, password), 0o600))
-	manager.startProgram(given(t, "ALLUVIUM_TEST_KUBE_CONTROLLER_MANAGER"), "--kubeconfig="+k.kubeconfig, "--leader-elect=false", "--secure-port=0",
+	manager.startProgram(requireEnv(t, "ALLUVIUM_TEST_KUBE_CONTROLLER_MANAGER"), "--kubeconfig="+k.kubeconfig, "--leader-elect=false", "--secure-port=0",
 		"--controllers=statefulset,job,serviceaccount,garbagecollector")
 	return k
 }
@@ -128,7 +128,7 @@ func (k *controlPlane) helm(pods int, args ...string) (started []string) {
 		results <- err
 	}
 	running := 1
-	go background(exec.CommandContext(t.Context(), given(t, "ALLUVIUM_TEST_HELM"), append(args, "--kubeconfig", k.kubeconfig)...), func() error { return nil })
+	go background(exec.CommandContext(t.Context(), requireEnv(t, "ALLUVIUM_TEST_HELM"), append(args, "--kubeconfig", k.kubeconfig)...), func() error { return nil })
 	setStatus := func(pod tree, status string) error {
 		_, err := k.call("PATCH", podsPath+"/"+pod.at("metadata/name").text()+"/status", `{"status":`+status+`}`)
 		return err
@@ -163,7 +163,7 @@ func (k *controlPlane) helm(pods int, args ...string) (started []string) {
 // TestChartOnKubernetes installs, upgrades and rolls back the chart with real Helm, RBAC and
 // StatefulSet controller. scripts/ci/kubernetes-check.sh runs it.
 func TestChartOnKubernetes(t *testing.T) {
-	given(t, "ALLUVIUM_TEST_KUBE_APISERVER")
+	requireEnv(t, "ALLUVIUM_TEST_KUBE_APISERVER")
 	k := startControlPlane(t)
 	chart := root + "/deploy/helm/alluvium"
 	values := "--set=image.repository=alluvium,deepStore=s3://bucket/prefix,controller.replicas=3,server.replicas=2,broker.replicas=2,minion.replicas=1"

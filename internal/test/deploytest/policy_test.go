@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// governed maps API calls to their IAM actions where the names differ.
-var governed = map[string][]string{
+// iamActions maps API calls to their IAM actions where the names differ.
+var iamActions = map[string][]string{
 	"s3:HeadObject":              {"s3:GetObject"},
 	"s3:HeadBucket":              {"s3:ListBucket"},
 	"s3:ListObjectsV2":           {"s3:ListBucket"},
@@ -63,7 +63,7 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// neededActions returns for each action a file that needs it.
+// neededActions maps each required IAM action to a source file that needs it.
 func neededActions(t *testing.T) map[string]string {
 	needed := map[string]string{}
 	must(t, fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
@@ -85,8 +85,8 @@ func neededActions(t *testing.T) map[string]string {
 	return needed
 }
 
-// actionsOf finds the calls of a file by the types of their arguments: each has one
-// that is named after it.
+// actionsOf returns the IAM actions that a source file needs. It recognizes AWS SDK calls by their
+// input types, such as s3.GetObjectInput.
 func actionsOf(t *testing.T, name, text string) (actions []string) {
 	file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 	must(t, err)
@@ -123,7 +123,7 @@ func actionsOf(t *testing.T, name, text string) (actions []string) {
 }
 
 func actionsFor(call string) []string {
-	if actions, ok := governed[call]; ok {
+	if actions, ok := iamActions[call]; ok {
 		return actions
 	}
 	return []string{call}

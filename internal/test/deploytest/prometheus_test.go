@@ -31,7 +31,7 @@ func (h *host) startProgram(program string, args ...string) {
 // unit tests of the rules (alerts_test.yml) cannot tell whether the metrics and labels exist.
 func TestPrometheus(t *testing.T) {
 	t.Parallel()
-	program := given(t, "ALLUVIUM_TEST_PROMETHEUS")
+	program := requireEnv(t, "ALLUVIUM_TEST_PROMETHEUS")
 	node := startNodeWithIngestionProblems(t)
 
 	prometheus := newHost(t, "prometheus", "controller") // borrows the controller's port
@@ -108,11 +108,11 @@ func startNodeWithIngestionProblems(t *testing.T) *host {
 	doomed.Close()
 	produce(`{"id": 1}`)
 	produce(`not JSON`)
-	node.answers("prefer", "SELECT count(*) FROM system.consumers WHERE table_name = 'paused' AND offset_text = '2'", "1")
+	node.awaitResult("prefer", "SELECT count(*) FROM system.consumers WHERE table_name = 'paused' AND offset_text = '2'", "1")
 	_, err = node.call("POST", "/tables/paused/pauseConsumption", "")
 	must(t, err)
-	node.answers("prefer", "SELECT state FROM system.consumers WHERE table_name = 'paused'", "PAUSED")
+	node.awaitResult("prefer", "SELECT state FROM system.consumers WHERE table_name = 'paused'", "PAUSED")
 	produce(`{"id": 2}`)
-	node.answers("prefer", "SELECT sum(id) FROM events", "3")
+	node.awaitResult("prefer", "SELECT sum(id) FROM events", "3")
 	return node.host
 }

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// stream is that of AWS's sample for Apache Pinot.
+// stream is the name of the Kinesis stream in AWS's sample for Apache Pinot.
 const stream = "pinot-stream"
 
 type order struct {
@@ -44,7 +44,8 @@ func (s *sample) kinesis(operation string, args map[string]any) {
 	}
 }
 
-// put adds orders. Each record has several lines, and its time a clock of twelve hours without AM or PM.
+// put produces n orders. Each record spans several lines, and its timestamp uses a 12-hour clock
+// without AM or PM.
 func (s *sample) put(n int) {
 	pick := func(from ...string) string { return from[s.rng.IntN(len(from))] }
 	for range n {
@@ -70,7 +71,7 @@ func (s *sample) putRecord(text string) {
 	s.kinesis("PutRecord", map[string]any{"Data": []byte(text), "PartitionKey": fmt.Sprint(s.rng.Int())})
 }
 
-// group is the orders that have a key in common.
+// group aggregates the orders with one GROUP BY key.
 type group struct {
 	key        string
 	n, revenue int
@@ -94,7 +95,7 @@ func lines[T any](all []T, line func(T) string) string {
 	return strings.Join(out, "\n")
 }
 
-// dashboard returns its queries with their answers.
+// dashboard maps each query of the sample's dashboard to its expected result.
 func (s *sample) dashboard() map[string]string {
 	departments := s.by(func(o order) string { return o.department })
 	slices.SortStableFunc(departments, func(a, b *group) int { return b.revenue - a.revenue })
@@ -121,7 +122,7 @@ func (s *sample) dashboard() map[string]string {
 func (s *sample) check(when string, broker *host) {
 	s.t.Helper()
 	began := time.Now()
-	broker.answers("require", "SELECT count(*) FROM kinesisTable", fmt.Sprint(len(s.orders)))
+	broker.awaitResult("require", "SELECT count(*) FROM kinesisTable", fmt.Sprint(len(s.orders)))
 	s.t.Logf("%s: %d orders are counted after %s", when, len(s.orders), time.Since(began).Round(time.Millisecond))
 	for sql, want := range s.dashboard() {
 		if got, err := broker.query("require", sql); err != nil || got != want {

@@ -13,8 +13,8 @@ import (
 
 const region = "eu-west-1"
 
-// template is a synthesized stack. The physical id of a resource is its logical one, and
-// its ARN that with arn: before it.
+// template is a synthesized CloudFormation stack. In these tests, a resource's physical ID equals
+// its logical ID, and its ARN is that ID with the prefix "arn:".
 type template struct {
 	t         *testing.T
 	resources map[string]tree

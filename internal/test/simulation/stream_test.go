@@ -70,7 +70,7 @@ type remoteReader struct {
 	client *process
 	// inFlight has left the stream but has not arrived. It survives a canceled Fetch.
 	inFlight *fetchResponse
-	latest   atomic.Pointer[fetchResponse] // that has arrived
+	latest   atomic.Pointer[fetchResponse] // the last response received
 }
 
 type fetchResponse struct {

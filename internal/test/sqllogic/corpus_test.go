@@ -22,9 +22,8 @@ var (
 	every  = flag.Int("every", 1, "run one file of so many")
 )
 
-// TestCorpus runs the files of a folder against the database that ALLUVIUM_TEST_DSN
-// names, each in an empty schema. Records that fail in the database that
-// ALLUVIUM_REFERENCE_DSN names as well, a PostgreSQL, count as right.
+// TestCorpus runs each file of a directory in an empty schema of the database at ALLUVIUM_TEST_DSN.
+// A failure is ignored if the record also fails in the PostgreSQL server at ALLUVIUM_REFERENCE_DSN.
 func TestCorpus(t *testing.T) {
 	db, ref := connect(t, "ALLUVIUM_TEST_DSN"), connect(t, "ALLUVIUM_REFERENCE_DSN")
 	if db == nil {
@@ -71,7 +70,7 @@ func connect(t *testing.T, variable string) *wire {
 	return &wire{conn.PgConn()}
 }
 
-// runFile returns how many records a file has, and those that fail by their line.
+// runFile returns the number of records in a file, and the failures by line number.
 func runFile(t *testing.T, db *wire, file string) (total int, failed map[int]Failure) {
 	f, err := os.Open(file)
 	if err != nil {

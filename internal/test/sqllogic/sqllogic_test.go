@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// fakeDB answers by the text of a statement.
+// fakeDB returns canned results, looked up by SQL text.
 type fakeDB map[string][][]string
 
 func (f fakeDB) Exec(_ context.Context, sql string) error {

@@ -50,7 +50,7 @@ func TestSyslog(t *testing.T) {
 	s, _ := target.Open(t.Context(), "c1", Options{})
 	lines := [][]byte{[]byte(`{"seq":1}`), []byte(`{"seq":22}`)}
 	if s.Send(t.Context(), 1, lines) == nil {
-		t.Error("lines that nobody has read count as sent")
+		t.Error("lines that the receiver never read count as sent")
 	}
 	if err := s.Send(t.Context(), 1, lines); err != nil {
 		t.Fatal(err)

@@ -23,7 +23,8 @@ type Entry map[string][]string
 // Directory is a fake LDAPS server with AND, equality and presence filters. Like real servers, it
 // ignores case and treats an empty password as an anonymous bind.
 type Directory struct {
-	// URL is its address, CA the file of the authority that has signed its certificate.
+	// URL is the server's address, and CA is the path of the CA certificate that verifies the
+	// server.
 	URL, CA string
 	// Away simulates an outage by closing connections.
 	Away atomic.Bool

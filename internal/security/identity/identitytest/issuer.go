@@ -38,7 +38,7 @@ type Issuer struct {
 	person Claims
 	mu     sync.Mutex // guards the fields below
 	key    jose.JSONWebKey
-	codes  map[string]url.Values // the request that each was given for
+	codes  map[string]url.Values // authorization requests, by issued code
 }
 
 // NewIssuer starts a provider, which ends with the test.

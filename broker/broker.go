@@ -78,7 +78,8 @@ type Config struct {
 	SlowQueryThreshold time.Duration
 	// Files gives COPY access to server-side files.
 	Files stmt.Files
-	// KnowsStreamProperty is session.Config.KnowsStreamProperty.
+	// KnowsStreamProperty reports whether a stream source reads a property, so that DDL can reject
+	// unknown options. If it is nil, every option is accepted.
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	// Meter counts the queries of tables; nil counts nothing.
 	Meter *metering.Meter

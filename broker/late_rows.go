@@ -20,8 +20,8 @@ type offlineCoverage struct {
 	steps    []coverageStep // by ascending time and commit
 }
 
-// coverageStep records that the OFFLINE table has covered row timestamps up to time since
-// committedMicros.
+// coverageStep records that a commit at committedMicros extended the OFFLINE table to rows with
+// timestamps up to the time field.
 type coverageStep struct{ time, committedMicros int64 }
 
 // coverageOf returns the coverage of the OFFLINE counterpart of the REALTIME table t, if it has

@@ -7,7 +7,8 @@ import (
 )
 
 func TestSegmentsWithLateRows(t *testing.T) {
-	// The OFFLINE table reached time 100 at 10, and time 200 at 20.
+	// The OFFLINE table covers row times up to 100 since commit time 10, and up to 200 since commit
+	// time 20.
 	c := newCoverage(150, []*pb.Segment{{HasTime: true, MaxTime: 200, CommittedMicros: 20}, {HasTime: true, MaxTime: 100, CommittedMicros: 10}})
 	for _, tc := range []struct {
 		oldest, sealed int64

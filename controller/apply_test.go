@@ -99,7 +99,7 @@ func testApply(t *testing.T) {
 		t.Errorf("tags %v and %v", a, b)
 	}
 
-	// Only kinds that are described are pruned.
+	// Only the object kinds that appear in the documents are pruned.
 	f("prune=true", false, "none alluvium.reassign.grace", settings)
 	f("prune=true&dryRun=true", true, "create x_REALTIME, delete events_REALTIME, delete events, delete other",
 		strings.ReplaceAll(testTable, `"tableName":"events"`, `"tableName":"x"`), strings.Replace(testSchema, `"events"`, `"x"`, 1))

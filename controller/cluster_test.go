@@ -167,7 +167,7 @@ func testLeaderKill(t *testing.T) {
 	}
 }
 
-// endTwice ends a segment by two calls at the same time and returns the next.
+// endTwice sends two concurrent requests to end a segment and returns its successor.
 func endTwice(t *testing.T, ctx context.Context, c *api.Client, seg *pb.Segment, i int) *pb.Segment {
 	t.Helper()
 	req := &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, EndOffset: offset((i + 1) * 10), Rows: 10, Records: 10}
@@ -187,7 +187,7 @@ func endTwice(t *testing.T, ctx context.Context, c *api.Client, seg *pb.Segment,
 	return res[0].Next
 }
 
-// collect watches until an index is reached and returns what was seen.
+// collector records the events of a watch.
 type collector struct {
 	snapshots int
 	index     uint64
@@ -236,7 +236,7 @@ func (c *collector) take(ch *pb.Change) {
 	}
 }
 
-// TestWatchResume follows the state over a change of the controller.
+// TestWatchResume checks that a watch resumes on another controller.
 func TestWatchResume(t *testing.T) { testutil.VirtualTime(t, testWatchResume) }
 
 func testWatchResume(t *testing.T) {
@@ -269,7 +269,7 @@ func testWatchResume(t *testing.T) {
 	}
 }
 
-// TestWatchOtherCluster asks for an index that this cluster has never had.
+// TestWatchOtherCluster starts a watch from a log index that this cluster has never reached.
 func TestWatchOtherCluster(t *testing.T) { testutil.VirtualTime(t, testWatchOtherCluster) }
 
 func testWatchOtherCluster(t *testing.T) {

@@ -214,7 +214,7 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 		observed = c.liveness.Observe(c.ctx)
 	}
 	for id, o := range observed {
-		if s := o.UnresponsiveReason(); s != "" && c.State().Instance(id) != nil { // else it was removed
+		if s := o.UnresponsiveReason(); s != "" && c.State().Instance(id) != nil { // skip removed instances
 			h["instance "+id] = s
 		}
 	}
@@ -256,7 +256,7 @@ func (c *Controller) WaitReady(ctx context.Context) error {
 	}
 }
 
-// self is this controller as an instance.
+// self returns this controller's instance record.
 func (c *Controller) self() *pb.Instance {
 	in := &pb.Instance{
 		Id: c.cfg.ID, Role: pb.Role_ROLE_CONTROLLER, HttpAddr: c.cfg.AdvertiseHTTP, GrpcAddr: c.cfg.AdvertiseGRPC,
@@ -299,7 +299,7 @@ func (c *Controller) uploadDir() string {
 	return filepath.Join(c.cfg.DataDir, "uploads")
 }
 
-// clearUploads removes what a killed controller left behind.
+// clearUploads deletes the temporary upload files left by a crash.
 func (c *Controller) clearUploads() error {
 	if c.cfg.DataDir == "" {
 		return nil

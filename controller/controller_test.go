@@ -43,7 +43,7 @@ func TestParsePeers(t *testing.T) {
 	}
 }
 
-// TestCompletion walks a segment through its life.
+// TestCompletion takes a segment through each step of the completion protocol.
 func TestCompletion(t *testing.T) { testutil.VirtualTime(t, testCompletion) }
 
 func testCompletion(t *testing.T) {
@@ -122,7 +122,7 @@ func testRestart(t *testing.T) {
 	}
 }
 
-// TestReassign takes a server away and expects its partitions on another.
+// TestReassign checks that the partitions of a lost server move to another server.
 func TestReassign(t *testing.T) { testutil.VirtualTime(t, testReassign) }
 
 func testReassign(t *testing.T) {

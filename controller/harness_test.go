@@ -117,7 +117,7 @@ func (n *testNode) describe() string {
 	return b.String()
 }
 
-// stop ends everything of a node at once, as a crash would.
+// stop shuts a node down abruptly, to simulate a crash.
 func (n *testNode) stop() {
 	if n.stopped {
 		return

@@ -117,7 +117,8 @@ func (n *testNode) ask(t *testing.T, list []requestCase) {
 	}
 }
 
-// consumingTable has a table with a sealed and a consuming segment at one server.
+// consumingTable starts a controller whose table has one sealed and one consuming segment, both on
+// the same server.
 func consumingTable(t *testing.T) (n *testNode, sealed, open *pb.Segment) {
 	t.Helper()
 	n = one(t, nil)
@@ -292,7 +293,7 @@ func testSegmentFiles(t *testing.T) {
 	if status, text := upload(form, "multipart/form-data; boundary=x"); status != 200 || !strings.Contains(text, "events_OFFLINE") {
 		t.Fatalf("%d %s", status, text)
 	}
-	f(file, 200, "a") // once more
+	f(file, 200, "a") // a repeated upload succeeds
 	if n := l.visible(); n != 1 {
 		t.Errorf("%d segments are visible", n)
 	}

@@ -93,7 +93,7 @@ func (p *pusher) push(path, file string, status int, want string, headers ...str
 	}
 }
 
-// has compares the visible segments with their rows.
+// has checks the names and row counts of the visible segments.
 func (p *pusher) has(want string) {
 	p.t.Helper()
 	var got []string

@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// laidOut lets the server report segments online with a layout.
-func (l *loader) laidOut(layout string, names ...string) {
+// reportLayout makes the server report the named segments as ONLINE with an index layout.
+func (l *loader) reportLayout(layout string, names ...string) {
 	l.t.Helper()
 	r := &pb.HeartbeatRequest{InstanceId: loadServer}
 	for _, n := range names {
@@ -34,8 +34,8 @@ func (l *loader) layout() string {
 	return def.Layout()
 }
 
-// reloaded asks for the status of a job.
-func (l *loader) reloaded(job string) segmentapi.ReloadState {
+// reloadStatus fetches the status of a reload job.
+func (l *loader) reloadStatus(job string) segmentapi.ReloadState {
 	l.t.Helper()
 	var s segmentapi.ReloadState
 	l.get(l.t, "/segments/segmentReloadStatus/"+url.PathEscape(job), &s)
@@ -59,7 +59,7 @@ func testReload(t *testing.T) {
 	l.stage(load.ID, "one", 1)
 	l.stage(load.ID, "two", 2)
 	before := l.layout()
-	l.laidOut(before, "one", "two")
+	l.reportLayout(before, "one", "two")
 	l.must("POST", "/segments/events/reload", "", 200, `\"numMessagesSent\":\"0\"`) // staged segments are not counted
 	l.commit(load.ID, 2, 200, nil)
 	l.must("GET", "/segments/events/needReload", "", 200, `{"needReload":false}`)
@@ -78,7 +78,7 @@ func testReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	job := tables["events_OFFLINE"].ReloadJobID
-	if s := l.reloaded(job); s.Total != 2 || s.Done != 0 || s.Failed != 0 || s.Servers != 1 || s.Remaining != -1 || s.Metadata["jobId"] != job {
+	if s := l.reloadStatus(job); s.Total != 2 || s.Done != 0 || s.Failed != 0 || s.Servers != 1 || s.Remaining != -1 || s.Metadata["jobId"] != job {
 		t.Errorf("nothing is done: %+v", s)
 	}
 
@@ -89,13 +89,13 @@ func testReload(t *testing.T) {
 	if _, err := l.Heartbeat(t.Context(), beat); err != nil {
 		t.Fatal(err)
 	}
-	s := l.reloaded(job)
+	s := l.reloadStatus(job)
 	if s.Done != 1 || s.Failed != 1 || len(s.Errors) != 1 || !strings.Contains(s.Errors[0], "two on "+loadServer+": disk is full") || s.Remaining <= 0 {
 		t.Errorf("half is done: %+v", s)
 	}
 	l.must("GET", "/segments/events/needReload?verbose=true", "", 200, `"`+loadServer+`":{"needReload":true`)
-	l.laidOut(l.layout(), "one", "two")
-	if s := l.reloaded(job); s.Done != 2 || s.Total != 2 || s.Remaining != 0 || s.Elapsed <= 0 || len(s.Errors) != 0 {
+	l.reportLayout(l.layout(), "one", "two")
+	if s := l.reloadStatus(job); s.Done != 2 || s.Total != 2 || s.Remaining != 0 || s.Elapsed <= 0 || len(s.Errors) != 0 {
 		t.Errorf("all is done: %+v", s)
 	}
 	l.must("GET", "/segments/events/needReload", "", 200, `{"needReload":false}`)
@@ -103,12 +103,12 @@ func testReload(t *testing.T) {
 	answer := l.must("POST", "/segments/events/two/reload", "", 200, "Submitted reload job id: reload.")
 	_, rest, _ := strings.Cut(answer, "job id: ")
 	one, _, _ := strings.Cut(rest, ",")
-	if s := l.reloaded(one); s.Total != 1 || s.Done != 1 || s.Metadata["jobType"] != "RELOAD_SEGMENT" || s.Metadata["segmentName"] != "two" {
+	if s := l.reloadStatus(one); s.Total != 1 || s.Done != 1 || s.Metadata["jobType"] != "RELOAD_SEGMENT" || s.Metadata["segmentName"] != "two" {
 		t.Errorf("one segment: %+v", s)
 	}
 
 	l.now.Add(int64(time.Hour / time.Microsecond)) // the server's lease expires
-	if s := l.reloaded(job); s.Done != 0 || s.SilentServers != 1 {
+	if s := l.reloadStatus(job); s.Done != 0 || s.SilentServers != 1 {
 		t.Errorf("a silent server: %+v", s)
 	}
 }
@@ -126,6 +126,6 @@ func testReloadErrors(t *testing.T) {
 		l.must("GET", "/segments/segmentReloadStatus/"+job, "", 404, "does not exist")
 	}
 	l.must("GET", "/segments/events/elsewhere", "", 404, "no segment")
-	l.must("GET", "/segments/segmentReloadStatus/servers", "", 404, `table \"segmentReloadStatus\" does not exist`) // a table may have the name
+	l.must("GET", "/segments/segmentReloadStatus/servers", "", 404, `table \"segmentReloadStatus\" does not exist`) // this path element is also a valid table name
 	l.must("GET", "/openapi.json", "", 200, `"/segments/segmentReloadStatus/{jobId}"`)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// Segments are chosen by the times of their rows, and only whole ones are deleted.
+// Deletion by time range removes only the segments that lie entirely within the range.
 func TestSegmentsByTime(t *testing.T) { testutil.VirtualTime(t, testSegmentsByTime) }
 
 func testSegmentsByTime(t *testing.T) {

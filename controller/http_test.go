@@ -33,7 +33,7 @@ func testHTTPSchemasAndTables(t *testing.T) {
 			}
 		}
 	}
-	// Nothing is there yet.
+	// The cluster starts empty.
 	f("GET", "/schemas", "", 200, "[]")
 	f("GET", "/tables", "", 200, `{"tables":[]}`)
 	f("GET", "/tables/events", "", 404, `"code":404`, `table \"events\" does not exist`)
@@ -359,7 +359,7 @@ func testErrorsAreJSON(t *testing.T) {
 	}
 }
 
-// TestSettingsChangeTogether sets several at once: one entry of the log has them all.
+// TestSettingsChangeTogether checks that the settings of one request are applied in one log entry.
 func TestSettingsChangeTogether(t *testing.T) { testutil.VirtualTime(t, testSettingsChangeTogether) }
 
 func testSettingsChangeTogether(t *testing.T) {

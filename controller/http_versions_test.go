@@ -50,7 +50,7 @@ func testLiveChanges(t *testing.T) {
 	table := func() *pb.Table { return n.State().TableByName("events") }
 	const v1 = "/v1/tables/events"
 
-	// Widen, drop, refuse to narrow.
+	// Widen a column, drop a column, and reject a narrowing type change.
 	wide := strings.Replace(testSchema, `"price","dataType":"INT"`, `"price","dataType":"LONG"`, 1)
 	f("PUT", "/schemas/events", wide, 200)
 	f("PUT", "/schemas/events", testSchema, 409, "from LONG to INT: the values cannot be converted")
@@ -62,7 +62,7 @@ func testLiveChanges(t *testing.T) {
 		t.Errorf("columns of segments from before: %s", got)
 	}
 
-	// Rename, also in the config; records keep their key.
+	// A rename also updates the config. Stream records still use the old field name.
 	f("POST", v1+"/columns/usr/rename?to=customer", "", 404, "did you mean user?")
 	f("POST", v1+"/columns/user/rename?to=ts", "", 409, "already")
 	f("POST", v1+"/columns/user/rename?to=customer&dryRun=true", "", 200, `"dryRun":true`, `config.tableIndexConfig.invertedIndexColumns`)
@@ -76,7 +76,7 @@ func testLiveChanges(t *testing.T) {
 		}
 	}
 
-	// Both documents at once.
+	// Change the schema and the config in one request.
 	both := `{"tableName":"events","schema":` + wide + `,"realtime":` + strings.Replace(testTable, `["user"]`, `["user","price"]`, 1) + `}`
 	f("PUT", "/tableConfigs/events", both, 409, "dropping column customer")
 

@@ -61,7 +61,7 @@ func testHybridOverHTTP(t *testing.T) {
 	f("GET", "/tables/events/timeBoundary", "", 200, `"timeColumn":"ts"`, `"timeValue":""`)
 	f("POST", "/tables/events/timeBoundary", "", 503, "no rows with a time")
 
-	// Schema and names of columns change for both.
+	// Schema changes and column renames apply to both tables of the pair.
 	f("PUT", "/schemas/events", strings.Replace(testSchema, `[{"name":"user"`, `[{"name":"city","dataType":"STRING"},{"name":"user"`, 1), 200)
 	f("POST", "/v1/tables/events/columns/user/rename?to=who", "", 200)
 	for _, tab := range l.State().TablesNamed("events") {
@@ -126,7 +126,8 @@ func testApplyHybrid(t *testing.T) {
 	f("none events_REALTIME, delete events_OFFLINE", "prune=true", wide, testTable)
 }
 
-// TestBoundaryFollowsLoads has a server report what it consumes.
+// TestBoundaryFollowsLoads checks that the time boundary tracks batch loads and the server's
+// reports on consuming segments.
 func TestBoundaryFollowsLoads(t *testing.T) { testutil.VirtualTime(t, testBoundaryFollowsLoads) }
 
 func testBoundaryFollowsLoads(t *testing.T) {

@@ -109,7 +109,7 @@ var register3 = porcupine.Model{
 	},
 }
 
-// history gathers what clients saw.
+// history records the clients' operations for the linearizability check.
 type history struct {
 	mu    sync.Mutex
 	ops   []porcupine.Operation
@@ -243,7 +243,7 @@ func TestLinearizable(t *testing.T) {
 	for fault := 0; ctx.Err() == nil && (time.Now().Before(end) || h.reads() < minReads); fault++ {
 		time.Sleep(700 * time.Millisecond)
 		l := leader(t, nodes)
-		if fault%3 < 2 { // paused for less, and for more, than an election takes
+		if fault%3 < 2 { // pause for either less or more than an election timeout
 			gates[l.id].close()
 			time.Sleep(time.Duration(1+fault%3*4) * 200 * time.Millisecond)
 			gates[l.id].open()

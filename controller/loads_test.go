@@ -41,7 +41,7 @@ type loader struct {
 
 const loadServer = "Server_a_1"
 
-// movable is a deep store whose objects had other addresses before it was moved.
+// movable simulates a relocated deep store: the URIs of its objects change once moved is set.
 type movable struct {
 	objstore.Store
 	moved atomic.Bool
@@ -204,7 +204,7 @@ func testLoadOverHTTP(t *testing.T) {
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1, 2)
 	l.stage(load.ID, "b", 3)
-	l.stage(load.ID, "a", 1, 2) // again: nothing happens
+	l.stage(load.ID, "a", 1, 2) // a retry is a no-op
 	if again := l.begin("k", "append"); again.ID != load.ID || len(again.Staged) != 2 || again.Rows != 3 {
 		t.Errorf("the load taken up: %+v", again)
 	}

@@ -27,7 +27,7 @@ func logicalConfig(tables ...string) string {
 	return `{"tableName":"orders","refOfflineTableName":"` + tables[0] + `","physicalTableConfigMap":{"` + strings.Join(tables, `":{},"`) + `":{}}}`
 }
 
-// regions has the OFFLINE tables us and eu, and the schema orders.
+// regions starts a controller with the OFFLINE tables "us" and "eu" and the schema "orders".
 func regions(t *testing.T) *testNode {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))

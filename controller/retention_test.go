@@ -34,7 +34,7 @@ func testExpire(t *testing.T) {
 	tab := n.State().TableByName("events")
 	register(t, n, serverInstance("Server_a_1", 1))
 	propose(t, n, tab.Id, 0)
-	seconds := now.Sub(time.UnixMicro(now.Unix() * 1000)) // rows whose seconds were taken for ms
+	seconds := now.Sub(time.UnixMicro(now.Unix() * 1000)) // age of rows whose epoch seconds were misread as milliseconds
 	for i, age := range []time.Duration{3 * 24 * time.Hour, time.Hour, seconds} {
 		seg := consuming(n, tab.Id, 0)
 		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, EndOffset: offset(i + 1), Rows: 1, Records: 1}); err != nil {

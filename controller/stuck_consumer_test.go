@@ -32,7 +32,7 @@ func testStuckPartitionIsMoved(t *testing.T) {
 			t.Errorf("stuck at %s: %v, want %v", server, got, want)
 		}
 	}
-	stuck("Server_1", "Server_1") // there is no other
+	stuck("Server_1", "Server_1") // no other server is available
 	register(t, n, serverInstance("Server_2", 2))
 	stuck("Server_1", "Server_2")
 	if seg := consuming(n, tab.Id, 0); seg.ShownRows != 7 {

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// sealed gives a table n durable segments of one partition that ended long ago.
+// sealed adds count old, durable segments to one partition of a table.
 func sealed(t *testing.T, n *testNode, tab *pb.Table, count int) {
 	t.Helper()
 	register(t, n, serverInstance("Server_a_1", 1))

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// typesOfUI is the file with the API's types that the web pages are compiled with.
+// typesOfUI is the generated TypeScript file with the API types of the web console.
 const typesOfUI = "ui/app/src/api/schema.ts"
 
 // The console compiles against generated types, so a removed route or renamed field breaks its
@@ -38,7 +38,7 @@ func testUITypes(t *testing.T) {
 	}
 }
 
-// uiDocument is what the types need of the OpenAPI document.
+// uiDocument is the subset of the OpenAPI document that the TypeScript generator reads.
 type uiDocument struct {
 	Paths      map[string]map[string]uiOperation
 	Components struct{ Schemas map[string]map[string]any }
@@ -86,7 +86,7 @@ func (op *uiOperation) names(in string) string {
 	return strings.Join(out, " | ")
 }
 
-// ts returns the type of a document, or another one where there is no JSON.
+// ts returns the TypeScript type of the JSON content, or otherwise if there is no JSON content.
 func (c uiContent) ts(otherwise string) string {
 	if doc, ok := c["application/json"]; ok {
 		return tsType(doc.Schema, "  ")

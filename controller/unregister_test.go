@@ -10,8 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// forgetful starts a controller with a clock that the test moves.
-func forgetful(t *testing.T, after time.Duration) (n *testNode, pass func(time.Duration)) {
+// startWithForgetAfter starts a controller that unregisters instances which have been unresponsive
+// for the given time. pass advances its clock.
+func startWithForgetAfter(t *testing.T, after time.Duration) (n *testNode, pass func(time.Duration)) {
 	var passed atomic.Int64
 	n = one(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Unix(1_700_000_000, 0).Add(time.Duration(passed.Load())) }
@@ -26,7 +27,7 @@ func TestUnresponsiveInstancesAreRemoved(t *testing.T) {
 
 func testUnresponsiveInstancesAreRemoved(t *testing.T) {
 	for _, after := range []time.Duration{0, 5 * time.Minute} {
-		n, pass := forgetful(t, after)
+		n, pass := startWithForgetAfter(t, after)
 		register(t, n, serverInstance("holds", 1))
 		propose(t, n, n.createTable(t).Id, 0)
 		for i, id := range []string{"gone", "tagged", "heard"} {
@@ -57,7 +58,7 @@ func testUnresponsiveInstancesAreRemoved(t *testing.T) {
 func TestDroppedComesBack(t *testing.T) { testutil.VirtualTime(t, testDroppedComesBack) }
 
 func testDroppedComesBack(t *testing.T) {
-	n, _ := forgetful(t, 0)
+	n, _ := startWithForgetAfter(t, 0)
 	f := func(process string, forgotten bool) {
 		t.Helper()
 		if _, err := n.Register(t.Context(), &pb.RegisterRequest{Instance: serverInstance("s", 1)}); err != nil {

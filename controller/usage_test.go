@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// withSegments gives a new table a segment of 6,000 bytes that the deep store lacks, and one that consumes, both on one server.
+// withSegments creates a table with two segments on one server: a sealed one of 6,000 bytes that is
+// not in the deep store, and a consuming one.
 func withSegments(t *testing.T, n *testNode) (server string) {
 	t.Helper()
 	in := serverInstance("Server_a_1", 1)

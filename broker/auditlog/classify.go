@@ -63,7 +63,7 @@ func kindOfNode(n *pg.Node) audit.Kind {
 	case *pg.Node_RenameStmt:
 		return rightsIf(v.RenameStmt.RenameType == pg.ObjectType_OBJECT_POLICY || v.RenameStmt.RenameType == pg.ObjectType_OBJECT_ROLE)
 	case *pg.Node_AlterTableStmt:
-		return rightsIf(slices.ContainsFunc(v.AlterTableStmt.Cmds, func(c *pg.Node) bool { return slices.Contains(rightsOfTables, c.GetAlterTableCmd().GetSubtype()) }))
+		return rightsIf(slices.ContainsFunc(v.AlterTableStmt.Cmds, func(c *pg.Node) bool { return slices.Contains(accessActions, c.GetAlterTableCmd().GetSubtype()) }))
 	case *pg.Node_VariableSetStmt:
 		if name := v.VariableSetStmt.Name; name == "role" || name == "session_authorization" {
 			return audit.Login
@@ -78,8 +78,8 @@ func kindOfNode(n *pg.Node) audit.Kind {
 	return audit.DDL
 }
 
-// rightsOfTables are the ALTER TABLE actions that change access to a table.
-var rightsOfTables = []pg.AlterTableType{pg.AlterTableType_AT_ChangeOwner, pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
+// accessActions are the ALTER TABLE actions that change access to a table.
+var accessActions = []pg.AlterTableType{pg.AlterTableType_AT_ChangeOwner, pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
 	pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity}
 
 func rightsIf(rights bool) audit.Kind {

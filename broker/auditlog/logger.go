@@ -23,8 +23,9 @@ import (
 
 // Logger writes the audit entries of one session. It is used by the session's goroutine.
 type Logger struct {
-	// TxnKind is the kind under which the end of the open transaction is logged, or "" if none of its
-	// changes was logged. The session clears it between transactions.
+	// TxnKind is the audit kind with which to log the open transaction's COMMIT or ROLLBACK. It is
+	// "" if none of the transaction's changes was logged. The session clears it between
+	// transactions.
 	TxnKind audit.Kind
 
 	rec    *audit.Recorder

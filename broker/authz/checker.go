@@ -37,7 +37,7 @@ type Checker struct {
 	shared     catalog.Reader
 	catalog    func() catalog.Reader
 	cached     atomic.Pointer[Identity] // cache; expressions read it from other goroutines
-	authorRole string                   // see LimitToOwner
+	authorRole string                   // role that wrote the running SQL; set by LimitToOwner
 }
 
 // NewChecker returns a Checker. shared is the committed catalog, and local returns the session's view,
@@ -52,7 +52,7 @@ type Identity struct {
 	Model *access.Model
 	// authorization and role are the settings session_authorization and role.
 	authorization, role string
-	authorRole          string // see Checker.LimitToOwner
+	authorRole          string // role that wrote the running SQL; set by Checker.LimitToOwner
 
 	// Session has the privileges of session_user, and Current those of current_user.
 	Session, Current  *access.Rights

@@ -220,7 +220,7 @@ func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, 
 	return g.filters(x, o, t)
 }
 
-// filters adds the conditions of the login's token.
+// filters adds the row filters of the session's login token to a restriction.
 func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) error {
 	filters, err := g.az.TokenFilters(g.ctx, o)
 	for _, text := range filters {

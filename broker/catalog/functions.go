@@ -77,7 +77,8 @@ func (c *Catalog) FunctionText(oid uint32, part fn.FunctionPart) (string, bool) 
 	return "", false
 }
 
-// text describes a function that is built in, which has no definition in SQL.
+// text returns one part of a built-in function's description, such as its result type. It returns
+// false for the definition, because a built-in function has no SQL body.
 func (p *proc) text(part fn.FunctionPart) (string, bool) {
 	switch part {
 	case fn.FunctionDefinition:

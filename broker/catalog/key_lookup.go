@@ -221,7 +221,7 @@ func (c *Catalog) distinctOf(d *vtable.Def) func(int) int {
 		case name == "attnum" || name == "ordinal_position":
 			return columns
 		case perObject:
-			return 10 // kinds, schemas, flags
+			return 10 // low-cardinality columns such as kinds, schemas and flags
 		}
 		return 0
 	}

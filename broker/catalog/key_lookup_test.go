@@ -44,7 +44,7 @@ func TestKeyLookupMatchesScan(t *testing.T) {
 	}
 }
 
-// TestJoinsFindRows joins relations of the catalog in both orders and kinds of joins.
+// TestJoinsFindRows joins catalog relations in both join orders and with different join types.
 func TestJoinsFindRows(t *testing.T) {
 	c := New(newFakeSource())
 	want := mustQuery(t, c, "select count(*) from pg_attribute where attrelid = 16392 and attnum > 0")[0]

@@ -390,7 +390,8 @@ func (d *boundCatalog) Relation(ctx context.Context, schemaName, name string, qu
 	return nil, nil
 }
 
-// half returns Half, or derives it from an uppercase suffix, which no table name can end with.
+// half returns which table of a hybrid pair the reference names. If Half is unset, it uses the
+// name's _OFFLINE or _REALTIME suffix, which cannot be part of a raw table name.
 func (r *Ref) half() schema.TableType {
 	if r.Half != "" {
 		return r.Half

@@ -210,8 +210,8 @@ func maskRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 // publicSystemTables lists the system tables that need no privilege.
 var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true}
 
-// withValues lists the system tables that expose row values.
-var withValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true}
+// exposesRowValues lists the system tables that expose row values.
+var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true}
 
 // visibleRows filters a system table by privilege. A table's statistics require MONITOR or
 // unrestricted read access, and its values require the latter. Rows that belong to no table require
@@ -229,7 +229,7 @@ func (c *Catalog) visibleRows(rights *access.Rights, d *vtable.Def, rows *column
 		name := string(rows.Cols[col].Value(i).B)
 		if _, known := shown[name]; !known {
 			o, ok := c.snapshot().exact[rawName(name)].protected()
-			if shown[name] = ok && rights.ReadsAll(o); !withValues[d.Name] {
+			if shown[name] = ok && rights.ReadsAll(o); !exposesRowValues[d.Name] {
 				shown[name] = ok && rights.CanViewStats(o) || !ok && rights.Can(access.Monitor) && !c.storesHiddenRows(rights, rawName(name))
 			}
 		}

@@ -27,8 +27,9 @@ type Sequence struct {
 	Max       int64  `json:"max"`
 	Cache     int64  `json:"cache"`
 	Cycle     bool   `json:"cycle,omitempty"`
-	// Last has already been returned if Called, and is otherwise the first value. Set counts setval
-	// and RESTART operations, each of which invalidates earlier allocations.
+	// Last and Called are PostgreSQL's last_value and is_called: Last is the next value to return
+	// unless Called is true. Set counts setval and RESTART operations, each of which invalidates
+	// earlier allocations.
 	Last   int64  `json:"last"`
 	Called bool   `json:"called,omitempty"`
 	Set    uint32 `json:"set,omitempty"`

@@ -49,7 +49,7 @@ type Cursor struct {
 	broken bool
 	// held reports whether the cursor has outlived its transaction.
 	held bool
-	// saves is how many savepoints there were when it was declared.
+	// saves is the number of savepoints that existed when the cursor was declared.
 	saves int
 
 	spool *spool // nil if only batch is retained

@@ -65,7 +65,7 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	return out
 }
 
-// take removes a string from a config section and returns it.
+// take removes a string value from a config section and returns the value.
 func (t *Table) take(section, key string) string {
 	s := t.section(section)
 	v, _ := s[key].(string)

@@ -78,7 +78,7 @@ func withEmptyLists(fields []schema.Field, segments [][][]string) [][][]string {
 	return out
 }
 
-// Pinot stores the same for an empty list as for a missing one.
+// Pinot does not distinguish an empty list from a missing value.
 func TestEmptyListsAreMissing(t *testing.T) {
 	h := shopHandler(t)
 	for _, query := range []string{

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// textBatch has n rows of a number and a text of some length.
+// textBatch returns n rows, each with an integer and a string of the given length.
 func textBatch(n, length int) *column.Batch {
 	b := &column.Batch{N: n, Cols: []*column.Vector{column.New(schema.Int32, n), column.New(schema.Text, n)}}
 	for i := range n {

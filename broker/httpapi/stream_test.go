@@ -45,7 +45,7 @@ func TestStreams(t *testing.T) {
 	f("text/csv", query, "id,product,amount\n1,shoes,12.50\n2,\"ünï\"\"c\\ode\",-0.01\n")
 	f("text/csv; header=absent", "SELECT id FROM events WHERE id = $1 OR product = $2 ORDER BY id", "1\n2\n", 2, "shoes")
 	f("text/csv; header=absent", "SELECT id FROM events WHERE id = any($1) AND $2::boolean IS NULL ORDER BY id", "1\n3\n", []int{1, 3}, nil)
-	// No LIMIT is added to what is streamed.
+	// Streamed results get no default LIMIT.
 	if n := strings.Count(accept(t, h, "text/csv", map[string]any{"sql": "SELECT n FROM numbers"}).Body.String(), "\n"); n != 10_001 {
 		t.Errorf("%d lines of 10,000 rows", n)
 	}

@@ -100,7 +100,7 @@ func (w *Writer) Commit(ctx context.Context, s *Snapshot) error {
 // tableDefaults identifies a table's current schema, partition spec and sort order.
 type tableDefaults struct {
 	schema, spec, sort int32
-	columns            string // propertyColumns
+	columns            string // value of the table property propertyColumns
 }
 
 func (m *metadata) defaults() tableDefaults {

@@ -89,7 +89,7 @@ func TestBounds(t *testing.T) {
 	}{
 		{text, "short", "short", "short"},
 		{text, long + "xx", long + "x", long + "y"},
-		{text, long + "é", long, long[:14] + "y"}, // cut in a character
+		{text, long + "é", long, long[:14] + "y"}, // truncated inside a multi-byte character
 		{text, long + "\x7fx", long + "\x7f", long[:14] + "y"},
 		{text, strings.Repeat("é", 9), strings.Repeat("é", 8), "none"},
 		{bytes, strings.Repeat("\xff", 17), strings.Repeat("\xff", 16), "none"},

@@ -49,7 +49,7 @@ type Table struct {
 	store   objstore.Store
 	prefix  string
 	version int // metadata version; 0 if the table does not exist
-	hint    int // in hintFile
+	hint    int // metadata version recorded in the version hint file
 	meta    *metadata
 }
 

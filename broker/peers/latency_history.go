@@ -38,7 +38,7 @@ func bucketOf(d time.Duration) int {
 	if x < historySteps {
 		return 0
 	}
-	octave := bits.Len64(x) - 3 // 4..7 is the first
+	octave := bits.Len64(x) - 3 // values 4 to 7 are in octave 0
 	step := int(x>>octave) - historySteps
 	return min(octave*historySteps+step+1, historyBuckets-1)
 }

@@ -23,7 +23,7 @@ func BenchmarkSimpleSelect(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
-			run() // prepares
+			run() // the first run prepares the statement
 			b.ReportAllocs()
 			before := testutil.CPUTime()
 			for b.Loop() {

@@ -36,12 +36,12 @@ type conn struct {
 	client  *deadlineWriter // underlies out; nil before attach
 	backend *pgproto3.Backend
 	session *session.Session
-	// lobby is the connection's slot among the unauthenticated connections. hasSlot is true once it
-	// holds a session slot.
-	lobby     *auth.Slot
-	hasSlot   bool
-	reader    bool // the user is not an administrator
-	principal *auth.Principal
+	// preAuthSlot counts the connection against the limit on unauthenticated connections. hasSlot
+	// is true once the connection holds a session slot instead.
+	preAuthSlot *auth.Slot
+	hasSlot     bool
+	reader      bool // the user is not an administrator
+	principal   *auth.Principal
 
 	// portals by name; the unnamed one is "". Prepared statements live in the
 	// session, which shares them with PREPARE and EXECUTE.
@@ -98,7 +98,7 @@ func (c *conn) notifications() bool {
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{srv: s, raw: nc, lobby: s.lobby.Acquire(nc), portals: map[string]*portal{}}
+	c := &conn{srv: s, raw: nc, preAuthSlot: s.preAuth.Acquire(nc), portals: map[string]*portal{}}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
 	c.attach(nc)
 	return c
@@ -157,7 +157,7 @@ func (c *conn) close() {
 	if c.hasSlot {
 		c.srv.slots.release(c.principal.User)
 	}
-	c.lobby.Release()
+	c.preAuthSlot.Release()
 	c.net.Close()
 }
 
@@ -250,7 +250,7 @@ const maintenanceDatabase = "postgres"
 
 // acquireSlot exchanges the connection's unauthenticated slot for a session slot.
 func (c *conn) acquireSlot() error {
-	c.lobby.Release()
+	c.preAuthSlot.Release()
 	err := c.srv.slots.acquire(&c.srv.cfg, c.principal.User, !c.reader)
 	c.hasSlot = err == nil
 	return err

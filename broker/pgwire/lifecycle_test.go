@@ -193,8 +193,8 @@ func TestIdleTransactionEnds(t *testing.T) {
 	})
 }
 
-// TestDrainOfABusyConnection lets a statement end, and cancels one that does
-// not.
+// TestDrainOfABusyConnection checks that a drain waits for a running statement, and cancels one
+// that outlasts its deadline.
 func TestDrainOfABusyConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := func(sql string, want ...string) {
@@ -282,8 +282,8 @@ type nopListener struct{ net.Listener }
 
 func (nopListener) Close() error { return nil }
 
-// TestCancelWhileWaitingForServers cancels a statement that waits, and checks
-// that the connection goes on and that a late or foreign key does nothing.
+// TestCancelWhileWaitingForServers cancels a blocked statement. The connection must stay usable,
+// and a late cancel request or another session's key must have no effect.
 func TestCancelWhileWaitingForServers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, nil)

@@ -47,7 +47,7 @@ func TestPSQL(t *testing.T) {
 	f("ERROR:  25P02", "-c", "BEGIN", "-c", "SELECT nosuch", "-c", "SELECT 1")
 }
 
-// TestPSQLControlC interrupts psql as a person does.
+// TestPSQLControlC cancels a query by interrupting psql, as Ctrl-C does.
 func TestPSQLControlC(t *testing.T) {
 	s := newServer(t, nil)
 	cmd := psql(t, serve(t, s), "-c", "SELECT * FROM stuck")

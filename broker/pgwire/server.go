@@ -69,8 +69,8 @@ type Server struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	wg      sync.WaitGroup
-	// lobby limits unauthenticated connections.
-	lobby *auth.PreAuthLimiter
+	// preAuth limits unauthenticated connections.
+	preAuth *auth.PreAuthLimiter
 	// slots limits authenticated connections.
 	slots connectionSlots
 
@@ -94,7 +94,7 @@ func New(cfg Config) *Server {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	return &Server{
 		cfg: cfg, metrics: newMetrics(cfg.Registerer), ctx: ctx, cancel: cancel,
-		lobby:     auth.NewPreAuthLimiter(0),
+		preAuth:   auth.NewPreAuthLimiter(0),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
 	}
 }

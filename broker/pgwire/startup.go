@@ -49,7 +49,7 @@ func (c *conn) negotiate() (*startup, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.lobby.MarkActive()
+		c.preAuthSlot.MarkActive()
 		switch code := binary.BigEndian.Uint32(packet); {
 		case code == codeSSL:
 			if err := c.startTLS(); err != nil {

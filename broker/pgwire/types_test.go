@@ -124,7 +124,8 @@ func TestValuesOfATable(t *testing.T) {
 	}
 }
 
-// TestParametersOfOtherTypes binds what drivers send in place of a column's type.
+// TestParametersOfOtherTypes binds parameters whose declared type differs from the column's type,
+// as drivers do.
 func TestParametersOfOtherTypes(t *testing.T) {
 	pc := mustDial(t, serve(t, newServer(t, nil))).PgConn()
 	f := func(where string, oid uint32, value, want string) {

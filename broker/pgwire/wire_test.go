@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// oneUser knows the user admin with the password secret.
+// oneUser is an account store with only the user "admin", whose password is "secret".
 type oneUser struct{ verifier string }
 
 func (u oneUser) Account(name string) (auth.Account, bool) {

@@ -101,8 +101,8 @@ func (w *writer) rowDescription(cols []plan.OutCol, formats []int16) {
 	w.end()
 }
 
-// formatOf applies the rule for format lists: none means text, one stands for
-// all, otherwise one each.
+// formatOf returns the format code of column i. In the protocol, an empty list means text, a single
+// code applies to all columns, and otherwise each column has its own.
 func formatOf(formats []int16, i int) int16 {
 	switch {
 	case len(formats) == 0:

@@ -76,7 +76,7 @@ func TestPartitionsAreReadWhole(t *testing.T) {
 	}
 }
 
-// A part that failed goes to servers that have all of its partitions.
+// A failed part is reassigned only to servers that have every segment of a partition.
 func TestPlaceColocated(t *testing.T) {
 	st := colocatedState([]string{"a", "b", "c"}, 20, func(i int) []string {
 		if i == 6 {

@@ -377,7 +377,7 @@ func (w *routingTable) route(x *listing, some []int32) *Route {
 		p.Segments = append(p.Segments, s.seg.Name)
 		p.Rows += int64(s.seg.Rows)
 		p.Replicated = p.Replicated && len(clusterstate.Serving(s.seg)) > 1
-		if s.seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING { // they come last
+		if s.seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING { // consuming segments sort last, so a count identifies them
 			p.open++
 		}
 	}

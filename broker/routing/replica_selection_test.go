@@ -43,7 +43,7 @@ func serversOf(r *Route) string {
 	return strings.Join(out, " ")
 }
 
-// The rows of a table are shared evenly, whatever the names of its segments are.
+// Rows are balanced across servers regardless of how the segment names hash.
 func TestReplicasShareTheRows(t *testing.T) {
 	servers := []string{"a", "b", "c", "d"}
 	for _, n := range []int{1, 2, 3, 10, 100} {
@@ -117,7 +117,7 @@ func TestReplicaGroup(t *testing.T) {
 	}
 }
 
-// A strict replica group reads a partition on a server that has all of it.
+// Strict replica group routing reads a partition on a server that has all of its segments.
 func TestStrictReplicaGroup(t *testing.T) {
 	segs := replicated(8, func(i int) []string {
 		if i == 0 {

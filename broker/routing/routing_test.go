@@ -36,7 +36,7 @@ func leafOf(filter plan.Expr) *plan.Leaf {
 	}
 }
 
-// equals is n = v.
+// equals returns the predicate n = v on the test table's column n.
 func equals(t testing.TB, v int64) plan.Expr {
 	t.Helper()
 	f, _, err := builtins.Resolve("=", []schema.Type{schema.Int64, schema.Int64}, fn.Postgres)
@@ -134,7 +134,7 @@ func TestDamagedStatisticsPruneNothing(t *testing.T) {
 	}
 }
 
-// A new commit of the same name has its own statistics in the cache.
+// A segment that is committed again under the same name must not reuse the cached statistics.
 func TestStatisticsFollowTheChecksum(t *testing.T) {
 	r := &Router{}
 	old := ranged("r", 1, 2)
@@ -172,8 +172,8 @@ func TestDeadReplicasAreTheLastResort(t *testing.T) {
 	f("ab")
 }
 
-// Whatever the state, every segment of the table is placed, pruned or reported
-// exactly once, and only where a replica is.
+// In any cluster state, each segment is routed, pruned or reported as unserved exactly once, and is
+// routed only to a server that has a replica.
 func TestEverySegmentExactlyOnce(t *testing.T) {
 	all := []string{"a", "b", "c", "d"}
 	rapid.Check(t, func(t *rapid.T) {

@@ -35,7 +35,8 @@ type listedSegment struct {
 	ranges pruning.RangeFunc // derived from stats
 }
 
-// class is the primary sort key of a listing.
+// class returns the primary sort key of a listing: 0 for segments with statistics, 2 for consuming
+// segments, and 1 for the rest.
 func (s *listedSegment) class() int {
 	switch {
 	case s.stats != nil:

@@ -23,24 +23,25 @@ func (r *Router) Statistics(st *clusterview.State, table uint32) plan.Statistics
 	if x := r.listings.of(st, table, r.decoded()); x.rows > 0 {
 		return x
 	}
-	if n := st.Tables[table].Written(); n > manyWritten {
-		return written(n)
+	if n := st.Tables[table].Written(); n > minUnsealedRowsForStats {
+		return rowCountStats(n)
 	}
 	return nil
 }
 
-// manyWritten is the number of unsealed rows above which the planner gets a row count.
-const manyWritten = 100_000
+// minUnsealedRowsForStats is the size above which a table without sealed rows reports a row count
+// to the planner.
+const minUnsealedRowsForStats = 100_000
 
-// written is the statistics of a table without sealed rows: the number of rows that SQL has
-// written.
-type written uint64
+// rowCountStats implements plan.Statistics for a table without sealed rows. Only the number of rows
+// that SQL has written is known.
+type rowCountStats uint64
 
 // Rows implements plan.Statistics.
-func (w written) Rows() float64 { return float64(w) }
+func (w rowCountStats) Rows() float64 { return float64(w) }
 
 // Column implements plan.Statistics.
-func (w written) Column(uint32) plan.ColumnStatistics { return plan.ColumnStatistics{} }
+func (w rowCountStats) Column(uint32) plan.ColumnStatistics { return plan.ColumnStatistics{} }
 
 // columnStatistics caches a listing's statistics by column ID.
 type columnStatistics struct {

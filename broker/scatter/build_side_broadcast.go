@@ -45,7 +45,7 @@ func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, erro
 		var out [][]byte
 		for i := range l.leaf.Joins {
 			if l.leaf.Joins[i].From != nil {
-				out = append(out, nil) // other servers send them
+				out = append(out, nil) // this build side arrives from other servers
 				continue
 			}
 			raw, err := l.encodeBuildSide(p, i)

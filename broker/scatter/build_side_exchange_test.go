@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// join has servers send each other the names of their segments as a build side.
+// join runs a join whose build side, the segment names, is exchanged between servers.
 func (g *rig) join(ctx context.Context, o leaf.Options) (string, error) {
 	name := &plan.ColRef{Typ: schema.Text}
 	from := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1, Out: []plan.OutCol{{Name: "name", Type: schema.Text}}}

@@ -60,7 +60,7 @@ func oneRow(text string) []byte {
 	return raw
 }
 
-// dial starts w and returns it as a broker reaches it.
+// dial serves w over gRPC and returns the broker's client for it.
 func dial(t *testing.T, w *fakeQueryService) Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

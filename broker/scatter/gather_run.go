@@ -62,7 +62,7 @@ type stage struct {
 	by      *plan.Redistribute // how rows are distributed to the parent stage
 	senders []int              // sender count per port; fragment fills in ports that a stage feeds
 	at      []plan.Receiver
-	split   *plan.Split      // see plan.Send
+	split   *plan.Split      // key ranges for range partitioning; nil for hash partitioning
 	stats   []stats.Operator // merged over all servers
 }
 

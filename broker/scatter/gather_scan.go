@@ -16,7 +16,7 @@ type scan struct {
 	of    *plan.Leaf
 	run   *leafRun
 	parts []routing.Assignment
-	want  *plan.GroupPushdown // as for leafRun.parts
+	want  *plan.GroupPushdown // lets servers finalize groups; nil unless each part has all rows of its groups
 	to    *target             // nil: the broker
 	// inputs lists, by port, the build sides that other servers send. id prefixes their receiver
 	// IDs.
@@ -34,7 +34,7 @@ type target struct {
 	scans []*scan
 	port  int
 	once  sync.Once
-	sides *plan.Send // cached result of send for scans
+	sides *plan.Send // cached result of send if the target is a build-side port
 }
 
 // leaf routes a leaf and the leaves of its build sides.

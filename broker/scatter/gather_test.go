@@ -22,7 +22,7 @@ import (
 
 type execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error)
 
-// exchangers has the servers of a rig exchange rows; the hubs are by instance.
+// exchangers makes the rig's servers execute exchanges. It returns their hubs by instance ID.
 func (g *rig) exchangers() map[string]*exchange.Hub {
 	hubs := map[string]*exchange.Hub{}
 	for name, s := range g.servers {
@@ -53,7 +53,7 @@ func (g *rig) exchangers() map[string]*exchange.Hub {
 	return hubs
 }
 
-// gather has servers send each other the names of their segments, twice.
+// gather runs a plan that shuffles the segment names between servers through two exchanges.
 func (g *rig) gather(ctx context.Context, o leaf.Options) (string, leaf.Stats, error) {
 	name := &plan.ColRef{Typ: schema.Text}
 	out := []plan.OutCol{{Name: "name", Type: schema.Text}}

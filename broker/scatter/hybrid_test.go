@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// hybridRig has a hybrid table: the segment r1 of its REALTIME table 1 on a, o1 of its
-// OFFLINE table 2 on b.
+// hybridRig is a rig with a hybrid table. Server a holds segment r1 of the REALTIME table (ID 1),
+// and server b holds segment o1 of the OFFLINE table (ID 2).
 type hybridRig struct {
 	*rig
 	leaf *plan.Leaf

@@ -129,7 +129,7 @@ func TestOutOfMemoryFallsBackToPartialAggregation(t *testing.T) {
 		g.seal("s2", "b", 50_001, 90_000)
 		g.servers["b"].execute = func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 			if f.Pushdown != nil {
-				time.Sleep(time.Millisecond) // a has answered
+				time.Sleep(time.Millisecond) // let server a respond first
 				return stats.Leaf{}, sqlerr.New(sqlerr.OutOfMemory, "out of memory")
 			}
 			return answer(f, emit)

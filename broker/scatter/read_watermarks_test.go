@@ -45,7 +45,7 @@ func TestReadWatermarks(t *testing.T) {
 		f(120, "[{0 150}]") // the end of a stream that lost rows
 		f(130, "[{0 120}]")
 		f(130, "[{0 130}]")
-		g.place("s1", "b") // the move is over, and a had more rows
+		g.place("s1", "b") // one replica again; the watermark from server a still applies
 		f(140, "[{0 130}]")
 	})
 }

@@ -45,7 +45,7 @@ type bufferedBatch struct {
 type reply struct {
 	instance string
 	stats    stats.Leaf
-	marks    []plan.SnapshotMark // Fragment.Seen
+	marks    []plan.SnapshotMark // read positions that the request required (Fragment.Seen)
 	shared   int                 // length of the prefix of marks that readWatermarks tracks
 	choice   string              // for EXPLAIN ANALYZE: why this server
 }

@@ -157,8 +157,8 @@ type runner struct {
 	responded []string
 	missing   []string
 	stopped   []string
-	erased    []string                // as in leaf.Stats
-	lines     map[*plan.Leaf][]string // nil without trace
+	erased    []string                // warnings about reads that predate an ERASE
+	lines     map[*plan.Leaf][]string // EXPLAIN ANALYZE output by leaf; nil unless tracing
 
 	charged         []string  // tables that were charged for this query
 	chargedBuf      [2]string // inline storage for charged

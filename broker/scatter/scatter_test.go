@@ -109,7 +109,7 @@ func (s servers) Ping(ctx context.Context, st *clusterview.State, instance strin
 	return s[instance].Ping(ctx)
 }
 
-// rig is a broker's scatter over scripted servers.
+// rig is a test fixture: a Scatter connected to scripted servers.
 type rig struct {
 	t       *testing.T
 	feed    *fakeController

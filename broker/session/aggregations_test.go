@@ -130,7 +130,8 @@ func unique[T cmp.Ordered](vals []T) []T {
 	return slices.Compact(out)
 }
 
-// over computes f over values, NULL for none.
+// over returns a reference aggregate that applies f to the sorted values from vals, or yields NULL
+// if there are none.
 func over(vals func([]sale) []float64, f func([]float64) any) naive {
 	return func(rows []sale) any {
 		v := vals(rows)
@@ -152,7 +153,8 @@ func sum(v []float64) float64 {
 
 func mean(v []float64) float64 { return sum(v) / float64(len(v)) }
 
-// spread returns the variance with divisor n-less, or its square root.
+// spread returns a function for the variance, or the standard deviation if root is true. less is 0
+// for the population form and 1 for the sample form.
 func spread(less int, root bool) func([]float64) any {
 	return func(v []float64) any {
 		if len(v) <= less {
@@ -169,8 +171,8 @@ func spread(less int, root bool) func([]float64) any {
 	}
 }
 
-// pairs computes f over the rows in which neither price nor n is NULL, y being
-// the price.
+// pairs returns a two-argument reference aggregate with x = column n and y = price. f receives the
+// count and the sums over the rows in which neither is NULL.
 func pairs(f func(n, sx, sy, sxx, syy, sxy float64) any) naive {
 	return func(rows []sale) any {
 		var xs, ys []float64
@@ -216,7 +218,8 @@ func modeOf(v []float64) any {
 	return best
 }
 
-// extreme is the name of the row with the least or greatest at.
+// extreme returns a reference aggregate that yields the name of the latest sale if sign is 1, or of
+// the earliest if sign is -1.
 func extreme(sign int) naive {
 	return func(rows []sale) any {
 		if len(rows) == 0 {

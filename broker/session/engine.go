@@ -46,7 +46,8 @@ type Config struct {
 	Statistics plan.StatisticsOf
 	// NewRunner begins a query on the servers.
 	NewRunner func(leaf.Options) leaf.Runner
-	// TableAt is plan.Options.TableAt; nil: there are no temporal tables.
+	// TableAt returns the schema that a temporal table had at a point in time. If it is nil, the
+	// current schema is used.
 	TableAt func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
 	// Writer stages and commits writes. If it is nil, writes are rejected.
 	Writer txn.Writer

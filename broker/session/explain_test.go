@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 )
 
-// TestExplainIsReadByOthers checks what other programs look for: postgres_fdw reads the
-// costs at the end of the first line, and tools the members of the JSON form.
+// TestExplainIsReadByOthers checks the parts of EXPLAIN that other programs parse: the costs on the
+// first line, which postgres_fdw reads, and the keys of the JSON format.
 func TestExplainIsReadByOthers(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	const query = "SELECT product, count(*) FROM events WHERE product <> '<a&b>' GROUP BY product"

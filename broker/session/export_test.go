@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/planprint"
 )
 
-// PlanOf returns the plan with which a statement without parameters runs, and whether
-// it is that of all statements that differ in constants.
+// PlanOf returns the plan of a statement without parameters. shared is true if the statement was
+// auto-parameterized.
 func PlanOf(s *Session, p *stmt.Prepared) (text string, shared bool, err error) {
 	root, err := p.Query.Bind(s.FnContext(context.Background()), p.Constants)
 	if err != nil {

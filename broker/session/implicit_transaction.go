@@ -26,7 +26,7 @@ func (s *Session) BeginImplicit(parsed *sql.Statement, scope txn.Scope) {
 	switch {
 	case s.txn.IsOpen():
 		s.txn.Scope = max(s.txn.Scope, scope)
-	case scope == txn.StatementScope && !s.settings.Parsed().Serializable: // else its reads need validation
+	case scope == txn.StatementScope && !s.settings.Parsed().Serializable: // SERIALIZABLE needs a transaction to validate its reads
 	case scope != txn.ScriptScope && (parsed == nil || runsAlone(parsed)):
 	default:
 		s.endStatement(s.block.onCommit)

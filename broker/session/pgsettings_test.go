@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 )
 
-// TestSettingsOfPostgreSQL sets what clients set, with the outcomes of PostgreSQL 15.
+// TestSettingsOfPostgreSQL checks that the settings which clients commonly set behave as in
+// PostgreSQL 15.
 func TestSettingsOfPostgreSQL(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	s := openSession(t, e, session.Options{Params: map[string]string{"options": "-c jit=off -c work_mem=64MB", "post_auth_delay": "0"}})

@@ -30,7 +30,7 @@ type planKey struct {
 	// separate because they omit secrets.
 	rights     string
 	explaining authz.ExplainMode
-	// keepSubqueries is plan.Options.KeepSubqueries.
+	// keepSubqueries is true for a plan that was built without decorrelation.
 	keepSubqueries bool
 	disabledRules  optrule.Set
 	past           string // system_time, which determines the columns of temporal tables

@@ -105,8 +105,8 @@ func mustAsk(t *testing.T, s *session.Session, text string) string {
 	return strings.Join(a.rows, "\n")
 }
 
-// TestPlansDependOnTheSession runs one text under settings that change what it
-// means: a plan that is shared must not carry one meaning into another.
+// TestPlansDependOnTheSession runs the same SQL under settings that change its meaning. The plan
+// cache must not reuse a plan across them.
 func TestPlansDependOnTheSession(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	f := func(sql string, opt session.Options, set, want string) {
@@ -317,7 +317,8 @@ func TestBlockedStatements(t *testing.T) {
 	mustAsk(t, bob, query)
 }
 
-// TestBlockedShape takes the shape from the statistics, where an operator finds it.
+// TestBlockedShape blocks a statement by the fingerprint in the query statistics, as an operator
+// would.
 func TestBlockedShape(t *testing.T) {
 	var rules *resource.Rules
 	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }})
@@ -330,8 +331,8 @@ func TestBlockedShape(t *testing.T) {
 	mustAsk(t, s, "SELECT count(*) FROM numbers WHERE n = 1")
 }
 
-// Statements that cannot be planned count among the errors: a dashboard may ask for
-// a column that is gone.
+// Planning failures count as errors in the query statistics, for example when a dashboard selects a
+// dropped column.
 func TestFailedPlansAreCounted(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	if _, err := ask(openSession(t, e, session.Options{}), "SELECT gone FROM numbers WHERE n = 5"); err == nil {

@@ -126,7 +126,8 @@ func (s *Session) applyLogin(params map[string]string) error {
 	if s.opt.Dialect == fn.Pinot {
 		s.settings.SetDefault("dialect", "pinot")
 	} else {
-		// ApplyPinotOptions is not called after SET dialect, and written values must not be computed as
+		// If the session later switches with SET dialect, ApplyPinotOptions is not called. Default
+		// to the multi-stage rules, so that integer arithmetic in written values is not computed as
 		// DOUBLE.
 		s.env.Pinot.Multistage = true
 	}
@@ -142,8 +143,8 @@ func (s *Session) applyParam(name, value string) error {
 	return err
 }
 
-// applySwitches reads "-c name=value" and "--name=value" pairs; a backslash
-// keeps the next character from separating.
+// applySwitches applies the "-c name=value" and "--name=value" pairs of the options startup
+// parameter. A backslash escapes the next character.
 func (s *Session) applySwitches(text string) error {
 	words := settings.SplitSwitches(text)
 	for i := 0; i < len(words); i++ {

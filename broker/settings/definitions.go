@@ -241,8 +241,8 @@ func (d *setting) read(v string) (string, error) {
 	return v, nil
 }
 
-// normaliseFixed accepts the spellings of the only value: clients set
-// client_encoding and standard_conforming_strings to what they already are.
+// normaliseFixed accepts any spelling of a fixed setting's only value, because clients routinely
+// set such settings, for example client_encoding.
 func (d *setting) normaliseFixed(v string, bad func(string) (string, error)) (string, error) {
 	clean := strings.ToUpper(strings.NewReplacer("-", "", "'", "", `"`, "", "_", "").Replace(v))
 	switch {

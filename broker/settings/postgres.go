@@ -97,7 +97,7 @@ func (d *setting) mayChange(source string) error {
 	return nil
 }
 
-// units returns the units of a number, nil without one.
+// units returns the units that a numeric setting accepts, or nil if it is unitless.
 func (d *setting) units() *units {
 	u := timeUnits
 	switch d.unit {

@@ -37,7 +37,7 @@ var sizeUnits = units{
 	hint: `Valid units are "B", "kB", "MB", "GB", and "TB".`,
 }
 
-// parse reads a number with an optional unit. A hint says what is wrong.
+// parse parses a number with an optional unit. For invalid input, hint describes the problem.
 func (u *units) parse(v string) (n int64, hint string) {
 	v = strings.TrimSpace(v)
 	end := strings.IndexFunc(v, func(r rune) bool { return !strings.ContainsRune("0123456789.+-", r) })

@@ -41,7 +41,7 @@ type Env struct {
 	LoginDialect fn.Dialect
 	LoginLimit   int64           // LIMIT of queries that have none; 0 means no limit
 	Pinot        plan.PinotRules // Pinot's options for the current statement
-	Present      uint64          // see leaf.Options.Present
+	Present      uint64          // if not 0, overrides the latest commit of temporal tables
 	// CTERelations returns the results of the current statement's data-modifying CTEs by their hidden
 	// names. It is nil outside such a statement.
 	CTERelations func() map[string]*plan.Relation

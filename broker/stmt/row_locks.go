@@ -35,7 +35,8 @@ type lockingPlan struct {
 	tables   []lockedTable
 	width    int           // number of columns that the client sees
 	temporal []lockedTable // locked as a whole
-	// unlockable describes a locked relation whose rows cannot be locked, "" if there is none.
+	// unlockable describes a relation that the locking clause covers but that does not support row
+	// locks. It is "" if there is none.
 	unlockable string
 }
 
@@ -190,8 +191,8 @@ func lockingOf(sel *pg.SelectStmt, r *pg.RangeVar) (mode locks.RowMode, policy p
 	return mode, policy
 }
 
-// lockableTable returns the table that a relation is if its rows can be locked, else nil. It notes in h
-// if the relation would need a lock and cannot have one.
+// lockableTable resolves r to a table that supports row locks, or returns nil. It sets h.unlockable
+// if the relation needs a lock but does not support one.
 func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *sql.Statement, r *pg.RangeVar, h *lockingPlan) (*schema.Table, error) {
 	for _, n := range sel.WithClause.GetCtes() {
 		if r.Schemaname == "" && n.GetCommonTableExpr().GetCtename() == r.Relname {

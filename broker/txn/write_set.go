@@ -33,7 +33,7 @@ type Change struct {
 	// Undo, if not nil, is called when the change is rolled back. It must not block.
 	Undo func()
 
-	checked *checkedVersion // of Dead and Keys; see checkConflicts
+	checked *checkedVersion // version up to which Dead and Keys are known not to conflict
 }
 
 // WriteSet is the ordered list of a transaction's changes. Only the transaction's own statements

@@ -91,7 +91,7 @@ func (g *Guard) otherUser(ctx context.Context, key string) (string, error) {
 	if time.Since(g.refreshed) >= listingTTL {
 		err := g.refresh(ctx, own)
 		if err != nil && ctx.Err() != nil {
-			return "", err // says nothing about the next caller's attempt
+			return "", err // do not cache an error caused by this caller's cancellation
 		}
 		g.refreshed, g.refreshErr = time.Now(), err
 	}

@@ -92,7 +92,7 @@ func TermOf(ctx context.Context, store objstore.Store, st *state.State) (term ui
 	return term, err
 }
 
-// timeAt returns the latest time of the objects that lead to an index or to an earlier one.
+// timeAt returns the latest recovery point among the archive objects that end at or before index.
 func timeAt(objects []object, index uint64) (at time.Time) {
 	for _, o := range objects {
 		if o.to <= index && o.time.After(at) {

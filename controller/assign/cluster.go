@@ -27,7 +27,7 @@ type Health struct {
 	Reports func(id, segment string) bool
 }
 
-// server is a server as placement sees it.
+// server holds the attributes of a server that placement uses.
 type server struct {
 	id    string
 	pool  string

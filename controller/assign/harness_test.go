@@ -137,7 +137,7 @@ func (c *cluster) execute(p *Plan) {
 	}
 }
 
-// serve lets all replicas of a segment that are not lost announce it.
+// serve marks a segment as served by all replicas whose servers are not lost.
 func (c *cluster) serve(name string) {
 	for _, id := range c.st.Segment(name).Replicas {
 		if !c.gone[id] {

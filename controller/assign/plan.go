@@ -32,8 +32,7 @@ type Plan struct {
 	// Short and Stuck count the segments that remain under-replicated and misplaced, respectively,
 	// for lack of an eligible server.
 	Short, Stuck int
-	// Later counts segments that have to move and cannot yet: their files are being
-	// built.
+	// Later counts segments whose move is postponed because their files are still being built.
 	Later int
 	// Segments is the number of segments examined.
 	Segments int

@@ -25,7 +25,7 @@ type Rules struct {
 	TableID     uint32
 	Name        string // of the table
 	Replication int
-	// Rebalance is schema.PlacementConfig.Rebalance.
+	// Rebalance is "on" or "off" for automatic rebalancing; "" uses the cluster setting.
 	Rebalance string
 	// Together colocates the segments of each partition (see Unit). Only the first class is used
 	// then.
@@ -103,7 +103,7 @@ func (r *Rules) DependsOnAge() bool { return r.sealed > 0 || len(r.tiers) > 0 }
 // Clustered reports whether the class has replica groups.
 func (c *Class) Clustered() bool { return c.Groups.ReplicaGroups > 0 }
 
-// ClassOf returns where a segment belongs at a time in µs.
+// ClassOf returns the placement class of a segment at a time in Unix microseconds.
 func (r *Rules) ClassOf(seg *pb.Segment, now int64) *Class { return &r.Classes[r.classOf(seg, now)] }
 
 // classOf returns the index of a segment's class at a time in µs.
@@ -119,8 +119,8 @@ func (r *Rules) classOf(seg *pb.Segment, now int64) int {
 	return r.sealed
 }
 
-// TierOf returns the tier of a segment at a time in µs, nil for none. It need not be its class:
-// a tier without a tag has no servers of its own.
+// TierOf returns the tier of a segment at a time in Unix microseconds, or nil. The tier can differ
+// from the placement class, because a tier without a server tag has no servers of its own.
 func (r *Rules) TierOf(seg *pb.Segment, now int64) *schema.TierConfig {
 	return clusterstate.TierOf(r.def, seg, now)
 }

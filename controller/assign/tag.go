@@ -27,7 +27,7 @@ func orDefault(tenant string) string {
 	return tenant
 }
 
-// HasTag is [clusterstate.HasTag].
+// HasTag reports whether an instance has a tag. See [clusterstate.HasTag] for implied tags.
 func HasTag(in *pb.Instance, tag string) bool { return clusterstate.HasTag(in, tag) }
 
 // Tenants returns the tenants that an instance serves.

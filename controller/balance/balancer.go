@@ -177,18 +177,18 @@ func (k *Balancer) tableStateOf(tab *pb.Table) *tableState {
 		w = &tableState{}
 		k.tables[tab.Id] = w
 	}
-	if w.rules == nil || w.version != tab.Version || w.parts != partsSum(tab) {
+	if w.rules == nil || w.version != tab.Version || w.parts != hashInstancePartitions(tab) {
 		rules, err := assign.RulesOf(tab)
 		if err != nil {
 			return nil
 		}
-		*w = tableState{rules: rules, version: tab.Version, parts: partsSum(tab)}
+		*w = tableState{rules: rules, version: tab.Version, parts: hashInstancePartitions(tab)}
 	}
 	return w
 }
 
-// partsSum changes when the instance partitions of a table do.
-func partsSum(tab *pb.Table) int {
+// hashInstancePartitions returns a hash of a table's instance partitions, for change detection.
+func hashInstancePartitions(tab *pb.Table) int {
 	if len(tab.InstancePartitions) == 0 {
 		return 0
 	}

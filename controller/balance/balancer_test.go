@@ -128,15 +128,15 @@ func TestRecheckKeepsReplicaGroups(t *testing.T) {
 		"replicaGroupPartitionConfig":{"replicaGroupBased":true,"numReplicaGroups":2}}},`), tab.ConfigJson[1:]...)
 	s.decide(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: tab.Id, ExpectedVersion: tab.Version, ConfigJson: config}}})
 	s.quiesce(100)
-	before := partsSum(s.st.Table(tab.Id))
+	before := hashInstancePartitions(s.st.Table(tab.Id))
 	s.join()
 	s.join()
 	s.step()
-	if partsSum(s.st.Table(tab.Id)) != before {
+	if hashInstancePartitions(s.st.Table(tab.Id)) != before {
 		t.Error("the replica groups changed before the delay had passed")
 	}
 	s.quiesce(100)
-	if partsSum(s.st.Table(tab.Id)) == before {
+	if hashInstancePartitions(s.st.Table(tab.Id)) == before {
 		t.Error("the replica groups never got the new servers")
 	}
 }

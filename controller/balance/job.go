@@ -215,7 +215,7 @@ func first(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// planOf plans what a job has left to do.
+// planOf plans the remaining moves of a job.
 func (k *Balancer) planOf(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, params *Params) (*assign.Plan, error) {
 	if job.Kind == KindDrain {
 		return k.planDrain(st, c, now, job.Subject), nil

@@ -297,7 +297,7 @@ func (s *sim) holder(seg *pb.Segment) string {
 	return ""
 }
 
-// step lets servers work and the leader decide.
+// step advances the simulated servers and runs one pass of the leader.
 func (s *sim) step() {
 	s.now = s.now.Add(tick)
 	for _, seg := range slices.Collect(s.st.Segments()) {
@@ -323,7 +323,8 @@ func (s *sim) step() {
 	}
 }
 
-// serverWork lets the servers of a segment make, publish and announce their copies.
+// serverWork simulates the servers of a segment: they build their replicas, publish the file and
+// report that they serve it.
 func (s *sim) serverWork(seg *pb.Segment) {
 	for _, id := range seg.Replicas {
 		srv := s.servers[id]

@@ -110,7 +110,7 @@ func isPurging(st *state.State, table uint32) bool {
 	return false
 }
 
-// PurgeStep is the step of jobs that purge rows.
+// PurgeStep advances a purge job. It is a jobs.StepFunc.
 func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	tab := st.Table(job.TableId)
 	if tab == nil {
@@ -134,7 +134,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		for i := range units {
 			var found struct {
 				Rows   uint64 `json:"rowsPurged"`
-				Erased uint64 `json:"rows"` // of clusterstate.Removed
+				Erased uint64 `json:"rows"` // set if the result is a clusterstate.Removed
 			}
 			if json.Unmarshal(units[i].Result, &found) == nil {
 				p.Rows += found.Rows + found.Erased

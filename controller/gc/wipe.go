@@ -31,7 +31,7 @@ type wipeProgress struct {
 	Waiting []string `json:"waitingFor"`
 }
 
-// WipeStep is the step of a wipe.
+// WipeStep advances a wipe job. It is a jobs.StepFunc.
 func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	var all []string
 	for _, m := range c.Cluster.Node.Members() {

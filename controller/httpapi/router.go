@@ -58,7 +58,7 @@ type Route struct {
 	// Unsupported is the message of a Pinot operation that returns 501. Such routes are omitted from
 	// OpenAPI.
 	Unsupported string
-	// Params are query parameters, name and description.
+	// Params lists the query parameters as pairs of name and description.
 	Params [][2]string
 	// In and Out are zero values of the request and response types.
 	In, Out any

@@ -37,14 +37,13 @@ func TestCheck(t *testing.T) {
 	f("consuming in the middle", 1, nil, seg(0, "00", "", 0, 0, consuming), seg(1, "10", "20", 0, 5, durable))
 }
 
-// of puts a segment into a generation and its stream.
+// of sets the generation and stream identity of s.
 func of(generation uint32, stream string, s *pb.Segment) *pb.Segment {
 	s.Generation, s.Stream = generation, stream
 	return s
 }
 
-// Offsets of different streams are never compared; a change of the stream needs
-// its gap.
+// Offsets of different streams are never compared, and a switch of streams requires a recorded gap.
 func TestGenerations(t *testing.T) {
 	anew := []*pb.Gap{{FromOffset: []byte("20"), ToOffset: []byte("00"), Generation: 1, Missing: -1}}
 	f := func(name string, faults int, gaps []*pb.Gap, segs ...*pb.Segment) {

@@ -282,7 +282,7 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 	}
 	for seg := range st.Deleted() {
 		if len(seg.Replicas) > 0 && seg.Uri != "" {
-			errs = append(errs, know(seg)) // its servers delete it
+			errs = append(errs, know(seg)) // not a leftover: the segment's servers delete this file
 		}
 	}
 	if err := errors.Join(errs...); err != nil {

@@ -26,7 +26,7 @@ type BatchFile struct {
 	// Path, Format, Version and Bytes come from listing the source.
 	Path, Format, Version string
 	Bytes                 int64
-	// Marks are as in pb.Load.Files.
+	// Marks identifies the file by two hashes: of its location, and of its location and content.
 	Marks [2]uint64
 }
 

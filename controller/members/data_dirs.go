@@ -21,7 +21,8 @@ const dirClaimExpiry = 3 * time.Second
 type dirClaim struct {
 	process, instance string
 	heard             time.Time
-	// rival is a second process, first seen at since.
+	// rival is the incarnation ID of a second process that claims the directory, and since is the
+	// time of its first heartbeat.
 	rival string
 	since time.Time
 }

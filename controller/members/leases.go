@@ -112,7 +112,7 @@ type Observation struct {
 	Heartbeat *pb.HeartbeatRequest // nil before the first heartbeat
 	Age       time.Duration        // since the last heartbeat or the start of the term
 	Alive     bool
-	State     string // see clusterstate.InstanceState
+	State     string // liveness as classified by clusterstate.InstanceState
 }
 
 // NewObservation describes an instance after age without a heartbeat. heard is false if it has not

@@ -55,7 +55,7 @@ type member = raft.Member
 // maxVoters limits the voters. More would slow every commit for little gain in availability.
 const maxVoters = 5
 
-// The states of a controller in lists.
+// The membership states shown in the list of controllers.
 const (
 	StateLeader     = "LEADER"
 	StateVoter      = "VOTER"

@@ -73,7 +73,7 @@ func (mgr *Manager) placeStaged(st *state.State, s *pb.StageSegment) {
 	}
 }
 
-// asStaged is a segment as placement sees it once it is staged.
+// asStaged returns a segment as it will be once staged, so that servers can be chosen in advance.
 func asStaged(seg *pb.Segment) *pb.Segment {
 	return &pb.Segment{Name: seg.Name, Partition: seg.Partition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Bytes: seg.Bytes,
 		HasTime: seg.HasTime, MinTime: seg.MinTime, MaxTime: seg.MaxTime}

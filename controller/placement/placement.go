@@ -39,8 +39,8 @@ type Manager struct {
 	ReassignGrace      time.Duration
 	Now                func() time.Time
 
-	keeper *balance.Balancer // owned by the leader loop
-	stuck  stuckMoves
+	balancer *balance.Balancer // owned by the leader loop
+	stuck    stuckMoves
 }
 
 // Defaults of the cluster settings that placement reads.
@@ -102,11 +102,11 @@ func (mgr *Manager) Survey(ctx context.Context, st *state.State) *assign.Cluster
 // Reconcile runs one pass of balance.Balancer. Only the leader loop may call it.
 func (mgr *Manager) Reconcile(ctx context.Context) error {
 	st := mgr.Cluster.State()
-	return mgr.execute(ctx, mgr.keeper.Reconcile(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now()))
+	return mgr.execute(ctx, mgr.balancer.Reconcile(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now()))
 }
 
-// execute proposes the keeper's commands. After an error with an unknown outcome it resets the
-// keeper.
+// execute proposes the balancer's commands. After an error with an unknown outcome it resets the
+// balancer.
 func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 	for _, cmd := range cmds {
 		moves := cmd.GetAssignSegments().GetAssignments()
@@ -119,7 +119,7 @@ func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 		case errors.As(err, &refused) && refused.Code < http.StatusInternalServerError:
 			mgr.Log.Info("discarded stale segment placement decision", "command", cmdversion.Kind(cmd), "err", err)
 		case err != nil:
-			mgr.keeper = balance.NewBalancer()
+			mgr.balancer = balance.NewBalancer()
 			return err
 		case moves != nil:
 			mgr.ReassignedSegments.Add(float64(len(moves)))
@@ -130,14 +130,14 @@ func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 	return nil
 }
 
-// MoveSegments is the step of jobs that move segments.
+// MoveSegments advances a rebalance or drain job. It is a jobs.StepFunc.
 func (mgr *Manager) MoveSegments(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
-	cmds, next := mgr.keeper.Step(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now(), job)
+	cmds, next := mgr.balancer.Step(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now(), job)
 	return next, mgr.execute(ctx, cmds)
 }
 
 // Reset discards the state of the previous term. Only the leader loop may call it.
-func (mgr *Manager) Reset() { mgr.keeper = balance.NewBalancer() }
+func (mgr *Manager) Reset() { mgr.balancer = balance.NewBalancer() }
 
 // Grace returns how long a server keeps its segments after its lease expires.
 func (mgr *Manager) Grace(st *state.State) time.Duration {

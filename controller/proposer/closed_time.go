@@ -47,7 +47,7 @@ func (p *Proposer) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*
 	return wait()
 }
 
-// closeTime executes an clusterstate.TimeBarrier on the leader.
+// closeTime executes a clusterstate.TimeBarrier on the leader.
 func (p *Proposer) closeTime(ctx context.Context, micros int64) (*pb.ApplyResponse, error) {
 	if lead := time.UnixMicro(micros).Sub(p.Now()); lead > maxClockLead {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: fmt.Sprintf("the broker's clock is %v ahead of the controller's", lead.Round(time.Second))}, nil

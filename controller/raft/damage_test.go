@@ -172,7 +172,8 @@ func checkRecovery(t *testing.T, dir, where string, want []string) {
 	}
 }
 
-// dropSums writes the entries from an index on as releases without checksums do.
+// dropSums rewrites the log entries from the given index without checksums, as older releases
+// stored them.
 func dropSums(t *testing.T, dir string, from uint64) {
 	t.Helper()
 	st, err := openLog(dir, nil, newLogger(nil))

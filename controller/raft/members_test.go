@@ -75,7 +75,7 @@ func testGrowFromOne(t *testing.T) {
 		t.Fatalf("voters %v", first.Voters())
 	}
 
-	// The node comes back with an empty disk: it gets its vote again when it has the log.
+	// The node restarts with an empty disk, and may vote again once it has replicated the log.
 	first.Close()
 	delete(nodes, "a")
 	leader := waitLeader(t, nodes)

@@ -76,7 +76,7 @@ func Recover(dir string, box *crypt.LogCipher, log *slog.Logger) (*Recovery, err
 	return rec, last.save(dir, box, log)
 }
 
-// goodState is the state to start from.
+// goodState is the last intact state before the corruption, from which the node restarts.
 type goodState struct {
 	fsm         *fsm
 	index, term uint64

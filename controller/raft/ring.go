@@ -17,11 +17,11 @@ const (
 	ringUnit = 256
 )
 
-// entry is what one command changed.
+// entry holds the changes that one command made.
 type entry struct {
 	index   uint64
 	changes []*pb.Change
-	before  []*pb.Segment // see state.Result
+	before  []*pb.Segment // previous version of each updated segment, indexed like changes
 }
 
 // ring buffers all changes after index floor, in order.

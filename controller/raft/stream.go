@@ -33,7 +33,7 @@ type streamLayer struct {
 	secret    []byte
 	cluster   func() string // "" while it is not known
 	dial      func(addr string, timeout time.Duration) (net.Conn, error)
-	lobby     *auth.PreAuthLimiter
+	preAuth   *auth.PreAuthLimiter
 
 	mu       sync.Mutex // guards accepted
 	accepted map[net.Conn]struct{}
@@ -42,7 +42,7 @@ type streamLayer struct {
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(l net.Listener, advertise, secret string, cluster func() string) *streamLayer {
-	return &streamLayer{Listener: l, advertise: advertise, secret: []byte(secret), cluster: cluster, dial: dialTCP, lobby: auth.NewPreAuthLimiter(0), accepted: map[net.Conn]struct{}{}}
+	return &streamLayer{Listener: l, advertise: advertise, secret: []byte(secret), cluster: cluster, dial: dialTCP, preAuth: auth.NewPreAuthLimiter(0), accepted: map[net.Conn]struct{}{}}
 }
 
 const handshakeTimeout = 5 * time.Second
@@ -91,7 +91,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.accepted[c] = struct{}{}
-	return &acceptedConn{Conn: c, layer: s, seat: s.lobby.Acquire(c)}, nil
+	return &acceptedConn{Conn: c, layer: s, preAuthSlot: s.preAuth.Acquire(c)}, nil
 }
 
 // closeAccepted closes the accepted connections, which the library leaves open at shutdown. Close
@@ -114,10 +114,10 @@ func (s *streamLayer) untrack(c net.Conn) {
 // unauthenticated connections.
 type acceptedConn struct {
 	net.Conn
-	layer *streamLayer
-	seat  *auth.Slot
-	once  sync.Once
-	err   error
+	layer       *streamLayer
+	preAuthSlot *auth.Slot
+	once        sync.Once
+	err         error
 }
 
 // Read implements net.Conn.
@@ -126,7 +126,7 @@ func (c *acceptedConn) Read(p []byte) (int, error) {
 		if withDeadline(c.Conn, c.layer.acceptHandshake) != nil {
 			c.err = io.EOF // the library would log any other error
 		}
-		c.seat.Release()
+		c.preAuthSlot.Release()
 	})
 	if c.err != nil {
 		return 0, c.err
@@ -137,7 +137,7 @@ func (c *acceptedConn) Read(p []byte) (int, error) {
 // Close implements net.Conn.
 func (c *acceptedConn) Close() error {
 	c.layer.untrack(c.Conn)
-	c.seat.Release()
+	c.preAuthSlot.Release()
 	return c.Conn.Close()
 }
 

@@ -27,7 +27,8 @@ func TestFirstWatchEventHasDeadline(t *testing.T) {
 	})
 }
 
-// A query waits three seconds for its server's view, in which the watch must reach another controller.
+// A query waits at most three seconds for its server's state to catch up, so the watch must fail
+// over to another controller within that time.
 func TestLaggingFollowerRejectsWatchPromptly(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := open(t, Config{ID: "a"}) // not elected yet

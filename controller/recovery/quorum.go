@@ -35,7 +35,7 @@ type QuorumRecoveryConfig struct {
 	Logger *slog.Logger
 }
 
-// Point is how far one copy of the cluster state reaches.
+// Point is the log position of one copy of the cluster state.
 type Point struct {
 	// Index is the last log entry, or 0 if there is no such copy.
 	Index uint64

@@ -25,7 +25,7 @@ func deleteRows(table uint32, segment string, version uint64, rows ...uint32) *p
 	}}}}
 }
 
-// deadIn returns the dead rows of a segment, set by set.
+// deadIn formats the delete bitmaps of a segment.
 func (m *machine) deadIn(segment string) (out string) {
 	for _, d := range m.st.Segment(segment).Dead {
 		rows, err := clusterstate.ParseDead(d.Rows)
@@ -46,7 +46,7 @@ func TestDeadRows(t *testing.T) {
 	m.must(commitOf(l.Id, 1))
 	m.must(deleteRows(tab, "one", 0, 1, 2))
 	seen := clusterstate.DeadIndex(m.st.Segment("one"))
-	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // chosen while 2 was alive
+	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // read before row 2 was deleted
 	m.must(deleteRows(tab, "one", 0, 3))                                       // disjoint rows do not conflict
 	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", seen, 3))
 	m.rejected(api.ErrInvalid, "has no row", deleteRows(tab, "one", seen, 1<<30))

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// keyed makes a table with a unique key and foreign keys to the column id of others.
+// keyed returns the command that creates a table with a unique key, and a foreign key to column
+// "id" of each table in refersTo.
 func keyed(name string, refersTo ...string) *pb.Command {
 	cmd := createTable(name, "id")
 	tab := cmd.GetCreateTable().Table

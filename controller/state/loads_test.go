@@ -187,7 +187,7 @@ func TestAbortLoad(t *testing.T) {
 	l := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(l.Id, "a", 1))
 	touched := m.st.Load(l.Id).TouchedMicros
-	m.must(abortOf(l.Id, touched-1)) // it was touched since: nothing happens
+	m.must(abortOf(l.Id, touched-1)) // a no-op, because the load has been active since
 	if m.st.Segment("a") == nil {
 		t.Fatal("a load in use was aborted")
 	}
@@ -272,8 +272,8 @@ func randomLoad(rng *rand.Rand, st *State, table string) *pb.Command {
 	return stage(l.Id, fmt.Sprintf("load%d_%d", l.Id, rng.IntN(6)), uint32(rng.IntN(2)), low, low+rng.Int64N(10))
 }
 
-// TestLoadedFiles checks that a file counts as loaded while rows of its load are
-// there, however many loads came since, and that no two loads add it.
+// TestLoadedFiles checks that a file counts as loaded while any row of its load is visible,
+// regardless of later loads, and that two loads cannot both add the file.
 func TestLoadedFiles(t *testing.T) {
 	m, tab := offline(t)
 	loadFiles := func(key string, files ...uint64) uint64 {

@@ -74,7 +74,8 @@ func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
 	return out
 }
 
-// Awaited returns a segment that the manifest of a seal still waits for, nil for none.
+// Awaited returns a segment that must still reach the deep store before the manifest for seal can
+// be built, or nil.
 func (s *State) Awaited(seal *pb.Seal) *pb.Segment {
 	for _, name := range seal.Awaited {
 		if seg := s.Segment(name); seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
@@ -289,7 +290,7 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 		tab.Pause = &pb.TablePause{Reason: c.Pause, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: PauseByHand}
 	}
 	t.define(tab, c.Change)
-	t.dropVersion(made) // its columns had other ids
+	t.dropVersion(made) // the initial definition has column IDs that differ from the manifest's
 	if tab.Temporal {
 		t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: t.written(tab.Id), EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion})
 		t.newCommit.Message = c.Change

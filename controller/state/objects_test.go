@@ -55,7 +55,7 @@ func renamed(name string) func(*pb.ChangeTable) {
 	}
 }
 
-// As dbt does it: the new table takes the name of the old one in one step.
+// A new table atomically takes over the name of an old one, which is how dbt replaces tables.
 func TestRenameTable(t *testing.T) {
 	m := newMachine(t)
 	old := m.table()

@@ -144,7 +144,8 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	return res, nil
 }
 
-// ownSegment returns a segment that an instance may act on.
+// ownSegment returns the named segment, or a fencing error if the instance is not one of its
+// replicas.
 func (t *tx) ownSegment(name, instance string) (*pb.Segment, error) {
 	seg := t.Segment(name)
 	if seg == nil {

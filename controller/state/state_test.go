@@ -79,7 +79,7 @@ func snapshotOf(t testing.TB, s *State) []byte {
 	return b.Bytes()
 }
 
-// sameExceptIndex compares states by their snapshots under one index.
+// sameExceptIndex reports whether a snapshot and a state are equal apart from their log index.
 func sameExceptIndex(t testing.TB, before []byte, after *State) bool {
 	t.Helper()
 	old, err := Read(bytes.NewReader(before))
@@ -547,7 +547,7 @@ func TestDeterminism(t *testing.T) {
 	}
 }
 
-// watch keeps entities by kind and key as a watcher does.
+// watch applies a change to m, which models a watcher's copy of the state.
 func watch(m map[string]string, c *pb.Change) {
 	var key string
 	switch e := c.Entity.(type) {

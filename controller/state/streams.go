@@ -87,8 +87,8 @@ func (t *tx) revive(p, in *pb.Partition) {
 	})
 }
 
-// first returns the first segment of a partition, or of its present generation
-// when it was read before.
+// first returns the initial segment of a partition's current stream generation. Its sequence
+// numbers continue those of the previous generation, if any.
 func first(p *pb.Partition) *pb.Segment {
 	return &pb.Segment{
 		Partition: p.Id, StartOffset: p.StartOffset, StartOffsetText: p.StartOffsetText,

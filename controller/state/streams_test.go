@@ -31,13 +31,13 @@ func checkLedgers(t *testing.T, s *State) {
 	}
 }
 
-// inStream puts a partition into a stream.
+// inStream sets the stream identity of p.
 func inStream(p *pb.Partition, stream string) *pb.Partition {
 	p.Stream = stream
 	return p
 }
 
-// withNewStream ends a segment for a new stream that begins at an offset.
+// withNewStream makes an end-segment request switch to a new stream at the given start offset.
 func withNewStream(stream, start string) func(*pb.EndSegmentRequest) {
 	return func(r *pb.EndSegmentRequest) {
 		r.NewGeneration, r.Stream = true, stream
@@ -45,7 +45,7 @@ func withNewStream(stream, start string) func(*pb.EndSegmentRequest) {
 	}
 }
 
-// randomEnd ends a segment at random: in the middle, at a gap, for a new stream.
+// randomEnd returns a command that ends seg normally, at a gap, or with a switch to a new stream.
 func randomEnd(rng *rand.Rand, seg *pb.Segment) *pb.Command {
 	return end(seg.Name, fmt.Sprintf("%03d", rng.IntN(1000)), uint64(rng.IntN(9)), func(r *pb.EndSegmentRequest) {
 		switch rng.IntN(20) {
@@ -59,7 +59,7 @@ func randomEnd(rng *rand.Rand, seg *pb.Segment) *pb.Command {
 	})
 }
 
-// randomStop stops partitions, and lets them go on.
+// randomStop returns a random command that stops or resumes a partition.
 func randomStop(rng *rand.Rand, st *State, table string, seg *pb.Segment) *pb.Command {
 	if rng.IntN(3) == 0 {
 		return &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: &pb.ResumePartitions{
@@ -105,7 +105,7 @@ func TestStreamRecreated(t *testing.T) {
 	checkLedgers(t, m.st)
 }
 
-// A partition from before streams had identities takes the one that is seen.
+// A partition created before stream identities existed adopts the first identity that is reported.
 func TestStreamIsAdopted(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
@@ -120,7 +120,7 @@ func TestStreamIsAdopted(t *testing.T) {
 	}
 }
 
-// A partition that was read to its end begins again when the stream is new.
+// A fully consumed partition restarts when its stream is re-created.
 func TestDonePartitionRevives(t *testing.T) {
 	m := newMachine(t)
 	m.must(putSchema("t", "a"))

@@ -170,8 +170,8 @@ func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
 	return nil
 }
 
-// knownColumns returns the ids of columns that were renamed, or that an older
-// schema had.
+// knownColumns maps column names to the IDs that they must keep: those of renamed columns, and of
+// columns restored from an older schema.
 func knownColumns(tab *pb.Table, c *pb.ChangeTable) (map[string]uint32, error) {
 	out := map[string]uint32{}
 	if c.LikeSchema != 0 {

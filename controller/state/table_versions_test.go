@@ -20,8 +20,8 @@ func withColumns(columns ...string) func(*pb.ChangeTable) {
 	return func(c *pb.ChangeTable) { c.SchemaJson, c.Columns = []byte(strings.Join(columns, ",")), columns }
 }
 
-// A renamed column keeps its id, and one that was dropped has it again when an
-// older schema comes back.
+// A renamed column keeps its ID, and a dropped column regains its ID when an older schema is
+// restored.
 func TestChangeTable(t *testing.T) {
 	m := newMachine(t)
 	id := m.table() // a=1 b=2

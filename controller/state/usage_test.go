@@ -15,7 +15,7 @@ import (
 
 var usageEpoch = time.Date(2026, 1, 30, 22, 10, 0, 0, time.UTC)
 
-// reported applies a report of one query of each table, made at a time.
+// reported applies a usage report that counts one query on each table.
 func reported(t *testing.T, s *State, now time.Time, source string, number uint64, at time.Time, tables ...string) *State {
 	t.Helper()
 	c := &pb.RecordUsage{Source: source, Number: number}
@@ -75,7 +75,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// With too many rows old hours become days, and no sum changes.
+// Above the row limit, old hourly rows roll up into daily rows without changing the totals.
 func TestUsageIsBounded(t *testing.T) {
 	tables := make([]string, 9000)
 	for i := range tables {

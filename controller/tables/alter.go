@@ -27,8 +27,9 @@ type ChangeOptions struct {
 	Renamed map[string]string
 	// AllowDrop allows the schema to lack columns that the table has.
 	AllowDrop bool
-	// proved means that the broker has verified the rows, so columns may become notNull.
-	proved bool
+	// rowsValidated means that the broker has checked the existing rows, so columns may become
+	// notNull.
+	rowsValidated bool
 	// LikeSchema is an older schema version whose dropped columns are restored.
 	LikeSchema uint32
 	// Other is the new definition of the other table of a hybrid pair. If it is nil, only renames
@@ -112,7 +113,7 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 			continue
 		}
 		known[name] = true
-		if l.proved {
+		if l.rowsValidated {
 			f.NotNull = next.Fields[at].NotNull
 		}
 		if err := pinotconf.CheckField(f, &next.Fields[at]); err != nil {
@@ -127,7 +128,7 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 			next.Name, strings.Join(dropped, ", "), lookup.TypedName(tab))
 	}
 	for i := range next.Fields {
-		if f := &next.Fields[i]; !known[f.Name] && f.NotNull && !l.proved {
+		if f := &next.Fields[i]; !known[f.Name] && f.NotNull && !l.rowsValidated {
 			return apierr.Conflict("schema %q: new column %q cannot be notNull, because existing rows have no value for it", next.Name, f.Name)
 		}
 	}
@@ -258,7 +259,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	if err := mgr.CheckConfig(ctx, l.withNewColumns(def), d.Config); err != nil {
 		return nil, err
 	}
-	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Description, Name: l.name, Proved: l.proved}
+	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Description, Name: l.name, Proved: l.rowsValidated}
 	cmd.NewIngestion, cmd.Lenient = changesIngestion(l.withNewColumns(def), d.Config), addsContinueOnError(def, d.Config)
 	if other := mgr.Cluster.State().OtherHalf(tab); other != nil && l.Other != nil {
 		half, err := clusterstate.DecodeTable(other)

@@ -184,7 +184,7 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 		}
 	}
 	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
-	l := ChangeOptions{Renamed: c.Renamed, AllowDrop: true, proved: c.Proved, Description: cmp.Or(c.Change, "by SQL")}
+	l := ChangeOptions{Renamed: c.Renamed, AllowDrop: true, rowsValidated: c.Proved, Description: cmp.Or(c.Change, "by SQL")}
 	return d.redefine(ctx, tab, def, l)
 }
 

@@ -29,7 +29,8 @@ import (
 
 const kindView = "view"
 
-// LogicalView is the definition of such a view: catalog.Definition of the broker, and Config.
+// LogicalView is the stored definition of the view that implements a logical table. It has the JSON
+// form of the broker's catalog.Definition, plus Pinot's config.
 type LogicalView struct {
 	SQL     string               `json:"sql"`
 	Columns []viewColumn         `json:"columns"`

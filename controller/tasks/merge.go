@@ -183,7 +183,7 @@ func (p *merger) inPlace(seg *pb.Segment) bool {
 	return clusterstate.InPlace(string(p.s.Def.Type), seg)
 }
 
-// grow finds segments of a run that are worth merging.
+// grow adds a merge subtask for each window of adjacent segments in run that is worth merging.
 func (p *merger) grow(run []*pb.Segment) {
 	span := mergeSpan
 	if r := p.s.Def.Config.Retention; r > 0 {
@@ -309,7 +309,7 @@ func (p *merger) level(levels []mergeLevel, at int) {
 		for _, seg := range run {
 			b, ok := p.bucketOf(seg, l)
 			fits := ok && rank(seg) <= at && seg.Rows <= l.rows
-			between := !fits && p.inPlace(seg) // it separates its neighbors
+			between := !fits && p.inPlace(seg) // its neighbors cannot be merged across it
 			if len(list) > 0 && (!ok || between || b != bucket || rows+seg.Rows > l.rows || len(list) == maxMergeInputs) {
 				flush(list)
 				list, rows = nil, 0

@@ -31,7 +31,7 @@ func TestTemporalSegmentsGrowForYears(t *testing.T) {
 	f(false, 0)
 }
 
-// TestSlowTablesMerge: a table whose segments end every six hours gets one for each day.
+// TestSlowTablesMerge checks that segments which end every six hours are merged into one per day.
 func TestSlowTablesMerge(t *testing.T) {
 	var run []*pb.Segment
 	for i := range 12 {

@@ -29,10 +29,10 @@ type Planner struct {
 	turn    map[uint32]string     // by table, the type of task that began last
 	runs    map[subject]time.Time // when each schedule was last evaluated
 	notes   map[subject]Note
-	defs    map[uint32]*definition // of tables
+	defs    map[uint32]*definition // parsed definitions by table ID
 }
 
-// subject is a type of task for a table, or for the cluster.
+// subject identifies what is scheduled: a task type and, unless the type is cluster-wide, a table.
 type subject struct {
 	kind  string
 	table uint32

@@ -13,11 +13,11 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
-// day is the beginning of a day in µs, long ago.
+// day returns the start of day n of a fixed month, in Unix microseconds.
 func day(n int) int64 { return time.Date(2026, 3, n, 0, 0, 0, 0, time.UTC).UnixMicro() }
 
-// offline returns a state with an OFFLINE table whose config has the tasks, and
-// segments of 100 rows with the times of [from, to] each.
+// offline returns a state with an OFFLINE table that has the given task config, and one segment of
+// 100 rows for each time range.
 func offline(t *testing.T, tasks string, times ...[2]int64) *state.State {
 	t.Helper()
 	st := state.New()

@@ -15,27 +15,27 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// halves are a hybrid table whose time column counts hours since 1970, and its segments.
-type halves struct {
+// hybridFixture holds a hybrid table and its segments. The time column counts hours since 1970.
+type hybridFixture struct {
 	t                 *testing.T
 	realtime, offline *pb.Table
 	segments          []*pb.Segment
 	bucket            string // "" means ten hours
 }
 
-func newHalves(t *testing.T) *halves {
+func newHalves(t *testing.T) *hybridFixture {
 	doc := []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"LONG","format":"1:HOURS:EPOCH","granularity":"1:HOURS"}]}`)
 	config := `{"tableName":"t","tableType":"%s","segmentsConfig":{"timeColumnName":"at","replication":"1"}%s}`
 	table := func(id uint32, typ, more string) *pb.Table {
 		return &pb.Table{Id: id, Version: 1, Name: "t", Type: typ, SchemaJson: doc, SchemaVersion: 1, NextColumnId: 2,
 			ColumnIds: []*pb.ColumnID{{Name: "at", Id: 1}}, ConfigJson: fmt.Appendf(nil, config, typ, more)}
 	}
-	return &halves{t: t, offline: table(1, "OFFLINE", ""), realtime: table(2, "REALTIME",
+	return &hybridFixture{t: t, offline: table(1, "OFFLINE", ""), realtime: table(2, "REALTIME",
 		`,"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"localhost:9092"}}`)}
 }
 
 // add adds a durable segment that covers the hours [from, to].
-func (h *halves) add(tab *pb.Table, name string, from, to int64) *pb.Segment {
+func (h *hybridFixture) add(tab *pb.Table, name string, from, to int64) *pb.Segment {
 	seg := &pb.Segment{Name: name, TableId: tab.Id, Sequence: uint64(len(h.segments)), Status: pb.SegmentStatus_SEGMENT_DURABLE, Uri: "file:///" + name,
 		Rows: 1, HasTime: true, MinTime: from, MaxTime: to, SchemaVersion: 1}
 	h.segments = append(h.segments, seg)
@@ -43,7 +43,7 @@ func (h *halves) add(tab *pb.Table, name string, from, to int64) *pb.Segment {
 }
 
 // state returns a state with the fixture's tables and segments.
-func (h *halves) state() *state.State {
+func (h *hybridFixture) state() *state.State {
 	h.t.Helper()
 	st, err := state.Assemble(func(yield func(*pb.Change) bool) {
 		for _, tab := range []*pb.Table{h.offline, h.realtime} {
@@ -64,7 +64,7 @@ func (h *halves) state() *state.State {
 }
 
 // units plans the subtasks at hour now.
-func (h *halves) units(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Subtask, error) {
+func (h *hybridFixture) units(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Subtask, error) {
 	h.t.Helper()
 	def, err := clusterstate.DecodeTable(h.realtime)
 	if err != nil {
@@ -74,8 +74,8 @@ func (h *halves) units(now int64, sealed func(*pb.Table, int64, int64) bool) ([]
 		Settings: schema.TaskConfig{"bucketTimePeriod": cmp.Or(h.bucket, "10h"), "bufferTimePeriod": "5h"}})
 }
 
-// plan returns what is to be done: the segments that are read, the hours, and the mark.
-func (h *halves) plan(now int64, sealed func(*pb.Table, int64, int64) bool) string {
+// plan formats the planned work: the input segments, the range of hours and the new watermark.
+func (h *hybridFixture) plan(now int64, sealed func(*pb.Table, int64, int64) bool) string {
 	h.t.Helper()
 	units, err := h.units(now, sealed)
 	if err != nil || len(units) == 0 {

@@ -88,7 +88,7 @@ func simulate(t *testing.T, seed uint64, verbose bool) {
 	for range 200 {
 		s.step()
 	}
-	s.atRest()
+	s.checkFinalState()
 	if t.Failed() && !verbose {
 		t.Logf("seed %d:\n%s", seed, strings.Join(s.log[max(0, len(s.log)-40):], "\n"))
 	}
@@ -157,7 +157,7 @@ func (s *sim) consuming(partition uint32) (last *pb.Segment) {
 	return last
 }
 
-// seal ends the segment of a partition and has it in the deep store at once.
+// seal ends a partition's consuming segment and immediately marks it as durable.
 func (s *sim) seal(partition uint32) {
 	seg := s.consuming(partition)
 	n := s.rnd.IntN(rowsOfOne)
@@ -182,7 +182,7 @@ func (s *sim) step() {
 	s.check()
 }
 
-// leader does what the leader's loops do.
+// leader simulates one pass of the leader's loops.
 func (s *sim) leader() {
 	for _, job := range s.planner.Due(s.st, s.now) {
 		if err := s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}}, nil); err != nil && !errors.Is(err, api.ErrConflict) {
@@ -224,7 +224,7 @@ func (s *sim) advance(job *pb.Job) {
 		s.must(&pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: l.Id, Reason: "silent"}}})
 	}
 	for l := range s.st.JobLoads(job.Number) {
-		if l.Status != pb.LoadStatus_LOAD_OPEN || !l.Built || s.rnd.IntN(3) == 0 { // the servers take their time
+		if l.Status != pb.LoadStatus_LOAD_OPEN || !l.Built || s.rnd.IntN(3) == 0 { // simulate a delay before servers load the output
 			continue
 		}
 		err := s.apply(&pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: l.Segments}}}, nil)
@@ -378,15 +378,15 @@ func (s *sim) check() {
 	}
 }
 
-// atRest checks the end of a simulation.
-func (s *sim) atRest() {
+// checkFinalState checks the state after the simulation has settled. No job may still be running.
+func (s *sim) checkFinalState() {
 	for job := range s.st.Jobs() {
 		if job.Status == pb.JobStatus_JOB_RUNNING {
 			s.fail("%s never ends: %s", job.Id, job.Progress)
 		}
 	}
 	if slices.ContainsFunc(slices.Collect(s.st.Jobs()), jobstate.JobOpen) {
-		return // a paused task keeps what it has made
+		return // a paused task keeps its staged output
 	}
 	for seg := range s.st.TableSegments(s.table) {
 		if !clusterstate.Visible(seg) {

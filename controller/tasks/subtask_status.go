@@ -17,7 +17,7 @@ type Status string
 const (
 	Waiting   Status = "WAITING"   // for a worker
 	Running   Status = "RUNNING"   // a worker is building the new segments
-	Built     Status = "BUILT"     // servers load them
+	Built     Status = "BUILT"     // servers are loading the new segments
 	Done      Status = "DONE"      // the swap is committed
 	Overtaken Status = "OVERTAKEN" // the inputs changed; left to a later task
 	Failed    Status = "FAILED"    // all attempts failed

@@ -86,7 +86,8 @@ const (
 func compareRecord(t *testing.T, ours engine, r *Record) {
 	t.Helper()
 	got := normalize(r.SQL, ours.query(r.SQL))
-	// The records call every function of PostgreSQL. One that we lack cannot fail in the same way.
+	// The recorded statements call every PostgreSQL function. Where PostgreSQL fails, an
+	// unimplemented function may fail with "not supported" instead.
 	missing := got.Error == "0A000" && strings.HasPrefix(got.Text, "the function ") && r.Result.Error != ""
 	if !missing && !Same(got, &r.Result) {
 		t.Error(Difference(r.SQL, got, &r.Result))

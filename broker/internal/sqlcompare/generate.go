@@ -177,7 +177,7 @@ func (g *generator) anyKind() kind {
 	return oneOf(g.r, kInt, kInt, kBig, kFloat, kNum, kText, kText, kBool, kTime, kDate, kReal, kSpan, kTexts, kInts)
 }
 
-// rows is a SELECT of expressions.
+// rows returns a random SELECT without aggregation.
 func (g *generator) rows() string {
 	from := g.from()
 	var list, keys []string
@@ -228,8 +228,8 @@ func (g *generator) grouped() string {
 	return sql
 }
 
-// groupKey is an expression to group by: one with a column, since a constant would
-// mean an output column.
+// groupKey returns a GROUP BY expression. It always references a column, because SQL would read a
+// constant as the position of an output column.
 func (g *generator) groupKey() string {
 	for range 5 {
 		e := g.expr(oneOf(g.r, kInt, kInt, kText, kBool, kDate, kNum, kFloat, kTime), 2)

@@ -71,7 +71,7 @@ var literals = map[kind][]string{
 	kSpan: {"interval '2 hours'", "interval '-1 day'"}, kTexts: {"ARRAY['a','b']", "'{x,NULL}'::text[]"}, kInts: {"ARRAY[1,2]", "'{}'::int[]"},
 }
 
-// leaf is a column of a kind where there is one, or a literal.
+// leaf returns a column of the given kind from the scope, or a literal.
 func (g *generator) leaf(k kind) string {
 	if c := pickKind(g.r, g.cols, k); c != "" && !g.one(4) {
 		return c

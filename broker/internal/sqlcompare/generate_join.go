@@ -39,7 +39,7 @@ func (g *generator) aliased(table string) (sql string, own []col) {
 
 func (g *generator) joinTable() string { return oneOf(g.r, "t1", "t1", "t2", "t2", "t3") }
 
-// joinedTables returns FROM and the conditions that belong into WHERE.
+// joinedTables returns a FROM clause with joins, and the join predicates to put in WHERE.
 func (g *generator) joinedTables() (from string, conds []string) {
 	from, _ = g.aliased(g.joinTable())
 	from = " FROM " + from
@@ -82,7 +82,7 @@ func (g *generator) joinedDerived(before []col) string {
 	return " " + oneOf(g.r, "JOIN", "LEFT JOIN") + " " + sql + " ON " + pickKind(g.r, before, kInt) + " = " + name + ".k"
 }
 
-// keysOf returns the columns of a kind of a table.
+// keysOf returns the columns of a table that have the given kind.
 func keysOf(table string, k kind) (out []string) {
 	for _, c := range tableCols[table] {
 		if c.kind == k {
@@ -92,7 +92,7 @@ func keysOf(table string, k kind) (out []string) {
 	return out
 }
 
-// keyPair is an equality of a column of each side.
+// keyPair returns an equi-join predicate between a column in left and a column in right.
 func (g *generator) keyPair(left, right []col) string {
 	for range 10 {
 		k := oneOf(g.r, kInt, kInt, kInt, kInt, kText, kNum, kBig, kFloat, kTime, kDate, kBool)
@@ -117,7 +117,7 @@ func (g *generator) column() string {
 	}
 }
 
-// joinCondition is a condition of one table, of several, or with a subquery.
+// joinCondition returns a random predicate on one table, on several tables, or with a subquery.
 func (g *generator) joinCondition() string {
 	if g.one(2) {
 		return g.cond(1)
@@ -158,7 +158,8 @@ func (g *generator) correlated() string {
 	return pickKind(g.r, outer, kInt) + oneOf(g.r, " = ", " < ", " >= ", " <> ") + "(SELECT " + agg + from + ")"
 }
 
-// joinedRows selects columns, in an order that leaves no ties that matter.
+// joinedRows returns a SELECT of columns from a join. Any ORDER BY covers all outputs, so tied rows
+// are identical.
 func (g *generator) joinedRows(from string) string {
 	var list, order []string
 	for i := range 1 + g.r.IntN(4) {

@@ -74,7 +74,7 @@ var distances = map[kind][]string{
 	kTime: {"interval '1 day'", "'1 month'", "interval '03:00'"}, kDate: {"'2 days'", "interval '1 month'"},
 }
 
-// frame is a frame clause that the order allows, or nothing.
+// frame returns a random frame clause that is valid for the window's ordering, or "".
 func (g *generator) frame(o *windowOrder) string {
 	if g.one(4) {
 		return ""

@@ -78,7 +78,7 @@ type scope struct {
 	ctes   []relation
 	// rows is the scope of aggregate arguments, nil where aggregates are not allowed.
 	rows *scope
-	// outerRows is rows of the enclosing query.
+	// outerRows is the scope of aggregate arguments in the enclosing query.
 	outerRows *scope
 	windows   bool
 }

@@ -117,7 +117,7 @@ func (g *grammar) literal(k kind) *Syntax {
 // leaf returns a column, an aggregate, a window function or a literal.
 func (g *grammar) leaf(s scope, k kind) *Syntax {
 	local, outer := pickKind(g.r, s.local(), k), pickKind(g.r, s.outer, k)
-	if len(s.inputs) > 1 { // a subquery has fewer columns than a table, and matters as much
+	if len(s.inputs) > 1 { // pick the relation first, so that narrow subqueries are used as often as tables
 		local = cmp.Or(pickKind(g.r, oneOf(g.r, s.inputs...), k), local)
 	}
 	var e *Syntax
@@ -182,8 +182,8 @@ func (g *grammar) aggregate(s scope, k kind) *Syntax {
 	return call
 }
 
-// window returns an integer window function. row_number tells identical rows apart at random, which
-// does not show if it is only used to filter them.
+// window returns an integer window function. row_number numbers identical rows in arbitrary order,
+// so it is generated only for use in a filter, where that order cannot affect the result.
 func (g *grammar) window(s scope, filters bool) *Syntax {
 	s.windows = false
 	key := func() *Syntax { return seq("(", g.expr(s, kInt, g.r.IntN(2)), " + 0)") }

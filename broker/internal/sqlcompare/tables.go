@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
-// Column is a column of a table of the comparison.
+// Column is a column of a test table.
 type Column struct {
 	Name string
 	Type schema.Type

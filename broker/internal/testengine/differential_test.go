@@ -15,8 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// version is the fields and rows of one segment; fields may differ from those
-// that the table has now.
+// version holds the schema and rows of one segment. The schema may be older than the table's.
 type version struct {
 	fields []schema.Field
 	rows   [][]string
@@ -64,7 +63,8 @@ func mixedFields() []schema.Field {
 	}
 }
 
-// oldFields is mixedFields without the column late, and w narrower.
+// oldFields returns an older version of mixedFields: column "late" is missing, and column "w" is a
+// 32-bit integer.
 func oldFields() []schema.Field {
 	out := slices.DeleteFunc(mixedFields(), func(f schema.Field) bool { return f.Name == "late" })
 	out[10].Type = schema.Int32
@@ -189,7 +189,7 @@ func someOf(r *rand.Rand, of []string, n int) []string {
 	return out[:n]
 }
 
-// mixedQuery is a statement over FROM %s.
+// mixedQuery returns a random aggregation query with %s in place of the FROM item.
 func mixedQuery(r *rand.Rand) string {
 	keys, aggs := someOf(r, mixedKeys, r.IntN(4)), someOf(r, mixedAggs, 1+r.IntN(4))
 	for i := range aggs {
@@ -248,7 +248,7 @@ func rowsQuery(r *rand.Rand) string {
 	return sql + fmt.Sprintf(" ORDER BY %s, id LIMIT %d OFFSET %d", order[0], r.IntN(40), pick(r, 0, 0, 3))
 }
 
-// someOrder orders by all of n columns.
+// someOrder returns ORDER BY items for all n output columns, in random order.
 func someOrder(r *rand.Rand, n int) []string {
 	var out []string
 	for _, i := range r.Perm(n) {

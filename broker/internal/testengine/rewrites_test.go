@@ -29,7 +29,7 @@ func openShop(t *testing.T) *session.Session {
 	return s
 }
 
-// TestRewrites checks queries in which two features meet, with all optimizer rules and with none.
+// TestRewrites checks queries that combine two features, with all optimizer rules and with none.
 func TestRewrites(t *testing.T) {
 	s := openShop(t)
 	f := func(sql, want string) {
@@ -73,7 +73,8 @@ func TestRewrites(t *testing.T) {
 	f(`SELECT (SELECT count(x.id) FROM shoppers a LEFT JOIN LATERAL (SELECT id FROM sales WHERE shopper <= a.id GROUP BY id) x
 		ON x.id + c.id = a.id) FROM shoppers c`, "0 1 2")
 
-	// A predicate that tells 2 from 2.0 must not filter the input of a window or a set operation.
+	// A predicate that distinguishes 2 from 2.0 must not be pushed below a window or a set
+	// operation.
 	const twos = "(SELECT round(2, id % 2) AS n FROM sales)"
 	f("SELECT c FROM (SELECT n, count(*) OVER (PARTITION BY n) c FROM "+twos+" t) w WHERE n::text = '2.0'", "4 4")
 	f("SELECT n FROM ("+twos+" EXCEPT SELECT 2.00) e WHERE scale(n) < 2", "")
@@ -97,7 +98,7 @@ func TestRewrites(t *testing.T) {
 	f("SELECT shopper FROM sales GROUP BY 1 HAVING (shopper, count(*)) IN (SELECT id, id FROM shoppers)", "2")
 	f("SELECT (SELECT max(shopper)) FROM sales GROUP BY ROLLUP (shopper)", "1 2 2")
 
-	// Outer values that are equal and still differ.
+	// Correlated values that compare equal but print differently.
 	f("SELECT (SELECT x::text) FROM (VALUES (1.5), (1.50)) v(x)", "1.5 1.50")
 
 	// CTEs that depend on an outer row or on the round of a recursion.
@@ -157,7 +158,8 @@ func TestDisabledPlannerRules(t *testing.T) {
 		}
 		return strings.Join(rows, "\n")
 	}
-	// The subquery fails for a row that only the unoptimized plan reads, so a cached plan would show.
+	// The subquery divides by zero only in the unoptimized plan, so the outcome reveals whether a
+	// stale cached plan was used.
 	const sql = "SELECT id FROM (SELECT id, 1 / (id - 1) AS x FROM shoppers) d WHERE id = 2"
 	for _, step := range []struct{ disabled, want string }{{"", "2"}, {"all", "22012"}, {"", "2"}} {
 		ask("SET disabled_planner_rules = '" + step.disabled + "'")

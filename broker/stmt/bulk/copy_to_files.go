@@ -110,8 +110,8 @@ type outputFile struct {
 	size    int64 // bytes of its rows before encoding
 	data    bytes.Buffer
 	line    []byte
-	lines   *CopyWriter             // of text and CSV
-	parquet *columnar.ParquetWriter // of Parquet
+	lines   *CopyWriter             // encoder for the text and CSV formats
+	parquet *columnar.ParquetWriter // encoder for the Parquet format
 }
 
 // all writes all rows of r, followed by the success marker.
@@ -279,7 +279,7 @@ func (o *fileSetWriter) put(key string, data []byte) error {
 	return nil
 }
 
-// undo removes what was written.
+// undo deletes the files that a failed COPY has uploaded.
 func (o *fileSetWriter) undo() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(o.ctx), undoTime)
 	defer cancel()

@@ -186,7 +186,7 @@ func referencedTable(ctx context.Context, env *stmt.Env, of *schema.Table, f *sc
 	return k.Table, nil
 }
 
-// Where returns the values that keep is true for.
+// Where returns the keys for whose index keep returns true.
 func (k *KeyRows) Where(keep func(i int) bool) *KeyRows {
 	rest := (&column.Batch{N: k.N, Cols: k.Cols}).Where(keep)
 	out := &KeyRows{Cols: rest.Cols, N: rest.N}

@@ -26,7 +26,7 @@ type writeTree struct {
 	opt    planprint.ExplainOptions
 }
 
-// of describes a statement, or a query.
+// of returns the EXPLAIN tree of a data-modifying statement or a query.
 func (t *writeTree) of(p *stmt.Prepared) (*planprint.Explained, error) {
 	switch w := p.Statement.(type) {
 	case nil:

@@ -19,7 +19,8 @@ type implicitUpsert struct {
 	keys    []int
 	compare []int // comparison columns; if empty, the last row wins
 
-	// The rows that latest received, grouped by key and in their order.
+	// incoming holds the rows that were passed to the latest method. groups lists their row numbers
+	// for each key in input order, and groupOf maps a key to its group.
 	incoming *column.Batch
 	groups   [][]int
 	groupOf  map[string]int

@@ -27,10 +27,10 @@ type valueRows struct {
 	exprs *stmt.Prepared // nil if there is none
 }
 
-// cell is one value.
+// cell is one entry of a VALUES row.
 type cell struct {
 	kind  cellKind
-	value column.Value // cellValue
+	value column.Value // the constant, if the kind is cellValue
 	n     int          // index of the parameter or expression
 }
 

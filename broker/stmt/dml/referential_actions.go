@@ -24,8 +24,8 @@ type freedKey struct {
 	from int // index of the key's first column in the query's output
 }
 
-// freedKeys collects the referenced values that one execution removes. The slices are indexed like
-// of.
+// freedKeys collects the referenced key values that one execution removes. The slices of keys and
+// row counts have one element per foreign key.
 type freedKeys struct {
 	of      []freedKey
 	rows    []*column.Batch // old key values

@@ -72,7 +72,7 @@ func (ins *insertPlan) placeOutputs(sel *pg.SelectStmt, offset int, types *[]sch
 	ins.typeTargets(sel, cols, types)
 }
 
-// sources returns ins.from, or nil if ins is nil.
+// sources returns the source column of each table field (ins.from), or nil if ins is nil.
 func (ins *insertPlan) sources() []int {
 	if ins == nil {
 		return nil

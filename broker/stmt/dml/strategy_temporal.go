@@ -51,7 +51,8 @@ func (x *updatePlan) clip(period *sql.TimeClause, name string, values []*pg.Node
 	}
 }
 
-// planResumed plans x.resumed if the table needs it. found is the query of x.
+// planResumed plans the rows that restore the old values where FOR PORTION OF ends. Only a FORWARD
+// table needs them, because its rows stay valid until the next version. found is the query of x.
 func (x *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Prepared, period *sql.TimeClause, name string, found *pg.SelectStmt) (err error) {
 	valid := x.table.Temporal()
 	if !valid.Forward {

@@ -37,7 +37,7 @@ type explainPlan struct {
 	format   string // text, json, yaml or xml
 	inner    *sql.Statement
 	mutation *stmt.Prepared // the prepared form of inner, if it modifies data
-	args     []column.Value // of EXPLAIN EXECUTE
+	args     []column.Value // arguments of EXPLAIN EXECUTE
 }
 
 // Prepare prepares EXPLAIN. resolve is used for EXPLAIN EXECUTE.

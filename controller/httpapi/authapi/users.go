@@ -84,7 +84,7 @@ func readUser(r *http.Request) (*userDoc, error) {
 // and segments; here they cover rows.
 var permissions = map[string]access.Privileges{"READ": access.Select, "CREATE": access.Insert, "UPDATE": access.Update, "DELETE": access.Delete}
 
-// privileges returns what a user is to have on its tables.
+// privileges returns the table privileges that the document grants to the user.
 func (u *userDoc) privileges() (p access.Privileges) {
 	for _, name := range u.Permissions {
 		p |= permissions[strings.ToUpper(name)]

@@ -27,11 +27,13 @@ func (h *Handlers) auditRoutes() []httpapi.Route {
 type auditStatus struct {
 	Events []string `json:"events"` // empty if auditing is off
 	Mode   string   `json:"mode"`
-	// First and Last are 0 without entries; Hash is that of the last.
+	// First and Last are the entry numbers at both ends of the audit log, or 0 if it is empty. Hash
+	// is the hash of the last entry.
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
 	Hash  string `json:"hash"`
-	// HeldBytes are in the controllers' state, StoredBytes in the deep store.
+	// HeldBytes is the size of the entries still in the cluster state, and StoredBytes the size of
+	// those archived in the deep store.
 	HeldBytes     uint64          `json:"heldBytes"`
 	StoredBytes   uint64          `json:"storedBytes"`
 	MaxBytes      int64           `json:"maxBytes"`

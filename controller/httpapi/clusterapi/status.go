@@ -29,7 +29,7 @@ type ClusterStatus struct {
 	Tables    int          `json:"tables"`
 	// Sums totals all tables. Lag and freshness are the maximums.
 	Sums      rest.TableInfo `json:"sums"`
-	DiskUsed  uint64         `json:"diskUsedBytes"` // of servers, 0 unknown
+	DiskUsed  uint64         `json:"diskUsedBytes"` // total over servers; 0 if unknown
 	DiskTotal uint64         `json:"diskTotalBytes"`
 	// Problems lists up to maxProblems entries, severe ones first. ProblemCount is the total.
 	Problems     []problemInfo `json:"problems"`
@@ -88,7 +88,7 @@ func (h *Handlers) getStatus(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// problems lists what is wrong, with what to do about it.
+// problems lists the conditions that need an operator's attention, with suggested remedies.
 func (h *Handlers) problems(st *state.State, sum *status.Summary, observed map[string]members.Observation) (out []problemInfo) {
 	if h.Cluster.Leader() == "" {
 		out = append(out, problemInfo{"cluster", st.ClusterID, "no controller is the leader: changes are rejected and instance status is unknown",
@@ -131,7 +131,7 @@ func instanceProblems(in *pb.Instance, o members.Observation) (out []problemInfo
 	return out
 }
 
-// failedJobs lists what failed within the last day.
+// failedJobs lists the jobs that failed within the last day.
 func (h *Handlers) failedJobs(st *state.State) (out []problemInfo) {
 	since := h.Now().Add(-24 * time.Hour).UnixMicro()
 	for j := range st.Jobs() {

@@ -62,7 +62,7 @@ func (h *handlers) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *d
 	return nil
 }
 
-// Bounds of links.
+// Limits of share links.
 const (
 	maxLinkHours = 366 * 24
 	// Links are public, so their queries have a timeout and a concurrency limit per controller.

@@ -18,7 +18,8 @@ const defaultTokenSeconds = 900
 
 type tokenRequest struct {
 	Seconds int32 `json:"seconds,omitempty"`
-	// Subject, Roles and Attributes are for administrators, see auth.TokenRequest.
+	// Subject, Roles and Attributes give the token its own identity. Only administrators may set
+	// them.
 	Subject    string            `json:"subject,omitempty"`
 	Roles      []string          `json:"roles,omitempty"`
 	Attributes map[string]string `json:"attributes,omitempty"`

@@ -99,19 +99,19 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 	rests := clusterstate.PauseOf(tab)
 	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
 	observed := h.Liveness.Observe(ctx)
-	resting := map[string]bool{} // by segment and server
-	feeding := false             // whether a server commits stream records to the write partition
+	replicaStopped := map[string]bool{} // by segment and server
+	committingStream := false           // whether a server commits stream records to the write partition
 	for _, con := range members.ConsumersOf(observed, tableID) {
 		r := con.Report
 		stopped := r.State == "PAUSED" || r.State == "STOPPED_GAP"
-		resting[r.Segment+" "+con.Server] = stopped
-		feeding = feeding || r.Segment == "" && !stopped && r.State != "ENDED"
+		replicaStopped[r.Segment+" "+con.Server] = stopped
+		committingStream = committingStream || r.Segment == "" && !stopped && r.State != "ENDED"
 	}
 	reads := func(seg *pb.Segment) bool { // whether a replica may still append rows
 		if seg.Partition == clusterstate.WritePartition && out.PauseFlag && tab.Disabled == nil {
-			return feeding // A pause of the stream does not stop SQL writes.
+			return committingStream // A pause of the stream does not stop SQL writes.
 		}
-		return !out.PauseFlag || slices.ContainsFunc(seg.Replicas, func(id string) bool { return !resting[seg.Name+" "+id] && observed[id].Alive })
+		return !out.PauseFlag || slices.ContainsFunc(seg.Replicas, func(id string) bool { return !replicaStopped[seg.Name+" "+id] && observed[id].Alive })
 	}
 	for seg := range st.TableSegments(tableID) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && reads(seg) {

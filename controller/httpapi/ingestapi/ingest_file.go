@@ -33,7 +33,7 @@ func (h *Handlers) ingestRoutes() []httpapi.Route {
 	}
 }
 
-// fileLoadOf reads table and options of a request.
+// fileLoadOf parses the target table and the load options from a request.
 func (h *Handlers) fileLoadOf(r *http.Request) (*pb.Table, *loads.FileLoad, error) {
 	if h.Loads.BuildFile == nil {
 		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")

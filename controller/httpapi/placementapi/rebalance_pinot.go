@@ -64,7 +64,7 @@ type pinotSegments struct {
 	Replication pinotChange `json:"replicationFactor"`
 }
 
-// pinotResult puts a preview into Pinot's shape.
+// pinotResult converts a rebalance preview to Pinot's response format.
 func pinotResult(p *rest.Preview, replication int) *pinotRebalance {
 	out := &pinotRebalance{Status: "IN_PROGRESS", Description: "In progress, check the job's status", Segments: map[string]map[string]string{},
 		Checks: map[string]pinotCheck{}}
@@ -111,7 +111,7 @@ func (s *pinotSummary) add(srv rest.ServerPreview) {
 	s.Servers.Changes[srv.ID] = ch
 }
 
-// pinotStatus is Pinot's word for the status of a job.
+// pinotStatus returns Pinot's name for the status of a job.
 func pinotStatus(j *pb.Job) string {
 	if jobstate.JobOpen(j) {
 		return "IN_PROGRESS"
@@ -150,7 +150,7 @@ func (h *Handlers) rebalanceStatus(r *http.Request) (any, error) {
 	}, nil
 }
 
-// pinotJob is a job in Pinot's list of them.
+// pinotJob is an entry in Pinot's job list.
 type pinotJob struct {
 	ID        string `json:"jobId"`
 	Table     string `json:"tableName"`
@@ -159,7 +159,7 @@ type pinotJob struct {
 	Status    string `json:"status"`
 }
 
-// tableJobs lists the jobs of a table in Pinot's shape.
+// tableJobs lists the jobs of a table in Pinot's format.
 func (h *Handlers) tableJobs(_ *http.Request, tab *pb.Table) (any, error) {
 	out := map[string]pinotJob{}
 	for j := range h.Cluster.State().Jobs() {

@@ -172,7 +172,8 @@ type allowedTypes struct {
 	Allowed map[string]nullDefault `json:"allowedDataTypes"`
 }
 
-// nullDefault is null: a missing value is NULL unless the schema has a default.
+// nullDefault is Pinot's default null value of a data type. It is always JSON null here, because a
+// missing value is NULL unless the schema has a default.
 type nullDefault struct {
 	Value any `json:"nullDefault"`
 }

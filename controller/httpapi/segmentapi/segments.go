@@ -37,7 +37,7 @@ func (h *Handlers) segmentRoutes() []httpapi.Route {
 	}
 }
 
-// helixState is Pinot's word for a segment's desired state.
+// helixState returns the Helix name of a segment's desired state.
 func helixState(s *pb.Segment) string {
 	if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return "CONSUMING"
@@ -123,7 +123,7 @@ func (h *Handlers) idealStates(tab *pb.Table) segmentStates {
 	return view
 }
 
-// observedState is Pinot's word for a reported state.
+// observedState returns Pinot's name for the replica state that a server reported.
 func observedState(s string) string {
 	switch s {
 	case "CONSUMING", "ONLINE", "ERROR":
@@ -237,7 +237,7 @@ func (h *Handlers) segmentMetadata(r *http.Request) (any, error) {
 	return metadataOf(tab, s), nil
 }
 
-// metadataOf describes a segment by Pinot's keys.
+// metadataOf returns a segment's metadata under Pinot's property names.
 func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 	num := func(n int64) string { return strconv.FormatInt(n, 10) }
 	m := map[string]string{

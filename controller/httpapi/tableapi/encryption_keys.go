@@ -49,7 +49,7 @@ type keyInfo struct {
 	Tables  []keyTableInfo `json:"tables"`
 }
 
-// keyTableInfo is an clusterstate.KeyUse.
+// keyTableInfo describes one table's use of an encryption key (clusterstate.KeyUse) in the API.
 type keyTableInfo struct {
 	Table    string `json:"table"`
 	Current  bool   `json:"current"`

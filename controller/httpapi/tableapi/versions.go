@@ -34,7 +34,7 @@ func (h *Handlers) versionRoutes() []httpapi.Route {
 	}
 }
 
-// versionInfo is a definition without its documents.
+// versionInfo describes a version of a table definition, without its schema and config.
 type versionInfo struct {
 	Version       uint32 `json:"version"`
 	SchemaVersion uint32 `json:"schemaVersion"`

@@ -85,7 +85,7 @@ var pinotStates = map[pb.JobStatus]string{
 	pb.JobStatus_JOB_FAILED: "FAILED", pb.JobStatus_JOB_CANCELLED: "ABORTED",
 }
 
-// subtaskState is Helix's name of the status of a unit.
+// subtaskState returns the Helix name of a subtask's status.
 func subtaskState(job *pb.Job, u *tasks.UnitState) string {
 	switch {
 	case u.Status == tasks.Done || u.Status == tasks.Overtaken:
@@ -111,7 +111,8 @@ func taskType(r *http.Request) (string, error) {
 	return kind, nil
 }
 
-// tasksFor returns the jobs of the type, and perhaps the table, that a request names.
+// tasksFor returns the jobs of the requested task type, restricted to a table if the request names
+// one.
 func (h *Handlers) tasksFor(r *http.Request) ([]*pb.Job, error) {
 	kind, err := taskType(r)
 	if err != nil {
@@ -452,7 +453,7 @@ func (h *Handlers) workerProgress(r *http.Request) (any, error) {
 	})
 }
 
-// taskSummary counts subtasks at work.
+// taskSummary counts running and waiting subtasks, in total and by tenant.
 type taskSummary struct {
 	Running int           `json:"totalRunningTasks"`
 	Waiting int           `json:"totalWaitingTasks"`

@@ -69,7 +69,8 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 		}
 	}
 	if req.DryRun {
-		// The count would answer any question about the table's values.
+		// Match counts for arbitrary predicates would leak the table's values, so a dry run
+		// requires full read access.
 		if table, _ := authz.TableObject(h.Cluster.State(), tab.Name); !auth.IsAdmin(r.Context()) && !h.Authz.Privileges(r.Context()).ReadsAll(table) {
 			return nil, authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 		}

@@ -69,7 +69,7 @@ func isCommand(field protoreflect.FullName) bool {
 	return field.Parent() == "alluvium.v1.Command" && len(commands[field.Name()]) > 0
 }
 
-// reach notes all fields of a message and of those in it.
+// reach adds the fields of m and of its nested messages to known.
 func reach(m protoreflect.MessageDescriptor, known map[protoreflect.FullName]bool) {
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)

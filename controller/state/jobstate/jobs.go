@@ -161,21 +161,21 @@ func (w *Tracker) finishJob(e logentry.Entry, j *pb.Job, status pb.JobStatus, wh
 	j.Status, j.Error, j.FinishedMicros = status, why, e.Command.TimeMicros
 	w.setJob(e, j)
 	w.dropSwaps(j)
-	var alike, over []*pb.Job // oldest first
+	var sameKind, finished []*pb.Job // oldest first
 	for other := range w.Jobs() {
 		if JobOpen(other) {
 			continue
 		}
-		over = append(over, other)
+		finished = append(finished, other)
 		if other.Kind == j.Kind && other.TableId == j.TableId {
-			alike = append(alike, other)
+			sameKind = append(sameKind, other)
 		}
 	}
 	switch {
-	case len(alike) > MaxFinishedJobsPerKind:
-		w.dropJob(e, alike[0])
-	case len(over) > maxFinishedJobs:
-		w.dropJob(e, over[0])
+	case len(sameKind) > MaxFinishedJobsPerKind:
+		w.dropJob(e, sameKind[0])
+	case len(finished) > maxFinishedJobs:
+		w.dropJob(e, finished[0])
 	}
 }
 

@@ -96,7 +96,7 @@ func pack(seg *pb.Segment) string {
 	out := make([]byte, 0, binary.MaxVarintLen32+size+len(seg.ColumnStats))
 	out, err := opt.MarshalAppend(binary.AppendUvarint(out, uint64(size)), c)
 	if err != nil {
-		panic(err) // it came out of an encoded command
+		panic(err) // unreachable: the segment was decoded from a command
 	}
 	return string(append(out, seg.ColumnStats...))
 }
@@ -110,7 +110,7 @@ func (e entry) open(name string) *pb.Segment {
 	size, n := binary.Uvarint(raw)
 	seg := &pb.Segment{}
 	if err := proto.Unmarshal(raw[n:n+int(size)], seg); err != nil {
-		panic(err) // pack wrote it
+		panic(err) // unreachable: pack produced these bytes
 	}
 	seg.Name = name
 	seg.Uri = strings.Replace(seg.Uri, ownName, name, 1)
@@ -239,7 +239,7 @@ func (m *Map) unindexHolders(old, now *pb.Segment) {
 	}
 }
 
-// number returns the number of a server.
+// number interns a server ID as a small integer, assigning one on first use.
 func (m *Map) number(id string) uint32 {
 	n, ok := m.numbers.Get(sortedmap.Key(id))
 	if !ok {

@@ -35,7 +35,7 @@ func TestDefinerDoesNotWaitForStatementTimeout(t *testing.T) {
 			t.Errorf("Define returned %v; the statement's context has the error %v", err, ctx.Err())
 		}
 		if _, err := d.AllocateSequence(ctx, 1, 1); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
-			t.Errorf("Draw returned %v; the statement's context has the error %v", err, ctx.Err())
+			t.Errorf("AllocateSequence returned %v; the statement's context has the error %v", err, ctx.Err())
 		}
 	})
 }

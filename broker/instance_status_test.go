@@ -25,17 +25,17 @@ func TestObserver(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	if got["d"].State != "UNKNOWN" {
-		t.Errorf("a leader that is new knows of d: %+v", got["d"])
+		t.Errorf("with a new leader, got %+v, want d UNKNOWN", got["d"])
 	}
 	if o.get(t.Context()); asked != 1 {
 		t.Errorf("the controllers were asked %d times for one page", asked)
 	}
 	o.at, leading = o.at.Add(-observationTTL), 4000
 	if got := o.get(t.Context()); got["d"].State != "SILENT" {
-		t.Errorf("nothing was heard of d: %+v", got["d"])
+		t.Errorf("without heartbeats, got %+v, want d SILENT", got["d"])
 	}
 	o.at, answer = o.at.Add(-observationTTL), errors.New("no leader")
 	if got := o.get(t.Context()); got != nil {
-		t.Errorf("without an answer something is known: %+v", got)
+		t.Errorf("without a controller response, got %+v, want nil", got)
 	}
 }

@@ -59,7 +59,7 @@ func TestIngestionMismatchesSkipsOlderServers(t *testing.T) {
 		for code, wantError := range map[codes.Code]bool{codes.NotFound: false, codes.Unavailable: true} {
 			src := &source{b: b, servers: scatter.Local{S: failingServer{code: code}}, observer: observer{status: c.Status}}
 			if _, err := src.IngestionMismatches(t.Context()); (err != nil) != wantError {
-				t.Errorf("a server that answers %v gives the error %v", code, err)
+				t.Errorf("server status %v: got error %v", code, err)
 			}
 		}
 	})

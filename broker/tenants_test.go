@@ -56,7 +56,7 @@ func TestCanceledIndexRequestIsNotShared(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	l.get(ctx, cancelingController{leave: cancel})
 	if l.began.After(came) {
-		t.Error("the question counts as answered")
+		t.Error("the canceled request would be shared with waiters")
 	}
 }
 
@@ -97,12 +97,12 @@ func TestMissing(t *testing.T) {
 		synctest.Wait()
 		src := &source{b: b}
 		if err := src.Missing(ctx, "late"); err != nil || b.view.State().TableByName("late") == nil {
-			t.Errorf("a table that was just made: %v", err)
+			t.Errorf("newly created table: %v", err)
 		}
 		var e *sqlerr.Error
 		err := src.Missing(ctx, "Theirs_REALTIME")
 		if !errors.As(err, &e) || !errors.Is(err, sqlerr.ErrTenant) || !strings.Contains(e.Message, `tenant "x"`) || !strings.Contains(e.Hint, "Broker_2 (SQL at b2:5433") {
-			t.Errorf("a table of others: %+v", e)
+			t.Errorf("another tenant's table: %+v", e)
 		}
 		if err := src.Missing(ctx, "nobodys"); err != nil {
 			t.Errorf("a table that does not exist: %v", err)

@@ -67,7 +67,7 @@ func testApply(t *testing.T) {
 	index := n.State().Index
 	f("", false, "none events_REALTIME, none other, none alluvium.reassign.grace", all...)
 	if n.State().Index != index {
-		t.Error("applying the same again wrote to the log")
+		t.Error("reapplying the same documents wrote to the log")
 	}
 
 	// One invalid document fails the whole request, and all errors are reported.

@@ -41,7 +41,7 @@ func auditedNode(t *testing.T, events string) (*testNode, objstore.Store) {
 	n := one(t, func(c *Config) { c.DeepStore, c.DataDir = deep, t.TempDir() })
 	n.createTable(t)
 	if n.State().AuditLog().Head() != nil {
-		t.Fatal("something was recorded that nobody asked for")
+		t.Fatal("an entry was recorded while auditing was off")
 	}
 	if status, text := n.call(t, "POST", "/cluster/configs", fmt.Sprintf(`{"alluvium.audit.events": %q}`, events)); status != http.StatusOK {
 		t.Fatal(status, text)
@@ -134,6 +134,6 @@ func testAuditInTheDeepStore(t *testing.T) {
 	left := n.auditEntries(t)
 	from := audit.Link{Seq: left[0].Seq - 1, Hash: left[0].Prev}
 	if last := left[len(left)-1]; last.Action != "retention" || last.Count != int64(from.Seq) || !strings.Contains(last.Detail, " "+from.String()+" ") {
-		t.Errorf("the trail begins behind %s and ends with %+v", from, last)
+		t.Errorf("the audit log starts after %s and ends with %+v", from, last)
 	}
 }

@@ -65,7 +65,7 @@ func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 	lost.does(hangUp)
 	for range 4 {
 		if status := ask("select 1"); status != 200 {
-			t.Errorf("a query of which one broker was lost: %d", status)
+			t.Errorf("query with one broker down: status %d", status)
 		}
 	}
 	well.asked.Store(0)
@@ -82,7 +82,7 @@ func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 	lost.does(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(503) }) // still starting, so nothing was executed
 	for range 4 {
 		if status := ask("insert into t values (1)"); status != 200 {
-			t.Errorf("an insert that one broker was not ready for: %d", status)
+			t.Errorf("insert with one broker not ready: status %d", status)
 		}
 	}
 	lost.does(func(w http.ResponseWriter, _ *http.Request) {
@@ -95,7 +95,7 @@ func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 			t.Fatal(err)
 		}
 		if raw, err := io.ReadAll(res.Body); err == nil && len(raw) > 100 {
-			t.Error("half an answer was passed on as a whole")
+			t.Error("a truncated response was forwarded as complete")
 		}
 		res.Body.Close()
 	}

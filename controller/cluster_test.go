@@ -125,10 +125,10 @@ func testWrongSecret(t *testing.T) {
 	n := one(t, func(c *Config) { c.Secret = "right" })
 	ctx := context.Background()
 	if _, err := dial(t, "wrong", n).Register(ctx, &pb.RegisterRequest{Instance: serverInstance("Server_a_1", 1)}); err == nil {
-		t.Error("a wrong secret registers")
+		t.Error("Register succeeded with a wrong secret")
 	}
 	if err := dial(t, "", n).Watch(ctx, &pb.WatchRequest{}, func(*pb.WatchEvent) error { return nil }); err == nil {
-		t.Error("no secret watches")
+		t.Error("Watch succeeded without a secret")
 	}
 }
 
@@ -182,7 +182,7 @@ func endTwice(t *testing.T, ctx context.Context, c *api.Client, seg *pb.Segment,
 		t.Fatalf("round %d: %v", i, err)
 	}
 	if res[0].Next.GetName() != res[1].Next.GetName() || res[0].Next == nil {
-		t.Fatalf("round %d: two answers: %v and %v", i, res[0].Next, res[1].Next)
+		t.Fatalf("round %d: the responses differ: %v and %v", i, res[0].Next, res[1].Next)
 	}
 	return res[0].Next
 }

@@ -43,10 +43,10 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 		}
 	}
 	if err := n.gc.ArchiveCommits(stopped, 4); err == nil {
-		t.Error("a leader that was stopped has gone on")
+		t.Error("archiving succeeded after cancellation")
 	}
 	if run, _ := n.State().CommitLog().CommitRecords(1); run != nil {
-		t.Fatal("it has a run in the state")
+		t.Fatal("the interrupted attempt left a run in the state")
 	}
 	if err := n.gc.ArchiveCommits(t.Context(), 4); err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func testEraseByNumbers(t *testing.T) {
 	tab := temporalTable(t, n)
 	job := &pb.Job{TableId: tab.Id, Number: n.State().Index, CreatedMicros: 1, Parameters: []byte(`{"where":"id = 1","written":5}`)}
 	if _, waits, err := n.gc.SegmentsToRewrite(t.Context(), n.State(), job, nil); err != nil || waits == "" {
-		t.Errorf("a segment that was made later takes rows from before, and is left out: %v", err)
+		t.Errorf("ERASE does not wait for a newer segment that holds older rows: %v", err)
 	}
 	job.Parameters = []byte(`{"where":"id = 1","written":0}`)
 	if _, waits, err := n.gc.SegmentsToRewrite(t.Context(), n.State(), job, nil); err != nil || waits != "" {

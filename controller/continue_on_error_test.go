@@ -40,7 +40,7 @@ func testContinueOnErrorIsActivated(t *testing.T) {
 		})
 		for i, w := range want {
 			if def, err := clusterstate.DecodeTableAt(tab, uint32(i+1)); err != nil || def.Config.Ingestion.Lenient != w {
-				t.Errorf("version %d is lenient: %v; %v", i+1, !w, err)
+				t.Errorf("version %d: continueOnError = %v; %v", i+1, !w, err)
 			}
 		}
 	}

@@ -67,7 +67,7 @@ func testDashboards(t *testing.T) {
 
 	f("bob", "POST", "/v1/dashboards/sales/panels/0", `{"filters":{"region":"north"}}`, 200, "rows")
 	if user, _, _ := asked.BasicAuth(); user != "bob" || sent != `{"parameters":["north"],"queryOptions":{"dialect":"postgres"},"sql":"SELECT 1 WHERE r = $1      "}` {
-		t.Errorf("the broker was asked by %q: %s", user, sent)
+		t.Errorf("broker request from user %q: %s", user, sent)
 	}
 	f("bob", "POST", "/v1/dashboards/sales/panels/1", `{}`, 404, "no panel")
 	f("bob", "POST", "/v1/dashboards/sales/panels/0", `{"filters":{"region":"' OR 1=1"}}`, 400, "no option")
@@ -79,12 +79,12 @@ func testDashboards(t *testing.T) {
 	}
 	shared := "/v1/shared/" + link.Token
 	if text := f("", "GET", shared, "", 200, "By day"); strings.Contains(text, "SELECT") {
-		t.Errorf("a link tells the queries: %s", text)
+		t.Errorf("a share link exposes the SQL: %s", text)
 	}
 	f("", "POST", shared+"/panels/0", `{}`, 200, "rows")
 	token := strings.TrimPrefix(asked.Header.Get("Authorization"), "Bearer ")
 	if !strings.HasPrefix(token, "session.") || !strings.Contains(sent, `"parameters":[null]`) || !strings.Contains(asked.Header.Get("Accept"), "rows=20000") {
-		t.Errorf("the broker was asked with %v: %s", asked.Header, sent)
+		t.Errorf("broker request with %v: %s", asked.Header, sent)
 	}
 	f("", "POST", shared+"/panels/0?sql=DROP", `{"sql":"DROP TABLE t"}`, 400, "sql")
 	f("", "GET", shared+"x", "", 403, "link is invalid")

@@ -51,12 +51,12 @@ func testJobLifecycle(t *testing.T) {
 		t.Fatalf("pause: %d %s", code, body)
 	}
 	if code, _ := n.call(t, "POST", "/v1/jobs/"+job.Id+"/resume", ""); code != 200 || status() != "RUNNING" {
-		t.Fatal("the job does not go on")
+		t.Fatal("the job did not resume")
 	}
 	close(steps)
 	eventually(t, "the job is done", func() bool { return status() == "DONE" })
 	if code, _ := n.call(t, "POST", "/v1/jobs/"+job.Id+"/cancel", ""); code != 409 {
-		t.Errorf("cancelling what is done: %d", code)
+		t.Errorf("canceling a finished job: status %d", code)
 	}
 	var list struct{ Jobs []rest.JobInfo }
 	n.get(t, "/v1/jobs?kind=count&status=done", &list)

@@ -58,7 +58,7 @@ func TestPinotOperations(t *testing.T) {
 	for _, op := range pinotOperations(t) {
 		rt := routes[op]
 		if rt == nil {
-			t.Errorf("%s %s is neither served nor refused with a sentence", op.method, op.path)
+			t.Errorf("%s %s is neither implemented nor listed as unsupported", op.method, op.path)
 			continue
 		}
 		if rt.Unsupported == "" {
@@ -76,7 +76,7 @@ func TestPinotOperations(t *testing.T) {
 		}
 	}
 	if old, err := os.ReadFile(path); err != nil || !bytes.Equal(old, doc.Bytes()) {
-		t.Errorf("docs/reference/pinot-controller-api.md is not what the routes say (%v): go test ./controller -run TestPinotOperations -rewrite", err)
+		t.Errorf("docs/reference/pinot-controller-api.md is out of date (%v): go test ./controller -run TestPinotOperations -rewrite", err)
 	}
 }
 
@@ -299,7 +299,7 @@ func testSegmentFiles(t *testing.T) {
 	}
 	f(l.segmentFile("a", nil, 3), 409, "different content")
 	if status, body := l.call(t, "GET", "/segments/events/a", ""); status != 200 || body != string(file) {
-		t.Errorf("loaded down: %d, %d bytes of %d", status, len(body), len(file))
+		t.Errorf("download: status %d, %d of %d bytes", status, len(body), len(file))
 	}
 	var meta segmentapi.TableMetadata
 	_, body := l.call(t, "GET", "/tables/events/metadata?columns=user", "")

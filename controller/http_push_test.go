@@ -149,7 +149,7 @@ func testPushAfterCrash(t *testing.T) {
 	p.push("/v2/segments", pinotSegment("a", "3"), 200, "segment: a of")
 	p.has("a:3")
 	if status := p.State().Load(left.Id).Status; status != pb.LoadStatus_LOAD_ABORTED {
-		t.Errorf("the load that was left is %v", status)
+		t.Errorf("the abandoned load is %v, want it aborted", status)
 	}
 }
 

@@ -109,7 +109,7 @@ func testReload(t *testing.T) {
 
 	l.now.Add(int64(time.Hour / time.Microsecond)) // the server's lease expires
 	if s := l.reloadStatus(job); s.Done != 0 || s.SilentServers != 1 {
-		t.Errorf("a silent server: %+v", s)
+		t.Errorf("unresponsive server: %+v", s)
 	}
 }
 

@@ -30,7 +30,7 @@ func testSessionCookie(t *testing.T) {
 	}
 	bob, eve := login("bob", "correct horse"), login("eve", "battery staple")
 	if !bob.HttpOnly || bob.SameSite != http.SameSiteStrictMode {
-		t.Errorf("a script or another site may use %v", bob)
+		t.Errorf("cookie %v is not HttpOnly and SameSite=Strict", bob)
 	}
 	f := func(method, path, body string, cookie *http.Cookie, want int) {
 		t.Helper()
@@ -52,7 +52,7 @@ func testSessionCookie(t *testing.T) {
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusOK || len(res.Cookies()) > 0 {
-		t.Errorf("a session makes another one: %s, %v", res.Status, res.Cookies())
+		t.Errorf("an existing session was issued a new cookie: %s, %v", res.Status, res.Cookies())
 	}
 	f("POST", "/cluster/configs", `{"a":"b"}`, eve, 403)
 	forged := *eve

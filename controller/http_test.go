@@ -163,7 +163,7 @@ func testHTTPSegments(t *testing.T) {
 	f("/instances/Server_127.0.0.1_8098", `"port":"8098"`, `"alive":true`)
 	f("/tenants", `"SERVER_TENANTS":["DefaultTenant"]`, `"BROKER_TENANTS":[]`)
 	if status, body := n.call(t, "GET", "/segments/events/nothing/metadata", ""); status != 404 {
-		t.Errorf("metadata of no segment: %d %s", status, body)
+		t.Errorf("metadata of an unknown segment: %d %s", status, body)
 	}
 	if status, body := n.call(t, "DELETE", "/segments/events/"+seg.Name, ""); status != 409 {
 		t.Errorf("deleting a consuming segment: %d %s", status, body)
@@ -204,7 +204,7 @@ func testHTTPBrokers(t *testing.T) {
 		t.Errorf("cancelling: %d %s", status, body)
 	}
 	if status, _ := n.call(t, "DELETE", "/query/Broker_9/q1", ""); status != 404 {
-		t.Errorf("cancelling at no broker: %d", status)
+		t.Errorf("canceling on an unknown broker: status %d", status)
 	}
 	register(t, n, &pb.Instance{Id: "Broker_0", Role: pb.Role_ROLE_BROKER, Host: "127.0.0.1", Port: 1, HttpAddr: "127.0.0.1:1"})
 	for range 2 { // one of the two finds the dead broker first
@@ -213,7 +213,7 @@ func testHTTPBrokers(t *testing.T) {
 		}
 	}
 	if asked.URL.Path != "/query/sql" || sent != `{"sql":"select 1"}` {
-		t.Errorf("the broker was asked %s %s", asked.URL.Path, sent)
+		t.Errorf("broker request: %s %s", asked.URL.Path, sent)
 	}
 	for path, want := range map[string]string{
 		"/brokers/tables":  `{"events":["Broker_0","Broker_1"]}`,

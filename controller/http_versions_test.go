@@ -59,7 +59,7 @@ func testLiveChanges(t *testing.T) {
 	f("PUT", "/schemas/events?force=true", noPrice, 200)
 	f("PUT", "/schemas/events?force=true", strings.Replace(noPrice, `{"name":"user","dataType":"STRING"}`, "", 1), 400, "invertedIndexColumns")
 	if got := columnsOf(t, table(), 1); got != "user price ts" {
-		t.Errorf("columns of segments from before: %s", got)
+		t.Errorf("columns of older segments: %s", got)
 	}
 
 	// A rename also updates the config. Stream records still use the old field name.
@@ -95,7 +95,7 @@ func testLiveChanges(t *testing.T) {
 		ids[c.Name] = c.Id
 	}
 	if ids["user"] != 1 || ids["price"] != 2 {
-		t.Errorf("columns that came back are others: %v", ids)
+		t.Errorf("restored columns have different IDs: %v", ids)
 	}
 	f("PUT", "/tableConfigs/events", both, 200, `"to":6`)
 	f("PUT", "/tableConfigs/events", both, 200, `"to":6`, `"differences":[]`)

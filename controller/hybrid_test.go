@@ -20,7 +20,7 @@ import (
 func (l *loader) hybrid() (offline, realtime *pb.Table) {
 	l.t.Helper()
 	if status, body := l.call(l.t, "POST", "/tables", testTable); status != 200 {
-		l.t.Fatalf("the other half: %d %s", status, body)
+		l.t.Fatalf("creating the REALTIME table: %d %s", status, body)
 	}
 	list := l.State().TablesNamed("events")
 	return list[1], list[0]
@@ -66,12 +66,12 @@ func testHybridOverHTTP(t *testing.T) {
 	f("POST", "/v1/tables/events/columns/user/rename?to=who", "", 200)
 	for _, tab := range l.State().TablesNamed("events") {
 		if s := string(tab.ConfigJson); tab.SchemaVersion != 3 || !strings.Contains(s, `"who"`) || strings.Contains(s, `"user"`) || len(tab.ColumnIds) != 4 {
-			t.Errorf("%s is not what the other half is: %v", lookup.TypedName(tab), tab)
+			t.Errorf("%s does not match the other table of the hybrid pair: %v", lookup.TypedName(tab), tab)
 		}
 	}
 	f("PUT", "/tables/events", strings.Replace(strings.Replace(testOfflineTable, `"user"`, `"who"`, 1), `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"900"`, 1), 200)
 	if s := string(l.State().TableOfType("events", "OFFLINE").ConfigJson); !strings.Contains(s, "900") {
-		t.Errorf("the config of the OFFLINE half is %s", s)
+		t.Errorf("the config of the OFFLINE table is %s", s)
 	}
 
 	f("DELETE", "/tables/events?type=offline", "", 200, "[events_OFFLINE] deleted")
@@ -90,7 +90,7 @@ func testHybridOverHTTP(t *testing.T) {
 	}
 	f("DELETE", "/tables/events", "", 200, "[events_REALTIME, events_OFFLINE] deleted")
 	if l.State().NumTables() != 0 {
-		t.Error("a half is left")
+		t.Error("one table of the hybrid pair remains")
 	}
 }
 
@@ -171,14 +171,14 @@ func testBoundaryFollowsLoads(t *testing.T) {
 	at(now - 3*day) // a day before the newest
 
 	if status, body := l.call(t, "POST", "/tables/events/timeBoundary", ""); status != 200 || !strings.Contains(body, "2026-01-08 00:00:00") {
-		t.Errorf("fixing the boundary: %d %s", status, body)
+		t.Errorf("pinning the boundary: %d %s", status, body)
 	}
 	at(now - 2*day)
 	if status, body := l.call(t, "POST", "/tables/events/timeBoundary?time=2026-01-09", ""); status != 409 {
-		t.Errorf("a boundary behind the last row: %d %s", status, body)
+		t.Errorf("boundary past the newest row: %d %s", status, body)
 	}
 	if status, body := l.call(t, "DELETE", "/tables/events/timeBoundary", ""); status != 200 {
-		t.Errorf("freeing the boundary: %d %s", status, body)
+		t.Errorf("unpinning the boundary: %d %s", status, body)
 	}
 	at(now - 3*day)
 }
@@ -247,7 +247,7 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	config := strings.Replace(testTable, `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"10"`, 1)
 	config = strings.Replace(config, `"tableIndexConfig"`, `"task":{"taskTypeConfigsMap":{"RealtimeToOfflineSegmentsTask":{}}},"tableIndexConfig"`, 1)
 	if status, body := l.call(t, "POST", "/tables", config); status != 200 {
-		t.Fatalf("the REALTIME half: %d %s", status, body)
+		t.Fatalf("creating the REALTIME table: %d %s", status, body)
 	}
 	realtime := l.State().TableOfType("events", "REALTIME")
 	const day = 86_400_000_000
@@ -301,7 +301,7 @@ func testLateRowsKeepNothingOpen(t *testing.T) {
 	}
 	eventually(t, "rows from before the last segment are late", func() bool { return l.boundaries.SealedBefore(realtime, now-4*day, now-2*day) })
 	if l.boundaries.SealedBefore(realtime, now-2*day, now) {
-		t.Error("the partition has not come so far")
+		t.Error("SealedBefore is true before the partition has reached that time")
 	}
 }
 

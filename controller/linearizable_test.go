@@ -270,6 +270,6 @@ func TestLinearizable(t *testing.T) {
 		t.Error("too few reads were answered to prove anything")
 	}
 	if res := porcupine.CheckOperationsTimeout(register3, h.ops, time.Minute); res == porcupine.Illegal {
-		t.Error("no order of the operations explains the answers")
+		t.Error("the history is not linearizable")
 	}
 }

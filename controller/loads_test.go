@@ -69,7 +69,7 @@ func testMovedStoreKeepsLoads(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left := l.objects(); len(left) != 1 {
-		t.Errorf("of the segment's objects are left %v", left)
+		t.Errorf("remaining objects: %v, want one", left)
 	}
 }
 
@@ -206,25 +206,25 @@ func testLoadOverHTTP(t *testing.T) {
 	l.stage(load.ID, "b", 3)
 	l.stage(load.ID, "a", 1, 2) // a retry is a no-op
 	if again := l.begin("k", "append"); again.ID != load.ID || len(again.Staged) != 2 || again.Rows != 3 {
-		t.Errorf("the load taken up: %+v", again)
+		t.Errorf("resumed load: %+v", again)
 	}
 	seg := l.State().Segment("a")
 	if len(seg.Replicas) != 1 || seg.Rows != 2 || !seg.HasTime || seg.MaxTime != 2 || len(seg.ColumnStats) == 0 {
 		t.Errorf("staged segment: %v", seg)
 	}
 	if text := l.commit(load.ID, 2, 503, nil); !strings.Contains(text, "segment a is not loaded on "+loadServer) {
-		t.Errorf("commit before the servers have it: %s", text)
+		t.Errorf("commit before the servers have loaded the segments: %s", text)
 	}
 	l.serve("ERROR", "a", "b")
 	if text := l.commit(load.ID, 2, 503, nil); !strings.Contains(text, "disk is full") {
 		t.Errorf("commit although the server fails: %s", text)
 	}
 	if l.visible() != 0 {
-		t.Fatal("something is visible before the commit")
+		t.Fatal("segments are visible before the commit")
 	}
 	l.serve("ONLINE", "a", "b")
 	if text := l.commit(load.ID, 1, 409, nil); !strings.Contains(text, "2 staged") {
-		t.Errorf("commit of another number: %s", text)
+		t.Errorf("commit with a wrong segment count: %s", text)
 	}
 	var done rest.LoadInfo
 	l.commit(load.ID, 2, 200, &done)
@@ -273,7 +273,7 @@ func testStageErrors(t *testing.T) {
 		d.Schema.Fields[d.Schema.Index("price")].ID = 77
 	}), 400, "no column")
 	if objects := l.objects(); len(objects) != 0 {
-		t.Errorf("refused files are in the deep store: %v", objects)
+		t.Errorf("rejected files are in the deep store: %v", objects)
 	}
 	l.stage(load.ID, "a", 1)
 	f("different content", at+"a", l.segmentFile("a", nil, 1, 2), 409, "different content")
@@ -378,7 +378,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	}
 	keep()
 	if objects := l.objects(); len(objects) != 1 || !strings.Contains(objects[0], "/a-") {
-		t.Errorf("left are %v: only the file that its server deletes may be", objects)
+		t.Errorf("remaining objects: %v, want only the file that its server deletes", objects)
 	}
 	l.answer("PUT", fmt.Sprintf("/%d/segments/a", load.ID), l.segmentFile("a", nil, 1), 409, nil)
 }
@@ -398,7 +398,7 @@ func testAbortLoad(t *testing.T) {
 		t.Errorf("commit of an aborted load: %s", text)
 	}
 	if next := l.begin("k", "append"); next.ID == load.ID {
-		t.Error("an aborted load is taken up")
+		t.Error("an aborted load was resumed")
 	}
 }
 
@@ -466,7 +466,7 @@ func testLoadSurvivesTheLeader(t *testing.T) {
 		return err == nil
 	})
 	if again := l.begin("k", "append"); again.ID != load.ID || len(again.Staged) != 1 {
-		t.Fatalf("the load taken up elsewhere: %+v", again)
+		t.Fatalf("load resumed on another controller: %+v", again)
 	}
 	l.stage(load.ID, "b", 2)
 	l.serve("ONLINE", "a", "b")

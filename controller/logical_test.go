@@ -123,7 +123,7 @@ func testLogicalTablesHaveOwners(t *testing.T) {
 	f("ann", "POST", "/logicalTables", us, 200)
 	f("ann", "PUT", "/logicalTables/orders", eu, 200)
 	if owner := n.authz.Model(n.State()).Owner(tables.FindLogical(n.State(), "orders").Object.Id); owner != "ann" {
-		t.Errorf("it reads as %q", owner)
+		t.Errorf("the view's owner is %q, want ann", owner)
 	}
 }
 

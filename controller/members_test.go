@@ -37,7 +37,7 @@ func changeTo(t *testing.T, n *testNode, add, remove, refusal string) *pb.Contro
 	case refusal == "" && err != nil:
 		t.Fatalf("adding %q, removing %q: %v", add, remove, err)
 	case refusal != "" && (!errors.As(err, &refused) || !strings.Contains(err.Error(), refusal)):
-		t.Fatalf("adding %q, removing %q: %v, want a refusal that says %q", add, remove, err, refusal)
+		t.Fatalf("adding %q, removing %q: %v, want an error that contains %q", add, remove, err, refusal)
 	}
 	return res
 }
@@ -163,7 +163,7 @@ func testEmptyDiskOfVoter(t *testing.T) {
 	again := start(t, cfg) // at other addresses, as a new machine would be
 	ready(t, again)
 	if again.State().TableByName("events") == nil {
-		t.Error("the state was not filled in")
+		t.Error("the state was not replicated")
 	}
 	eventually(t, "it votes again", func() bool { return len(leader(t, nodes).cluster.Node.Voters()) == 3 })
 	leader(t, nodes).stop()

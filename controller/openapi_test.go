@@ -124,7 +124,7 @@ func testResponsesMatchOpenAPI(t *testing.T) {
 			}
 			content := op.Responses["200"].Content
 			if len(content) == 0 {
-				t.Errorf("%s %s says nothing about its answer: give the route the type that it answers (out)", method, path)
+				t.Errorf("%s %s declares no response type: set Route.Out", method, path)
 			}
 			at := values.Replace(path)
 			_, file := content["application/octet-stream"]
@@ -154,6 +154,6 @@ func testResponsesMatchOpenAPI(t *testing.T) {
 		}
 	}
 	if asked < 40 {
-		t.Errorf("only %d operations were asked", asked)
+		t.Errorf("only %d operations were called", asked)
 	}
 }

@@ -197,7 +197,7 @@ func testTenants(t *testing.T) {
 	tab := n.State().TableByName("events")
 	propose(t, n, tab.Id, 0, 1)
 	if c.held("Server_a_1") != 0 || c.held("Server_b_1") != 2 {
-		t.Error("the table lies on another tenant's server")
+		t.Error("the table is on another tenant's server")
 	}
 	f("POST", "/instances/updateTags/validate", `[{"instanceName":"Server_b_1","newTags":["DefaultTenant"]}]`, 200, `"isSafe":false`,
 		"replication 2 requires at least as many servers with tag x_REALTIME, but the cluster has 1")
@@ -255,7 +255,7 @@ func testDrainIsMarkedWithItsJob(t *testing.T) {
 		t.Errorf("%d %s", status, body)
 	}
 	if n.State().Instance("Server_a_1").Draining {
-		t.Error("the server is marked, and nobody empties it")
+		t.Error("the server is marked as draining without a drain job")
 	}
 	if status, body := n.call(t, "DELETE", "/tenants/rebalance/"+other.Id, ""); status != 404 || !jobstate.JobOpen(n.State().Job(other.Id)) {
 		t.Errorf("cancelling a job of another kind as the rebalance of a tenant: %d %s", status, body)

@@ -33,11 +33,11 @@ func testRestoreWithoutPasswords(t *testing.T) {
 	}
 	defer deep.Close()
 	for name, st := range map[string]*state.State{"exported": imported, "sealed": old.WithSecrets(seal)} {
-		t.Logf("founding from the %s state", name)
+		t.Logf("restoring from the %s state", name)
 		dir := t.TempDir()
 		f, err := recovery.Restore(t.Context(), dir, st, deep, nil)
 		if err != nil || len(f.Users) != 1 {
-			t.Fatalf("%+v, %v: want that admin needs a new password", f, err)
+			t.Fatalf("%+v, %v: want admin listed as needing a new password", f, err)
 		}
 		n := one(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "new" })
 		for password, want := range map[string]int{"old": 401, "new": 200} {
@@ -52,7 +52,7 @@ func testRestoreWithoutPasswords(t *testing.T) {
 			t.Errorf("admin after another start: %v", u)
 		}
 		if status, _ := n.call(t, "GET", "/v1/overview", "", func(r *http.Request) { r.SetBasicAuth("admin", "new") }); status != 200 {
-			t.Errorf("the password was changed by a start: %d", status)
+			t.Errorf("a restart changed the password: status %d", status)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func testExpire(t *testing.T) {
 		}
 	}
 	if h, _ := n.Health(); visible != 2 || h["retention"] != "" {
-		t.Errorf("%d segments left when they are to be deleted, health %v", visible, h)
+		t.Errorf("%d segments remain under the delete policy, health %v", visible, h)
 	}
 }
 
@@ -158,7 +158,7 @@ func testPurgeAfterItsServerLeft(t *testing.T) {
 		t.Errorf("%s is still to be deleted", seg.Name)
 	}
 	if _, err := deep.Head(ctx, key); !errors.Is(err, objstore.ErrNotFound) {
-		t.Errorf("its object is still there: %v", err)
+		t.Errorf("the segment's deep store object still exists: %v", err)
 	}
 }
 
@@ -192,7 +192,7 @@ func testPurge(t *testing.T) {
 	}
 	before, err := n.gc.PruneDeleted(ctx, nil)
 	if err != nil || left() != 1 {
-		t.Fatalf("%d left after the first look, %v", left(), err)
+		t.Fatalf("%d left after the first pass, %v", left(), err)
 	}
 	beat(t, n, "Server_a_1") // it has not seen the deletion
 	if before, err = n.gc.PruneDeleted(ctx, before); err != nil || left() != 1 {

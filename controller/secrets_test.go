@@ -73,7 +73,7 @@ func testSecretsOfTables(t *testing.T) {
 	}
 	other := strings.ReplaceAll(strings.ReplaceAll(changed, `"events"`, `"other"`), "sasl.jaas.config", "ssl.key.password")
 	if status, body := n.call(t, "POST", "/tables", other); status != 400 || !strings.Contains(body, "supply the value") {
-		t.Errorf("a placeholder for nothing: %d %s", status, body)
+		t.Errorf("placeholder without a stored secret: %d %s", status, body)
 	}
 	if strings.Contains(log.String(), "hunter2") {
 		t.Errorf("the log shows the password")

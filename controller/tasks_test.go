@@ -73,7 +73,7 @@ func testSubtaskLeaseExpires(t *testing.T) {
 		t.Fatalf("%v", first)
 	}
 	if other := lease("Minion_b_1"); other != nil {
-		t.Errorf("two minions have the same piece: %v", other)
+		t.Errorf("two minions leased the same subtask: %v", other)
 	}
 	ahead.Add(int64(time.Minute)) // past the lease; a backoff follows
 	eventually(t, "the piece waits again", func() bool {
@@ -84,11 +84,11 @@ func testSubtaskLeaseExpires(t *testing.T) {
 	ahead.Add(int64(time.Minute))
 	second := lease("Minion_b_1")
 	if second == nil || second.Load == first.Load {
-		t.Fatalf("the piece is given to nobody else: %v", second)
+		t.Fatalf("the subtask was not reassigned: %v", second)
 	}
 	res, err := n.ReportUnit(ctx, &pb.ReportUnitRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: "Minion_a_1", Load: first.Load, Status: pb.UnitStatus_UNIT_BUILT})
 	if err != nil || !res.Lost {
-		t.Errorf("a lost piece is taken: %v, %v", res, err)
+		t.Errorf("a report on a lost lease was accepted: %v, %v", res, err)
 	}
 	var debug struct {
 		State string `json:"taskState"`
@@ -100,7 +100,7 @@ func testSubtaskLeaseExpires(t *testing.T) {
 	}
 	n.json(t, "PUT", "/tasks/MergeRollupTask/stop", "", nil)
 	if third := lease("Minion_a_1"); third != nil {
-		t.Errorf("a stopped task is given out: %v", third)
+		t.Errorf("a stopped task was leased: %v", third)
 	}
 	var state string
 	n.json(t, "GET", "/tasks/MergeRollupTask/state", "", &state)

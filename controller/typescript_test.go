@@ -34,7 +34,7 @@ func testUITypes(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(typesOfUI); string(got) != want {
-		t.Errorf("%s is not what the routes say (%v): go test ./controller -run TestUITypes -rewrite", typesOfUI, err)
+		t.Errorf("%s is out of date (%v): go test ./controller -run TestUITypes -rewrite", typesOfUI, err)
 	}
 }
 

@@ -45,7 +45,7 @@ func testUnresponsiveInstancesAreRemoved(t *testing.T) {
 			}
 			for id, want := range map[string]bool{"holds": true, "tagged": true, "heard": true, n.Controller.cfg.ID: true, "gone": !gone} {
 				if known := n.State().Instance(id) != nil; known != want {
-					t.Errorf("forgetting after %s: %s is known: %v", after, id, known)
+					t.Errorf("ForgetAfter %s: %s registered = %v", after, id, known)
 				}
 			}
 		}
@@ -66,7 +66,7 @@ func testDroppedComesBack(t *testing.T) {
 		}
 		res, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "s", Incarnation: process})
 		if err != nil || res.UnknownInstance != forgotten {
-			t.Fatalf("the %s process is answered %v, %v", process, res, err)
+			t.Fatalf("the %s process got %v, %v", process, res, err)
 		}
 	}
 	call := func(method, path string) {

@@ -268,7 +268,7 @@ func TestManyTables(t *testing.T) {
 		// Allocations do not depend on machine load. Building the rows of all tables takes a
 		// million.
 		if n := testing.AllocsPerRun(1, func() { mustQuery(t, c, s) }); n > 100_000 {
-			t.Errorf("%.0f allocations: the rows of other tables are made for %s", n, s)
+			t.Errorf("%.0f allocations: rows of unrelated tables were built for %s", n, s)
 		}
 		// The limit allows for a loaded machine. An idle one takes under 20 ms.
 		if t.Logf("%v for %.80s", best, s); best > time.Minute {

@@ -67,7 +67,7 @@ func TestKeyLookupStopsAtAsOfJoin(t *testing.T) {
 	const nearest = "SELECT c.oid FROM (VALUES (2000000000::oid)) x(most) ASOF JOIN pg_class c ON x.most >= c.oid"
 	c := manyTables()
 	if n := len(mustQuery(t, c, nearest)); n != 1 {
-		t.Fatalf("%d rows are the nearest", n)
+		t.Fatalf("got %d nearest rows, want 1", n)
 	}
 	if rows := mustQuery(t, c, "SELECT * FROM (VALUES (16800::oid)) v(o) JOIN ("+nearest+") n ON n.oid = v.o"); len(rows) != 0 {
 		t.Errorf("%v is not the nearest row", rows)

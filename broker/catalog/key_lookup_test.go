@@ -40,7 +40,7 @@ func TestKeyLookupMatchesScan(t *testing.T) {
 		}
 	}
 	if d := c.defs[oidPgClass]; c.find(d, d.Index["relkind"], column.New(schema.Text, 0)) != nil {
-		t.Error("a column is found by that is no key")
+		t.Error("key lookup succeeded on a non-key column")
 	}
 }
 

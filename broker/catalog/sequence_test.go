@@ -31,6 +31,6 @@ func TestSequenceValues(t *testing.T) {
 	f(Sequence{Increment: 1, Min: math.MinInt64, Max: math.MaxInt64, Last: math.MaxInt64, Cycle: true},
 		" 9223372036854775807 -9223372036854775808 -9223372036854775807 -9223372036854775806 -9223372036854775805 -9223372036854775804")
 	if last, called := (&Sequence{Increment: 1, Min: 1, Max: 9, Last: 1}).LastOf(20); last != 9 || !called {
-		t.Errorf("the last number of an exhausted sequence is %d", last)
+		t.Errorf("last_value of an exhausted sequence = %d, want 9", last)
 	}
 }

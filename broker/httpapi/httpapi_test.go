@@ -252,7 +252,7 @@ func TestErrors(t *testing.T) {
 			t.Errorf("%s: %v", sql, r.Exceptions)
 		}
 		if r.ResultTable != nil {
-			t.Errorf("%s: rows beside an exception", sql)
+			t.Errorf("%s: the response has both rows and an exception", sql)
 		}
 	}
 	f("SELECT 'ä', prodct\nFROM events", errorUnknownColumn,
@@ -337,7 +337,7 @@ func TestListAndCancel(t *testing.T) {
 		t.Errorf("cancelled: %+v", r)
 	}
 	if status, _ := call(other, "DELETE", "/query/nothing", nil); status != http.StatusNotFound {
-		t.Errorf("cancel of nothing: status %d", status)
+		t.Errorf("canceling an unknown query: status %d", status)
 	}
 }
 

@@ -66,16 +66,16 @@ func TestStoredResults(t *testing.T) {
 			}
 		}
 		if status, _ := getPage(t, h, "GET", "/responseStore/"+first.RequestID+"/results?offset=25", ""); status != http.StatusBadRequest {
-			t.Errorf("page behind the end: status %d", status)
+			t.Errorf("page past the end: status %d", status)
 		}
 	}
 	if asked != session.PIDOf(first.RequestID) || asked == 0 {
-		t.Errorf("the session %d was asked for, of query %s", asked, first.RequestID)
+		t.Errorf("looked up session %d for query %s", asked, first.RequestID)
 	}
 
 	user = "reader" // sees only its own results
 	if status, _ := getPage(t, own, "GET", "/responseStore/"+first.RequestID, ""); status != http.StatusNotFound {
-		t.Errorf("another user's answer: status %d", status)
+		t.Errorf("another user's result: status %d", status)
 	}
 	user = "admin"
 	if _, raw := call(own, "GET", "/responseStore", nil); !strings.Contains(string(raw), first.RequestID) {
@@ -85,7 +85,7 @@ func TestStoredResults(t *testing.T) {
 		t.Errorf("delete: status %d", status)
 	}
 	if status, _ := getPage(t, other, "GET", "/responseStore/"+first.RequestID+"/results", ""); status != http.StatusNotFound {
-		t.Errorf("page of a deleted answer: status %d", status)
+		t.Errorf("page of a deleted result: status %d", status)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestCursorByOptions(t *testing.T) {
 		}
 	}
 	if _, p := getPage(t, h, "POST", "/query/sql", `{"sql":"SELECT 1","queryOptions":"getCursor=true;cursorNumRows=some"}`); len(p.Exceptions) != 1 {
-		t.Error("a page of some rows is accepted")
+		t.Error("a non-numeric cursorNumRows was accepted")
 	}
 }
 
@@ -127,7 +127,7 @@ func TestStoredResultsAreBounded(t *testing.T) {
 		}
 	}
 	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", `{"sql":"SELECT 1"}`); len(p.Exceptions) != 1 || p.Exceptions[0].ErrorCode != errorResourceLimit {
-		t.Errorf("one more answer: %+v", p.Exceptions)
+		t.Errorf("stored result above the per-user limit: %+v", p.Exceptions)
 	}
 	for _, bad := range []string{"numRows=-1", "numRows=x", "numRows=99999999"} {
 		if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true&"+bad, `{"sql":"SELECT 1"}`); len(p.Exceptions) != 1 {
@@ -135,7 +135,7 @@ func TestStoredResultsAreBounded(t *testing.T) {
 		}
 	}
 	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", `{"sql":"SHOW timezone"}`); len(p.Exceptions) != 1 {
-		t.Error("an answer to SHOW is kept")
+		t.Error("the result of SHOW was stored")
 	}
 }
 

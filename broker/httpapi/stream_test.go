@@ -89,7 +89,7 @@ func TestStreamErrors(t *testing.T) {
 	f("SELECT id FROM events WHERE id = $1", 400, "22P02", "x")
 	defer func() {
 		if recover() != http.ErrAbortHandler {
-			t.Error("an answer that failed half way was not broken off")
+			t.Error("a response that failed midway was not aborted")
 		}
 	}()
 	accept(t, h, "text/csv", map[string]any{"sql": "SELECT CAST(CASE WHEN g = 90000 THEN 'x' ELSE '1' END AS int) FROM generate_series(1, 100000) g"})
@@ -156,7 +156,7 @@ func TestRowLines(t *testing.T) {
 	const failing = "SELECT CAST(CASE WHEN g = 90000 THEN 'x' ELSE '1' END AS int) FROM generate_series(1, 100000) g"
 	late := accept(t, h, linesType+"; rows=99999", map[string]any{"sql": failing}).Body.String()
 	if last := late[strings.LastIndex(strings.TrimSpace(late), "\n")+1:]; !strings.Contains(last, "22P02") {
-		t.Errorf("an error after the first rows is told as %s", last)
+		t.Errorf("an error after the first rows was reported as %s", last)
 	}
 	if text := accept(t, h, linesType+"; statement=hidden", map[string]any{"sql": "SELECT 'secret', nosuch FROM events"}).Body.String(); !strings.Contains(text, "nosuch") || strings.Contains(text, "secret") || strings.Contains(text, "position") {
 		t.Errorf("an error quotes a hidden statement: %s", text)

@@ -37,7 +37,7 @@ func TestColumns(t *testing.T) {
 	f("schema 2: 5 x string 6 b decimal(20, 3) 3 tags string[4]", Column{"x", schema.Text, "1"}, Column{"b", schema.NumericOf(20, 3), "2"}, Column{"tags", schema.Text.AsList(), "3"})
 	f("schema 3: 7 a int 8 b decimal(6, 2)", Column{"a", schema.Int32, "9"}, Column{"b", schema.NumericOf(6, 2), "8"})
 	if _, err := m.applyShape(&Shape{Columns: []Column{a, a}}); sqlerr.Code(err) != sqlerr.DuplicateColumn {
-		t.Errorf("a column twice: %v", err)
+		t.Errorf("duplicate column: %v", err)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestPartitionNames(t *testing.T) {
 		t.Errorf("%+v, %v", l, err)
 	}
 	if _, err := newMetadata("", "").applyShape(&Shape{Columns: cols, Partition: []Partition{{0, "month"}, {0, "month"}}}); sqlerr.Code(err) != sqlerr.DuplicateColumn {
-		t.Errorf("divided twice by the same: %v", err)
+		t.Errorf("duplicate partition field: %v", err)
 	}
 }
 

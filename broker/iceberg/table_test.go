@@ -136,7 +136,7 @@ func TestSnapshots(t *testing.T) {
 	other := shapeOfTests()
 	other.Source = "other"
 	if err := commit(store, other, &Snapshot{ID: 9}, nil); sqlerr.Code(err) != duplicateFile {
-		t.Errorf("rows of something else: %v", err)
+		t.Errorf("rows from a different source: %v", err)
 	}
 	other = shapeOfTests()
 	other.Partition = []Partition{{0, "identity"}}
@@ -166,7 +166,7 @@ func TestEarlierColumns(t *testing.T) {
 	}
 	m := tab.meta
 	if *m.Current != 5 || m.SchemaID != 0 || m.SpecID != 0 || *m.snapshot(4).Schema != 1 || !strings.Contains(m.Properties[propertyColumns], `"2":2`) {
-		t.Errorf("current %d, schema %d, that of then %d, spec %d, columns %s", *m.Current, m.SchemaID, *m.snapshot(4).Schema, m.SpecID, m.Properties[propertyColumns])
+		t.Errorf("current snapshot %d, schema %d, older snapshot's schema %d, spec %d, columns %s", *m.Current, m.SchemaID, *m.snapshot(4).Schema, m.SpecID, m.Properties[propertyColumns])
 	}
 }
 
@@ -299,7 +299,7 @@ func TestRaces(t *testing.T) {
 	got := show(t, store)
 	for id := 1; id <= 5; id++ {
 		if strings.Count(got, fmt.Sprintf("%d: %d rows", id, id)) != 1 {
-			t.Errorf("the snapshot %d is not there once: %s", id, got)
+			t.Errorf("snapshot %d does not appear exactly once: %s", id, got)
 		}
 	}
 	if !strings.HasSuffix(got, "current 5") {

@@ -40,7 +40,7 @@ func TestHistoryDecays(t *testing.T) {
 		h.add(time.Millisecond)
 	}
 	if u := h.percentiles(); u.p99 > 2*time.Millisecond {
-		t.Errorf("after 5000 short ones: %+v", u)
+		t.Errorf("after 5000 fast requests: %+v", u)
 	}
 }
 

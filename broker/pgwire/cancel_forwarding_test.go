@@ -48,28 +48,28 @@ func TestCancelAtAnotherBroker(t *testing.T) {
 		return <-ended
 	}
 	if err := run(func() { sendCancel(t, other, conn) }); sqlstate(err) != "57014" {
-		t.Errorf("a key at another broker: %v", err)
+		t.Errorf("cancel key sent to another broker: %v", err)
 	}
 	admin := mustDial(t, other)
 	if err := run(func() { askCancel(t, admin, conn.PgConn().PID()) }); sqlstate(err) != "57014" {
 		t.Errorf("pg_cancel_backend at another broker: %v", err)
 	}
 	if askCancel(t, mustDial(t, stranger), conn.PgConn().PID()) {
-		t.Error("a broker of another cluster was obeyed")
+		t.Error("a cancel request from another cluster's broker was accepted")
 	}
 	list := Peers{Secret: secret}.Activities(context.Background(), home)
 	if len(list) != 1 || uint32(list[0].PID) != conn.PgConn().PID() || list[0].Query != "SELECT * FROM stuck" || list[0].State != "idle" {
-		t.Errorf("sessions at home: %+v", list)
+		t.Errorf("sessions of the owning broker: %+v", list)
 	}
 	if list := (Peers{Secret: "a guess"}).Activities(context.Background(), home); list != nil {
-		t.Errorf("a stranger was told of sessions: %+v", list)
+		t.Errorf("sessions were listed despite a wrong secret: %+v", list)
 	}
 	var done bool
 	if err := admin.QueryRow(context.Background(), "SELECT pg_terminate_backend($1)", int32(conn.PgConn().PID())).Scan(&done); err != nil || !done {
 		t.Error(done, err)
 	}
 	if _, err := conn.Exec(context.Background(), "SELECT 1"); sqlstate(err) != "57P01" {
-		t.Errorf("a session that another broker was asked to end: %v", err)
+		t.Errorf("session terminated through another broker: %v", err)
 	}
 }
 

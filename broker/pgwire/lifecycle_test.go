@@ -350,12 +350,12 @@ func TestTerminate(t *testing.T) {
 		}
 	}
 	if err := <-errs; sqlstate(err) != "57P01" {
-		t.Errorf("the busy one: %v", err)
+		t.Errorf("busy session: %v", err)
 	}
 	if _, err := idle.Exec(ctx, "SELECT 1"); sqlstate(err) != "57P01" {
-		t.Errorf("the idle one: %v", err)
+		t.Errorf("idle session: %v", err)
 	}
 	if _, err := admin.Exec(ctx, "SELECT pg_terminate_backend(pg_backend_pid())"); sqlstate(err) != "57P01" {
-		t.Errorf("the one that asks: %v", err)
+		t.Errorf("session that terminates itself: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func TestTypesRoundTrip(t *testing.T) {
 			}
 		}
 		if oneValue(t, pc, sql, nil, formatText, formatBinary) != nil || oneValue(t, pc, sql, nil, formatBinary, formatText) != nil {
-			t.Errorf("%s: NULL came back as something", typ)
+			t.Errorf("%s: NULL came back as a non-NULL value", typ)
 		}
 	}
 	f("bool", "t", "f")

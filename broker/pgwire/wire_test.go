@@ -352,7 +352,7 @@ func TestMalformedMessagesAreFatal(t *testing.T) {
 			t.Errorf("%s: answer %q", name, body)
 		}
 		if readUntil(t, nc, 'Z') != nil {
-			t.Errorf("%s: the connection goes on", name)
+			t.Errorf("%s: the connection was not closed", name)
 		}
 	}
 	f("unknown kind", []byte{'!', 0, 0, 0, 4})

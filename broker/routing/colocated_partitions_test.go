@@ -72,7 +72,7 @@ func TestPartitionsAreReadWhole(t *testing.T) {
 	f(silent("a"), moving, "0:a", "1:b") // completeness outranks health
 	st := colocatedState(servers, 20, func(i int) []string { return servers[i/2%2 : i/2%2+1] })
 	if r := route(t, &Router{}, st, leafOf(nil)); len(r.Parts) != 0 || len(r.Unserved) != 20 {
-		t.Errorf("partitions without a whole copy are read: %s", show(r))
+		t.Errorf("partitions without a complete replica were routed: %s", show(r))
 	}
 }
 

@@ -77,7 +77,7 @@ func TestOnlyTheLostServersSegmentsMove(t *testing.T) {
 	moved := 0
 	for seg, inst := range before {
 		if after[seg] == "c" {
-			t.Errorf("%s is asked of the silent server", seg)
+			t.Errorf("%s was routed to the unresponsive server", seg)
 		}
 		if inst != "c" && after[seg] != inst {
 			moved++
@@ -106,7 +106,7 @@ func TestReplicaGroup(t *testing.T) {
 	}
 	for i := range second.Parts {
 		if strings.Contains(busy, second.Parts[i].Instance) {
-			t.Errorf("%s is asked again, now %s", busy, serversOf(second))
+			t.Errorf("busy group %s was selected again: %s", busy, serversOf(second))
 		}
 	}
 	balanced := *st.Tables[1]
@@ -163,7 +163,7 @@ func TestLoadDecides(t *testing.T) {
 			}
 		}
 		if len(out.Parts) == 2 && sealed == busy {
-			t.Errorf("%s is busy and was asked", busy)
+			t.Errorf("busy server %s was selected", busy)
 		}
 		if home != "" && consuming != home {
 			t.Errorf("the consuming segment went from %s to %s", home, consuming)
@@ -180,7 +180,7 @@ func TestStartingServersComeLast(t *testing.T) {
 		t.Errorf("asked %s", got)
 	}
 	if got := serversOf(route(t, &Router{Health: silent("b")}, st, leafOf(nil))); got != "a" {
-		t.Errorf("with a silent one: asked %s", got)
+		t.Errorf("with an unresponsive server: routed to %s", got)
 	}
 }
 

@@ -242,7 +242,7 @@ func TestPlaceRemembersConsuming(t *testing.T) {
 	}
 	next.Replicas = []string{"b"}
 	if parts, _, gone := r.Place(stateOf([]string{"a", "b"}, now, next), 1, route.Parts[0], []string{"a"}); !gone {
-		t.Errorf("the partition goes on at b, and the part is placed again: %+v", parts)
+		t.Errorf("the part was reassigned although only b has the successor segment: %+v", parts)
 	}
 }
 

@@ -167,7 +167,7 @@ func TestRemoteErrors(t *testing.T) {
 		return out.Send(&pb.QueryChunk{Batch: []byte("xx")})
 	})
 	if damaged == nil {
-		t.Error("a damaged batch was taken")
+		t.Error("a corrupt batch was accepted")
 	}
 	var se *sqlerr.Error
 	err := f(func(out grpc.ServerStreamingServer[pb.QueryChunk]) error {

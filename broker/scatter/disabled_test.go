@@ -26,10 +26,10 @@ func TestDisabledTable(t *testing.T) {
 		}
 		err := f(&pb.TablePause{User: "ann", Reason: "wrong rows", Code: clusterstate.TableDisabled})
 		if !errors.Is(err, sqlerr.ErrDisabled) || sqlerr.Code(err) != sqlerr.ObjectNotInState || !strings.Contains(err.Error(), "by ann: wrong rows") {
-			t.Errorf("a disabled table answers with %v", err)
+			t.Errorf("disabled table: got error %v", err)
 		}
 		if err := f(nil); err != nil {
-			t.Errorf("an enabled one: %v", err)
+			t.Errorf("enabled table: %v", err)
 		}
 	})
 }

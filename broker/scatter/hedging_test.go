@@ -78,7 +78,7 @@ func TestFrozenServer(t *testing.T) {
 		}
 		wg.Wait()
 		if d := time.Since(start); d > time.Second {
-			t.Errorf("the queries that it had took %v", d)
+			t.Errorf("in-flight queries took %v", d)
 		}
 		start = time.Now()
 		for range 10 {
@@ -87,14 +87,14 @@ func TestFrozenServer(t *testing.T) {
 			}
 		}
 		if d := time.Since(start); d > 0 {
-			t.Errorf("ten more took %v", d)
+			t.Errorf("ten later queries took %v", d)
 		}
 		calls := g.servers["a"].calls.Load()
 		g.servers["a"].execute = nil
 		g.servers["a"].setPing(nil)
 		time.Sleep(3 * time.Second)
 		if g.must(all); g.servers["a"].calls.Load() == calls {
-			t.Error("it is not asked although it is back")
+			t.Error("the recovered server received no requests")
 		}
 	})
 }
@@ -149,18 +149,18 @@ func TestSlowServerIsAvoided(t *testing.T) {
 		start := time.Now()
 		for g.sc.fleet.Health().Rank("a") != routing.Slow {
 			if g.must(all); time.Since(start) > time.Second {
-				t.Fatalf("still asked after %v: %+v", time.Since(start), g.sc.Peers())
+				t.Fatalf("the slow server is still in use after %v: %+v", time.Since(start), g.sc.Peers())
 			}
 		}
 		calls := g.servers["a"].calls.Load()
 		g.must(all)
 		if g.servers["a"].calls.Load() != calls {
-			t.Error("the slow server is asked")
+			t.Error("the slow server received a request")
 		}
 		g.servers["a"].execute = taking(2 * time.Millisecond)
 		time.Sleep(2 * time.Second)
 		if g.must(all); g.servers["a"].calls.Load() == calls {
-			t.Error("it is not tried again")
+			t.Error("the slow server was never retried")
 		}
 	})
 }
@@ -260,7 +260,7 @@ func TestCompleteOrError(t *testing.T) {
 			}
 			wg.Wait()
 			if ok < 10 {
-				t.Errorf("seed %d: %d of 20 queries were answered", seed, ok)
+				t.Errorf("seed %d: only %d of 20 queries succeeded", seed, ok)
 			}
 		})
 	}

@@ -145,7 +145,7 @@ func TestOutOfMemoryFallsBackToPartialAggregation(t *testing.T) {
 			t.Errorf("%v, %v", got, err)
 		}
 		if a, b := g.servers["a"].calls.Load(), g.servers["b"].calls.Load(); a != 1 || b != 2 {
-			t.Errorf("a was asked %d times, b %d times", a, b)
+			t.Errorf("server a received %d requests, server b %d", a, b)
 		}
 	})
 }

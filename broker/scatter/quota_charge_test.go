@@ -59,7 +59,7 @@ func TestAbandonedFragmentsAreCharged(t *testing.T) {
 		out.Send(&pb.QueryChunk{Batch: oneRow("a")})
 		out.Send(&pb.QueryChunk{Batch: oneRow("b")})
 		if id := <-ended; id != r.QueryId || id == "q" {
-			t.Errorf("%s is ended for %s", id, r.QueryId)
+			t.Errorf("fragment %s ended after a cancel request for %s", id, r.QueryId)
 		}
 		cost, _ := json.Marshal(&stats.Leaf{Work: time.Minute})
 		return out.Send(&pb.QueryChunk{Error: &pb.QueryError{Message: "cancelled"}, Stats: cost})

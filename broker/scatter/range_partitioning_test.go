@@ -12,7 +12,7 @@ func TestSplitOf(t *testing.T) {
 		t.Helper()
 		if !nearlyDisjoint(spans) {
 			if want != nil {
-				t.Errorf("%s: the spans are not apart", name)
+				t.Errorf("%s: the spans are not disjoint", name)
 			}
 			return
 		}

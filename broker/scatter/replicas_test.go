@@ -40,7 +40,7 @@ func TestImmediateFailover(t *testing.T) {
 				t.Fatalf("got %q, missing %v, %v", got, st.Missing, err)
 			}
 			if n := g.servers["a"].calls.Load(); n != wantCalls {
-				t.Errorf("the dead replica was asked %d times, want %d", n, wantCalls)
+				t.Errorf("the dead replica received %d requests, want %d", n, wantCalls)
 			}
 		}
 		g.servers["a"].setPing(func(context.Context) error { return errors.New("connection refused") })
@@ -109,7 +109,7 @@ func TestReceiverErrorsArePassedOn(t *testing.T) {
 			t.Errorf("error %v", err)
 		}
 		if g.sc.fleet.Health().Rank("a") != routing.Good {
-			t.Error("the server is suspected")
+			t.Error("the server was marked unhealthy")
 		}
 	})
 }

@@ -212,7 +212,7 @@ func TestMovedSegmentIsFollowed(t *testing.T) {
 			t.Errorf("got %q, %v", got, err)
 		}
 		if n := g.servers["a"].calls.Load(); n != 1 {
-			t.Errorf("a was asked %d times", n)
+			t.Errorf("server a received %d requests, want 1", n)
 		}
 	})
 }

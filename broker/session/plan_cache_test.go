@@ -20,7 +20,7 @@ func TestPlanCacheEvictsLRU(t *testing.T) {
 	c.get(key("a"))
 	c.put(key("c"), &compiler.Query{})
 	if c.get(key("a")) != a || c.get(key("b")) != nil {
-		t.Error("the plan used least recently should have gone")
+		t.Error("the least recently used plan was not evicted")
 	}
 	c.put(key("a"), b)
 	if c.get(key("a")) != b || c.order.Len() != 2 || len(c.byKey) != 2 {
@@ -31,7 +31,7 @@ func TestPlanCacheEvictsLRU(t *testing.T) {
 		t.Error("a long text was cached")
 	}
 	if c.get(planKey{text: "a", zone: "Asia/Tokyo"}) != nil {
-		t.Error("another zone got the plan")
+		t.Error("the plan was reused for another time zone")
 	}
 }
 
@@ -64,7 +64,7 @@ func TestTextsAreParsedOnce(t *testing.T) {
 	before := parse("SELECT 1")
 	do(t, s, "SET dialect = pinot")
 	if after := parse("SELECT 1"); &before[0] == &after[0] {
-		t.Error("one dialect got the statements of another")
+		t.Error("parsed statements were reused across dialects")
 	}
 	if n := testing.AllocsPerRun(100, func() { parse("SELECT 1") }); n > 0 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations", n)
@@ -82,7 +82,7 @@ func TestStoredStatementsAreBounded(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	if err := s.StoreEmpty(""); err != nil {
-		t.Errorf("the unnamed one: %v", err)
+		t.Errorf("unnamed statement: %v", err)
 	}
 	s.DropPrepared("s0")
 	if _, err := s.Stored("s0"); sqlerr.Code(err) != sqlerr.InvalidStatementName {

@@ -336,7 +336,7 @@ func TestBlockedShape(t *testing.T) {
 func TestFailedPlansAreCounted(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	if _, err := ask(openSession(t, e, session.Options{}), "SELECT gone FROM numbers WHERE n = 5"); err == nil {
-		t.Fatal("the column is there")
+		t.Fatal("selecting an unknown column succeeded")
 	}
 	if st := e.QueryStats(); len(st) != 1 || st[0].Calls != 1 || st[0].Errors != 1 || st[0].Shape != "SELECT gone FROM numbers WHERE n = ?" {
 		t.Errorf("%+v", st)
@@ -394,7 +394,7 @@ func TestPartialResults(t *testing.T) {
 	s := openSession(t, c.Engine(session.Config{}), session.Options{})
 	c.Miss("numbers__0__1")
 	if _, err := ask(s, "SELECT count(*) FROM numbers"); sqlerr.Code(err) != sqlerr.IOError {
-		t.Errorf("an incomplete answer without allow_partial: %v", err)
+		t.Errorf("partial result without allow_partial: %v", err)
 	}
 	mustAsk(t, s, "SET allow_partial = on")
 	a, err := ask(s, "SELECT count(*) FROM numbers")
@@ -414,7 +414,7 @@ func TestPartialResults(t *testing.T) {
 	c.Miss()
 	for i, want := range [][]settings.ParamStatus{partial("off"), nil} {
 		if a, err = ask(s, "SELECT count(*) FROM numbers"); err != nil || fmt.Sprint(a.changes) != fmt.Sprint(want) {
-			t.Errorf("whole answer %d: parameters %v, %v", i, a.changes, err)
+			t.Errorf("complete result %d: parameters %v, %v", i, a.changes, err)
 		}
 	}
 }
@@ -449,7 +449,7 @@ func TestRunningAndCancel(t *testing.T) {
 		waitForQuery(t, e)
 		reader := openSession(t, e, session.Options{User: "bob", Reader: true})
 		if got := mustAsk(t, reader, fmt.Sprintf("SELECT pg_cancel_backend(%d), current_setting('is_superuser')", pid)); got != "f|off" {
-			t.Errorf("a reader cancels what is another's: %s", got)
+			t.Errorf("a non-administrator canceled another user's statement: %s", got)
 		}
 		other := openSession(t, e, session.Options{})
 		if got := mustAsk(t, other, fmt.Sprintf("SELECT pg_cancel_backend(%d)", pid)); got != "t" {

@@ -43,6 +43,6 @@ func TestTableSample(t *testing.T) {
 		return count("select sum(n) from numbers tablesample bernoulli (20) repeatable (" + seed + ") where n % 2 = 0")
 	}
 	if first := sum("1"); first != sum("1") || first == sum("2") {
-		t.Error("REPEATABLE does not decide the rows")
+		t.Error("the REPEATABLE seed does not determine the sample")
 	}
 }

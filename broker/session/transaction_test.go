@@ -191,9 +191,9 @@ func TestCancelNeedsTheSecret(t *testing.T) {
 	s := newSession(t, nil)
 	pid, secret := s.Key()
 	if s.eng.CancelLocal(CancelRequest{PID: pid, Secret: secret + 1}) {
-		t.Error("a wrong secret was taken")
+		t.Error("a wrong secret was accepted")
 	}
 	if !s.eng.CancelLocal(CancelRequest{PID: pid, Secret: secret}) {
-		t.Error("the right secret was refused")
+		t.Error("the correct secret was rejected")
 	}
 }

@@ -136,7 +136,7 @@ func TestArchiveRestoresState(t *testing.T) {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 			if text(t, got) != text(t, h.st) {
-				t.Fatalf("seed %d: the archive leads to another state than that of index %d", seed, h.st.Index)
+				t.Fatalf("seed %d: the restored state differs from the state at index %d", seed, h.st.Index)
 			}
 			if at, err := TimeOf(ctx, inner, got); err != nil || !at.Equal(h.time()) {
 				t.Fatalf("seed %d: recovery point %v, %v; want %v", seed, at, err, h.time())
@@ -170,7 +170,7 @@ func checkSealed(t *testing.T, store objstore.Store) {
 	}
 	for u := range st.Users() {
 		if !Sealed(u.ScramVerifier) {
-			t.Errorf("what checks the password of %s can be read without the cluster secret: %q", u.Name, u.ScramVerifier)
+			t.Errorf("the password verifier of %s is readable without the cluster secret: %q", u.Name, u.ScramVerifier)
 		}
 	}
 }
@@ -193,7 +193,7 @@ func TestWipe(t *testing.T) {
 			}
 		}
 		if got, err := Read(ctx, store, "", "k"); err != nil || text(t, got) != text(t, h.st) {
-			t.Fatalf("the archive leads to another state: %v", err)
+			t.Fatalf("the restored state differs (error: %v)", err)
 		}
 		if round == 1 { // in other rounds, wipe at an already archived index
 			h.random(t, rng)

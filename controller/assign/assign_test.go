@@ -22,7 +22,7 @@ func TestNewSegmentsAreBalanced(t *testing.T) {
 	}
 	c = newCluster(t, realtime(`,"segmentsConfig":{"replication":2}`), "a/x", "b/x", "c/x", "d/y")
 	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), segs[:3], 0)); got != "[[a d] [b d] [c d]]" {
-		t.Errorf("copies share a pool: %s", got)
+		t.Errorf("replicas share a pool: %s", got)
 	}
 }
 
@@ -30,7 +30,7 @@ func TestScaleOutMovesNoMoreThanNeeded(t *testing.T) {
 	c := newCluster(t, realtime(`,"segmentsConfig":{"replication":2}`), "a", "b", "c")
 	c.sealed(30, []string{"a", "b"}, []string{"b", "c"}, []string{"c", "a"}) // 20 each
 	if p := c.plan(Scope{Even: true}); len(p.Moves) != 0 {
-		t.Fatalf("%d moves in a cluster that is even", len(p.Moves))
+		t.Fatalf("%d moves in a balanced cluster", len(p.Moves))
 	}
 	c.join("d")
 	p := c.plan(Scope{Even: true})
@@ -96,7 +96,7 @@ func TestLostServers(t *testing.T) {
 	repair()
 	f("[a]", "[a]", "[a]", "[b]", "[b]") // 4 had no server
 	if n := repair(); n != 0 {
-		t.Errorf("%d moves in a cluster that is well", n)
+		t.Errorf("%d moves in a healthy cluster", n)
 	}
 	c.gone["a"] = true
 	repair()
@@ -105,11 +105,11 @@ func TestLostServers(t *testing.T) {
 		t.Errorf("%d moves after the repair", n)
 	}
 	if a := c.settle(c.segment(1)); a != nil {
-		t.Errorf("the last copy goes before another serves: %v", a)
+		t.Errorf("the last replica was dropped before its replacement was serving: %v", a)
 	}
 	c.gone["b"] = true
 	if n := repair(); n != 0 {
-		t.Errorf("%d moves with nobody to take anything", n)
+		t.Errorf("%d moves without an eligible server", n)
 	}
 	c.gone = map[string]bool{"a": true}
 	c.serve(c.segment(1).Name)
@@ -128,7 +128,7 @@ func TestMovesAreMadeBeforeTheyBreak(t *testing.T) {
 		t.Fatalf("begun: %s", got)
 	}
 	if c.settle(seg()) != nil || fmt.Sprint(c.survey().Waiting(seg())) != "[c]" {
-		t.Error("b goes before c serves")
+		t.Error("b was dropped before c was serving")
 	}
 	if a := c.survey().Unit(c.rules(), seg()).AbortMove(); len(a) != 1 || fmt.Sprint(a[0].Replicas, a[0].Leaving) != "[a b] []" {
 		t.Errorf("taken back: %v", a)
@@ -163,16 +163,16 @@ func TestReplicaGroups(t *testing.T) {
 	c.apply(&pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: c.id, Partitions: []*pb.InstancePartitions{parts}}}})
 	segs := []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: 2}, {Partition: 3}}
 	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), segs, 0)); got != "[[a c] [b d] [a c] [b d]]" {
-		t.Errorf("partitions lie on %s", got)
+		t.Errorf("partitions were placed on %s", got)
 	}
 	c.join("e/x")
 	c.gone["a"] = true
 	if parts, err = PartitionInstances(c.survey(), class, parts); err != nil || show(parts) != "e c b d" {
-		t.Errorf("e does not take the place of a: %s, %v", show(parts), err)
+		t.Errorf("e did not replace a: %s, %v", show(parts), err)
 	}
 	c.gone["c"], c.gone["d"], c.gone["e"] = true, true, true
 	if _, err = PartitionInstances(c.survey(), class, parts); err == nil {
-		t.Error("a group without servers is no error")
+		t.Error("no error for a replica group without servers")
 	}
 }
 
@@ -198,7 +198,7 @@ func TestTiersAndCompleted(t *testing.T) {
 	c.sealed(2, []string{"a"})
 	p := c.plan(Scope{})
 	if len(p.Moves) != 2 || fmt.Sprint(p.Moves[0].To) != "[b]" {
-		t.Errorf("sealed segments stay with those that consume: %+v", p.Moves)
+		t.Errorf("sealed segments were not moved off the consuming servers: %+v", p.Moves)
 	}
 }
 

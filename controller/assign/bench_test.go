@@ -29,7 +29,7 @@ func BenchmarkPlan(b *testing.B) {
 			}
 		}
 		if want := tables * 2 * segments / servers * fresh; copies != want {
-			b.Fatalf("%d copies are made, want %d", copies, want)
+			b.Fatalf("%d new replicas, want %d", copies, want)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Milliseconds())/float64(b.N)/tables, "ms/table")

@@ -56,14 +56,14 @@ func TestPartitionsMoveWhole(t *testing.T) {
 	part := m.Segment.Partition
 	for i, a := range begun {
 		if c.settle(c.segment(part)) != nil {
-			t.Errorf("the old server goes with %d of 4 segments served by the new one", i)
+			t.Errorf("the old server was dropped with only %d of 4 segments served by the new one", i)
 		}
 		c.serve(a.Segment)
 	}
 	c.grow(part, 1, "a") // a segment opened during the move joins it
 	c.assign(c.settle(c.segment(part))...)
 	if got, to := c.where(part), m.To[0]; got != strings.TrimSpace(strings.Repeat(to+" ", 5)) {
-		t.Errorf("the partition lies on %s, not on %s", got, to)
+		t.Errorf("the partition is on %s, want %s", got, to)
 	}
 	p = c.plan(Scope{Even: true, Consuming: true})
 	c.execute(p)
@@ -89,7 +89,7 @@ func TestScatteredPartition(t *testing.T) {
 	}
 	c.assign(c.survey().Begin(c.rules(), &p.Moves[0])...)
 	if got := c.where(0); got != "a a a" {
-		t.Errorf("the partition lies on %s", got)
+		t.Errorf("the partition is on %s", got)
 	}
 	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), []*pb.Segment{{Partition: 0, Status: pb.SegmentStatus_SEGMENT_DURABLE}}, 0)); got != "[[a]]" {
 		t.Errorf("a merged segment goes to %s", got)

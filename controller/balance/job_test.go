@@ -45,7 +45,7 @@ func TestAddedCopiesAreLimited(t *testing.T) {
 		}
 	}
 	if begun != 3 {
-		t.Errorf("%d copies are made at once", begun)
+		t.Errorf("%d concurrent replica copies, want 3", begun)
 	}
 	n := s.st.NumUnsettled()
 	for seg := range s.st.Unsettled() {

@@ -46,7 +46,7 @@ func FuzzBind(f *testing.F) {
 			return
 		}
 		if len(names) < 10 && len(got) != len(sql) {
-			t.Fatalf("%q has another length than %q", got, sql)
+			t.Fatalf("%q and %q differ in length", got, sql)
 		}
 		if len(names) == 0 && got != sql {
 			t.Fatalf("%q became %q without a filter", sql, got)

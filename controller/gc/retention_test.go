@@ -24,7 +24,7 @@ func TestDoubtfulTimes(t *testing.T) {
 				t.Errorf("%s, %s: expires %v, doubt %q", name, setting, expires, doubt)
 			}
 			if setting == settings.DoubtfulKeep && !expires && doubt == "" && name != "fresh rows" {
-				t.Errorf("%s: kept in silence", name)
+				t.Errorf("%s: retained without a reported reason", name)
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func TestStalledUpload(t *testing.T) {
 			t.Errorf("%d bytes: %v", length, err)
 		}
 		if err := <-got; !fails && err != nil {
-			t.Errorf("the request ended with its body: %v", err)
+			t.Errorf("the request was canceled after its body was read: %v", err)
 		}
 	}
 	f(10, true)

@@ -29,6 +29,6 @@ func TestDiffJSON(t *testing.T) {
 	f(`{"l":[{"name":"a"},{"name":"b"}]}`, `{"l":[{"name":"b"},{"name":"a"}]}`, `~ .l.order: ["a","b"] -> ["b","a"]`)
 	f(``, `{"a":1}`, `+ : {"a":1}`)
 	if _, err := Diff("", []byte("{"), nil); err == nil {
-		t.Error("half a document is compared")
+		t.Error("truncated JSON was accepted")
 	}
 }

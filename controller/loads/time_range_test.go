@@ -26,6 +26,6 @@ func TestLoadRange(t *testing.T) {
 	f(epoch(schema.UnitMillis, 0), "1970-01-01T00:00:01", 1000)
 	f(epoch(schema.UnitNanos, 1), "1970-01-01T00:00:01", 1e9)
 	if _, err := ParseColumnTime(&stamp, "17"); err == nil {
-		t.Error("a number passes for a timestamp")
+		t.Error("a number was accepted as a timestamp")
 	}
 }

@@ -32,7 +32,7 @@ func TestCopiedDataDirectory(t *testing.T) {
 	beat("copy", false) // the other one is gone
 	now = now.Add(time.Minute)
 	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "x", Folder: "g", Incarnation: "x"}, now); err != nil || len(f.m) != 1 {
-		t.Errorf("%d folders are remembered, %v", len(f.m), err)
+		t.Errorf("%d data directories are tracked, %v", len(f.m), err)
 	}
 	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "old"}, now); err != nil {
 		t.Errorf("a server of an older release: %v", err)

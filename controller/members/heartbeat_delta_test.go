@@ -11,12 +11,12 @@ func TestDeltaHeartbeats(t *testing.T) {
 	report := func(name, state string) *pb.SegmentReport { return &pb.SegmentReport{Name: name, State: state} }
 	first := &pb.HeartbeatRequest{Incarnation: "a", Number: 1, Segments: []*pb.SegmentReport{report("y", "ONLINE"), report("x", "LOADING"), report("z", "ONLINE")}}
 	if !mergeHeartbeat(nil, first) {
-		t.Fatal("a whole heartbeat needs no other")
+		t.Fatal("a full heartbeat was rejected without a predecessor")
 	}
 	second := &pb.HeartbeatRequest{Incarnation: "a", Number: 2, Continued: true, Gone: []string{"y"}, Segments: []*pb.SegmentReport{report("x", "ONLINE")}}
 	third := &pb.HeartbeatRequest{Incarnation: "a", Number: 3, Continued: true}
 	if !mergeHeartbeat(first, second) || !mergeHeartbeat(second, third) {
-		t.Fatal("heartbeats do not continue each other")
+		t.Fatal("consecutive delta heartbeats were not merged")
 	}
 	for _, r := range []*pb.HeartbeatRequest{second, third} {
 		if len(r.Segments) != 2 || r.Segments[0].State != "ONLINE" || r.Segments[1].Name != "z" {
@@ -25,7 +25,7 @@ func TestDeltaHeartbeats(t *testing.T) {
 	}
 	for what, last := range map[string]*pb.HeartbeatRequest{"unknown": nil, "another one": first, "another process": {Incarnation: "b", Number: 3}} {
 		if mergeHeartbeat(last, &pb.HeartbeatRequest{Incarnation: "a", Number: 4, Continued: true}) {
-			t.Errorf("a heartbeat continues one that is %s", what)
+			t.Errorf("a delta was merged with a heartbeat that is %s", what)
 		}
 	}
 }

@@ -168,7 +168,7 @@ func checkRecovery(t *testing.T, dir, where string, want []string) {
 	set(t, n, "zz")
 	n.Close()
 	if _, err := Recover(dir, nil, nil); !errors.Is(err, ErrNothingDamaged) {
-		t.Errorf("%s: recovering a good folder: %v", where, err)
+		t.Errorf("%s: recovering an intact directory: %v", where, err)
 	}
 }
 
@@ -314,7 +314,7 @@ func testCatchUpAfterCorruption(t *testing.T) {
 	n := start(hurt)
 	nodes[hurt] = n
 	if aside, _ := filepath.Glob(filepath.Join(dirs[hurt], "damaged-*")); len(aside) == 0 {
-		t.Error("the damage was not noticed")
+		t.Error("the corruption was not detected")
 	}
 	leader = waitLeader(t, nodes)
 	set(t, leader, "later")

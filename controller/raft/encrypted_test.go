@@ -64,7 +64,7 @@ func testEncrypted(t *testing.T) {
 	names, _ := usedBytes(t, dir)
 	for _, name := range names {
 		if raw, err := os.ReadFile(name); err != nil || bytes.Contains(raw, []byte("hidden")) {
-			t.Errorf("%s has a command in clear: %v", name, err)
+			t.Errorf("%s contains a plaintext command: %v", name, err)
 		}
 	}
 	n := open(t, Config{ID: "a", Dir: dir, Box: boxOf(t, "1")})

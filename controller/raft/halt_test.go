@@ -48,7 +48,7 @@ func testStopsAtNewerCommand(t *testing.T) {
 		index := n.State().Index
 		res, err := n.Apply(t.Context(), nil)
 		if err != nil || res.Code != 503 || n.State().Index != index || n.State().Schema("before") == nil {
-			t.Errorf("behind it: %+v, %v, index %d, was %d", res, err, n.State().Index, index)
+			t.Errorf("command after the halt: %+v, %v, index %d, was %d", res, err, n.State().Index, index)
 		}
 		if !isNewer(n.Halted()) {
 			t.Errorf("halted: %v", n.Halted())
@@ -57,7 +57,7 @@ func testStopsAtNewerCommand(t *testing.T) {
 			t.Error("a snapshot was taken")
 		}
 		if err := n.WaitIndex(t.Context(), index+1); !isNewer(err) {
-			t.Errorf("waiting for what will not come: %v", err)
+			t.Errorf("WaitIndex on a halted node: %v", err)
 		}
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
@@ -103,6 +103,6 @@ func testHaltedVoterStepsAside(t *testing.T) {
 	lead(t, other)
 	set(t, other, "x")
 	if err := leader.Watch(t.Context(), 0, state.Interest{}, func(*pb.WatchEvent) error { return nil }); err == nil {
-		t.Error("a halted voter of a cluster is watched")
+		t.Error("Watch succeeded on a halted voter")
 	}
 }

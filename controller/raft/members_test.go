@@ -85,7 +85,7 @@ func testGrowFromOne(t *testing.T) {
 	}
 	join(leader, open(t, Config{ID: "a", Dir: t.TempDir(), Timeout: timeout, Join: true}))
 	if nodes["a"].State().Schema("without a") == nil {
-		t.Error("the state is not whole")
+		t.Error("the state is incomplete")
 	}
 	leader = waitLeader(t, nodes)
 	for id := range nodes {

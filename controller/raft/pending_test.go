@@ -30,7 +30,7 @@ func TestCloseCompletesProposals(t *testing.T) {
 		}
 		wg.Wait()
 		if n.pending.n != 0 {
-			t.Errorf("%d proposals are on their way after Close", n.pending.n)
+			t.Errorf("%d proposals are in flight after Close", n.pending.n)
 		}
 	}
 }
@@ -38,16 +38,16 @@ func TestCloseCompletesProposals(t *testing.T) {
 func TestPendingCloseIsBounded(t *testing.T) {
 	var p pending
 	if !p.begin() {
-		t.Fatal("a proposal was refused before close")
+		t.Fatal("a proposal was rejected before close")
 	}
 	p.close(time.Millisecond)
 	if p.begin() {
-		t.Error("a proposal was taken after close")
+		t.Error("a proposal was accepted after close")
 	}
 	p.end()
 	select {
 	case <-p.idle:
 	default:
-		t.Error("the last answer does not end the wait")
+		t.Error("close still blocks after the last proposal ended")
 	}
 }

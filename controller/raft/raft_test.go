@@ -35,7 +35,7 @@ func open(t testing.TB, cfg Config) *Node {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("node %s: %v, leader %q, refilling %t, %+v, members %+v", n.id, n.raft.State(), n.Leader(), n.CatchingUp(), n.Stats(), n.Members())
+			t.Logf("node %s: %v, leader %q, catching up %t, %+v, members %+v", n.id, n.raft.State(), n.Leader(), n.CatchingUp(), n.Stats(), n.Members())
 		}
 		n.Close()
 	})
@@ -81,7 +81,7 @@ func testSnapshotAndRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := n.Snapshot(); err != nil {
-		t.Fatalf("a second snapshot of the same: %v", err)
+		t.Fatalf("second snapshot of the same state: %v", err)
 	}
 	set(t, n, "after")
 	if err := n.Close(); err != nil {
@@ -93,7 +93,7 @@ func testSnapshotAndRestart(t *testing.T) {
 	n = open(t, Config{ID: "a", Dir: dir})
 	lead(t, n)
 	if st := n.State(); st.Schema("before49") == nil || st.Schema("after") == nil {
-		t.Error("the state is not whole after the restart")
+		t.Error("the state is incomplete after the restart")
 	}
 	if s := n.Stats(); s.SnapshotIndex == 0 || s.AppliedIndex < s.SnapshotIndex || s.Term < 2 {
 		t.Errorf("stats %+v", s)
@@ -131,7 +131,7 @@ func testApplyErrors(t *testing.T) {
 		t.Errorf("after Close: %v", err)
 	}
 	if err := n.Watch(t.Context(), 0, state.Interest{}, func(*pb.WatchEvent) error { return nil }); err == nil {
-		t.Error("a closed node is watched")
+		t.Error("Watch succeeded on a closed node")
 	}
 	if err := n.WaitIndex(t.Context(), 99); !errors.Is(err, ErrClosed) {
 		t.Errorf("waiting at a closed node: %v", err)
@@ -205,7 +205,7 @@ func testWatchTooOld(t *testing.T) {
 	}
 	err = n.Watch(t.Context(), n.State().Index, state.Interest{}, func(ev *pb.WatchEvent) error { got = ev; return stop })
 	if !errors.Is(err, stop) || got.Snapshot || len(got.Changes) != 0 {
-		t.Errorf("watch of the present: %v, %v", got, err)
+		t.Errorf("watch from the current index: %v, %v", got, err)
 	}
 }
 
@@ -325,7 +325,7 @@ func TestHandshake(t *testing.T) {
 	c.Write(make([]byte, 100))
 	c.Close()
 	if <-got == nil {
-		t.Error("zeros pass for a proof")
+		t.Error("an all-zero handshake proof was accepted")
 	}
 }
 

@@ -53,6 +53,6 @@ func testSnapshotDoesNotBlockApply(t *testing.T) {
 		t.Fatal(err)
 	}
 	if st.Schema("before") == nil || st.Schema("during 0") != nil || n.State().Schema("during 99") == nil {
-		t.Error("the snapshot is not the state of when it was taken")
+		t.Error("the snapshot does not match the state at its start")
 	}
 }

@@ -43,14 +43,14 @@ func testWipe(t *testing.T) {
 		}
 		apply(t, n, &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "a secret"}}})
 		if in := filesWith(dir, "a secret"); len(in) != 2 {
-			t.Fatalf("it is not in the log and a snapshot, but in %q", in)
+			t.Fatalf("the secret is in %q, want the log and one snapshot", in)
 		}
 		index, err := n.Seal()
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := n.Wipe(index + 1); !errors.Is(err, ErrNotYet) {
-			t.Errorf("up to an entry that is still to come: %v", err)
+			t.Errorf("wiping up to a future index: %v", err)
 		}
 		for _, name := range between {
 			set(t, n, name)
@@ -58,7 +58,7 @@ func testWipe(t *testing.T) {
 		testutil.Eventually(t, func() error { return n.Wipe(index) })
 		n.Close()
 		if in := filesWith(dir, "a secret"); len(in) > 0 {
-			t.Errorf("it is left in %q", in)
+			t.Errorf("the secret remains in %q", in)
 		}
 		n = open(t, Config{ID: "a", Dir: dir})
 		lead(t, n)

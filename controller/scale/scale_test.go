@@ -94,7 +94,7 @@ func TestLostInstances(t *testing.T) {
 			a := Advise(g, DefaultPolicy, nil, now)
 			h.Hold(g, &a, DefaultPolicy, now)
 			if minute >= 10 && a.Desired != 10 {
-				t.Errorf("%s, %d of 10 alive: %d are wanted, by %+v", role, alive, a.Desired, a.Reasons)
+				t.Errorf("%s, %d of 10 alive: recommended %d, reasons %+v", role, alive, a.Desired, a.Reasons)
 			}
 		}
 		if a := Advise(Group{Role: role}, DefaultPolicy, nil, noon); a.Desired != 1 {

@@ -141,10 +141,10 @@ func checkTenancy(t *testing.T, st *State, self *pb.Instance, v *brokerView) {
 		st.yieldTables([]*pb.Table{tab}, want.take)
 	}
 	if !maps.Equal(v.others, want.others) {
-		t.Errorf("tables of others %v, want %v", v.others, want.others)
+		t.Errorf("table stubs %v, want %v", v.others, want.others)
 	}
 	if !maps.EqualFunc(v.own, want.own, maps.Equal) {
-		t.Errorf("the broker has other tables, or other things in them, than it should: %d and %d", len(v.own), len(want.own))
+		t.Errorf("the broker's tables or their contents differ: got %d tables, want %d", len(v.own), len(want.own))
 	}
 }
 
@@ -173,10 +173,10 @@ func TestTablesLinger(t *testing.T) {
 	settle()
 	now = now.Add(59 * time.Second)
 	if settle(); hidden != 0 || !f.pass(segmentEntity(&pb.Segment{TableId: id})) {
-		t.Error("the table was hidden before its time")
+		t.Error("the table was hidden before the linger period ended")
 	}
 	now = now.Add(time.Second)
 	if settle(); hidden != 1 || f.pass(segmentEntity(&pb.Segment{TableId: id})) {
-		t.Error("the table is still told of")
+		t.Error("the broker still receives the table's changes")
 	}
 }

@@ -45,7 +45,7 @@ func TestOldCommits(t *testing.T) {
 	gap.GetArchiveCommits().Run.First++
 	h.rejected(api.ErrConflict, "do not match the oldest", gap)
 	if before, list := h.st.commits.OldCommits(2, 2); list != nil {
-		t.Errorf("%d of 3 commits would go, behind %x", len(list), before)
+		t.Errorf("%d of 3 commits would be archived, after hash %x", len(list), before)
 	}
 	last := h.archive(2, "x").GetArchiveCommits()
 	last.Run.Last, last.Run.Hash = 10, h.st.commits.Commit(10).Hash
@@ -69,7 +69,7 @@ func TestOldCommits(t *testing.T) {
 	}
 	h.must(h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "x2")))
 	if n := h.st.commits.Head(); n != 10 {
-		t.Errorf("a token that came again made commit %d", n)
+		t.Errorf("a repeated token created commit %d", n)
 	}
 	for code, cmd := range map[int]*pb.Command{
 		clusterstate.CodeTokenReused: h.command(1, &pb.CommitInfo{Token: "file-2"}, h.writes(h.a, 2, "other")),
@@ -81,7 +81,7 @@ func TestOldCommits(t *testing.T) {
 		}
 	}
 	if c := h.commit(99, nil, &pb.TableWrites{TableId: h.a, Rollback: 2}); c.Number != 11 || !bytes.Equal(c.Hash, clusterstate.CommitHash(whole[9].Hash, c)) {
-		t.Errorf("behind them comes %v", c)
+		t.Errorf("the commit after the archived runs is %v", c)
 	}
 	h.rejected(api.ErrNotFound, "commit 12 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 12}))
 }

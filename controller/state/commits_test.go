@@ -65,7 +65,7 @@ func TestCommits(t *testing.T) {
 	}
 	second := h.commit(10, nil, h.writes(h.a, 4, "z"))
 	if second.Number != 2 || second.TimeMicros != 1001 || second.Tables[0].FirstSeq != 3 || second.Tables[0].EndSeq != 7 {
-		t.Errorf("the second commit, by a clock that went back, is %v", second)
+		t.Errorf("the second commit, after the clock moved backward, is %v", second)
 	}
 	back := h.commit(5000, nil, &pb.TableWrites{TableId: h.a, Rollback: 1})
 	if back.Number != 3 || back.Tables[0].Rollback != 1 || back.Tables[0].FirstSeq != 7 {
@@ -82,13 +82,13 @@ func TestCommits(t *testing.T) {
 	var before []byte
 	for c := range st.commits.All() {
 		if !bytes.Equal(c.Hash, clusterstate.CommitHash(before, c)) {
-			t.Errorf("commit %d does not follow from the one before", c.Number)
+			t.Errorf("commit %d breaks the hash chain", c.Number)
 		}
 		before = c.Hash
 	}
 	h.st = st // continue from the restored state
 	if next := h.commit(1, nil, h.writes(h.b, 1, "q")); next.Number != 4 || next.TimeMicros != 5001 {
-		t.Errorf("behind a snapshot comes %v", next)
+		t.Errorf("the first commit after a snapshot restore is %v", next)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestCommitConditions(t *testing.T) {
 	h.rejected(api.ErrConflict, "concurrent", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
 	h.commit(8, &pb.CommitInfo{Base: 2, Reads: []uint32{h.b}}, h.writes(h.a, 1, "v"))
 	if numbers := slices.Collect(h.st.commits.All()); len(numbers) != 4 || numbers[3].Number != 4 {
-		t.Errorf("refusals left %d commits", len(numbers))
+		t.Errorf("%d commits after the rejections, want 4", len(numbers))
 	}
 }
 
@@ -162,7 +162,7 @@ func TestTokenOfMixedCommit(t *testing.T) {
 	h.must(h.command(3, back, &pb.TableWrites{TableId: h.a, Rollback: 1}))
 	for _, other := range []*pb.TableWrites{{TableId: h.b, Rollback: 1}, {TableId: h.a, Rollback: 2}} {
 		if err := h.apply(h.command(3, back, other)).Err(); err == nil {
-			t.Errorf("%v counts as done by a rollback of something else", other)
+			t.Errorf("%v was deduplicated against a different rollback", other)
 		}
 	}
 }
@@ -182,9 +182,9 @@ func TestHistoryStays(t *testing.T) {
 	lost.GetDeleteSegments().Lost = true
 	h.must(lost)
 	if h.st.Segment("old") != nil || h.st.Segment("merged") != nil {
-		t.Error("segments that may go stay")
+		t.Error("deletable segments were not deleted")
 	}
 	if err := checkRowsPreserved(h.st.Table(h.a), false, []*pb.Segment{sealed}, []*pb.Segment{{Rows: 4, Purged: 1}}); err == nil {
-		t.Error("a task may take rows of a temporal table away")
+		t.Error("a task was allowed to remove rows from a temporal table")
 	}
 }

@@ -47,7 +47,7 @@ func TestPause(t *testing.T) {
 	}
 	quota(false)
 	if m.st.Table(id).Pause == nil {
-		t.Error("the cluster ended a pause that somebody wanted")
+		t.Error("an automatic resume lifted a manual pause")
 	}
 	m.must(pauseTable(id, false))
 	quota(true)
@@ -92,7 +92,7 @@ func TestSkip(t *testing.T) {
 	wish := func(want string) {
 		t.Helper()
 		if got := m.st.Partition(id, 0).GetResume().GetSegment(); got != want {
-			t.Errorf("the wish is for %q, want %q", got, want)
+			t.Errorf("the resume request is for segment %q, want %q", got, want)
 		}
 	}
 	wish(first.Name)

@@ -30,7 +30,7 @@ func (m *machine) deadIn(segment string) (out string) {
 	for _, d := range m.st.Segment(segment).Dead {
 		rows, err := clusterstate.ParseDead(d.Rows)
 		if err != nil || rows.GetCardinality() != d.Count {
-			m.t.Fatalf("set of entry %d: %v rows, %v", d.Index, d.Count, err)
+			m.t.Fatalf("delete bitmap at index %d: %v rows, %v", d.Index, d.Count, err)
 		}
 		out += fmt.Sprint(rows.ToArray())
 	}
@@ -59,7 +59,7 @@ func TestDeadRows(t *testing.T) {
 	}
 	told := withoutDeadRows(segmentEntity(m.st.Segment("one"))).GetSegment()
 	if clusterstate.DeadRows(told) != 3 || clusterstate.DeadIndex(told) != clusterstate.DeadIndex(m.st.Segment("one")) || told.Dead[0].Rows != nil {
-		t.Errorf("brokers are told %v", told.Dead)
+		t.Errorf("brokers receive %v", told.Dead)
 	}
 }
 
@@ -77,7 +77,7 @@ func TestDeletesPastSegmentEnd(t *testing.T) {
 		s.carryDeletes(ended, next)
 		m.st = &s.State
 		if got := m.deadIn("a") + " " + m.deadIn("b"); got != want {
-			t.Errorf("partition %d: dead are %s, want %s", partition, got, want)
+			t.Errorf("partition %d: deleted rows %s, want %s", partition, got, want)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestHistory(t *testing.T) {
 		}
 	}
 	if one := m.st.Segment("one"); one.VisibleIndex != m.st.Index {
-		t.Errorf("it is visible from %d on, and became so at %d", one.VisibleIndex, m.st.Index)
+		t.Errorf("VisibleIndex = %d, want %d", one.VisibleIndex, m.st.Index)
 	}
 	var first uint64
 	for i := range uint32(maxDeadSets) {

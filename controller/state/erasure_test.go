@@ -20,7 +20,7 @@ func TestFenceOfBlocks(t *testing.T) {
 		return m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "b", Rows: 1, Servers: []string{"a"}, StagedMicros: staged}}})
 	}
 	if cmdversion.Set(begin(clusterstate.JobWipe, 0), cmdversion.WithErasure-1) {
-		t.Error("voters that draw no fence get a wipe")
+		t.Error("a wipe was allowed although older voters cannot fence blocks")
 	}
 	purge := m.job(begin(clusterstate.JobPurge, tab))
 	m.must(begin(clusterstate.JobWipe, 0))

@@ -43,7 +43,7 @@ func TestExport(t *testing.T) {
 	s.WriteTo(&want)
 	back.WriteTo(&got)
 	if !bytes.Equal(want.Bytes(), got.Bytes()) {
-		t.Error("the imported state is another one")
+		t.Error("the imported state differs from the exported one")
 	}
 	for _, bad := range []string{"", "{}", "x", `{"header":{"version":99999}}`, strings.Repeat(strings.SplitAfter(text(true), "\n")[0], 2)} {
 		if _, err := Import(strings.NewReader(bad)); err == nil {

@@ -38,11 +38,11 @@ func TestNextHorizon(t *testing.T) {
 			valid = -1
 		}
 		if valid != want {
-			t.Errorf("with the horizon %v commit %d is known from %d on, want %d", h, commit, valid, want)
+			t.Errorf("with horizon %v, commit %d is retained from valid time %d, want %d", h, commit, valid, want)
 		}
 	}
 	if h := next(nil, &pb.Horizon{}); h != nil {
-		t.Errorf("nothing is forgotten, and the horizon is %v", h)
+		t.Errorf("horizon = %v, want nil when nothing expires", h)
 	}
 	objects = append(objects, object(1, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 3}}), object(2, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 4, Table: 8}}))
 	a := next(nil, &pb.Horizon{Commit: 5, HasValid: true, Valid: 100})
@@ -67,7 +67,7 @@ func TestNextHorizon(t *testing.T) {
 	c := next(b, &pb.Horizon{Commit: 9})
 	known(c, 3, -1)
 	if len(c.GetPins()) > 0 {
-		t.Errorf("nobody keeps anything, and there are %v", c.Pins)
+		t.Errorf("pins without any tag or hold: %v", c.Pins)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestCommitAt(t *testing.T) {
 			}
 		}
 		if !h.st.commits.Changed(h.st.Table(h.a), 3, 4) || h.st.commits.Changed(h.st.Table(h.b), 0, 12) || h.st.commits.Changed(h.st.Table(h.a), 12, 12) {
-			t.Error("it is not known which tables changed")
+			t.Error("Changed reports the wrong tables")
 		}
 	}
 	check()
@@ -111,7 +111,7 @@ func TestPastCommit(t *testing.T) {
 	}
 	run := h.archive(4, "x")
 	if cmdversion.Set(run, cmdversion.WithReplicas) {
-		t.Error("controllers that know no runs get one")
+		t.Error("archiving commits was allowed although older voters do not support it")
 	}
 	h.must(run)
 	for n := range uint64(8) {

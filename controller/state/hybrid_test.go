@@ -67,7 +67,7 @@ func TestHalvesShareNameAndColumns(t *testing.T) {
 	m.rejected(api.ErrConflict, "t_OFFLINE was modified concurrently", cmd())
 	a, b := m.st.Table(off), m.st.Table(real)
 	if columnIDs(a) != columnIDs(b) || a.SchemaVersion != b.SchemaVersion || string(a.SchemaJson) != "a,d" || string(a.ConfigJson) != `{"x":1}` {
-		t.Errorf("the halves differ: %v and %v", a, b)
+		t.Errorf("the tables of the hybrid pair differ: %v and %v", a, b)
 	}
 	if len(a.SchemaHistory) != len(b.SchemaHistory) || columnIDs(a) != "a=1 d=3" {
 		t.Errorf("columns %s", columnIDs(a))
@@ -77,16 +77,16 @@ func TestHalvesShareNameAndColumns(t *testing.T) {
 		m.rejected(api.ErrConflict, "is used", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
 		m.must(createHalf("t", typ, "a", "d"))
 		if a, b := m.st.TablesNamed("t")[0], m.st.TablesNamed("t")[1]; columnIDs(a) != columnIDs(b) || a.SchemaVersion != b.SchemaVersion {
-			t.Errorf("%s made anew: %v and %v", typ, a, b)
+			t.Errorf("after re-creating %s: %v and %v", typ, a, b)
 		}
 	}
 	again, err := Read(bytes.NewReader(snapshotOf(t, m.st)))
 	if err != nil || len(again.TablesNamed("t")) != 2 {
-		t.Errorf("a snapshot brings back %v, %v", again.TablesNamed("t"), err)
+		t.Errorf("after a snapshot restore: %v, %v", again.TablesNamed("t"), err)
 	}
 	m.must(deleteTable("t"))
 	if m.st.NumTables() != 0 {
-		t.Error("a half is left")
+		t.Error("one table of the hybrid pair remains")
 	}
 }
 
@@ -131,7 +131,7 @@ func TestMarksGoWithTheOtherHalf(t *testing.T) {
 	m.must(&pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: real, Type: "T", Value: "5"}}})
 	m.must(deleteHalf("t", "OFFLINE"))
 	if marks := m.st.Table(real).TaskMarks; len(marks) > 0 {
-		t.Errorf("marks are left: %v", marks)
+		t.Errorf("task watermarks remain: %v", marks)
 	}
 }
 

@@ -67,11 +67,11 @@ func TestInlineWrites(t *testing.T) {
 	again := snapshotOf(t, m.st)
 	m.must(m.writes(tab, &pb.TableWrites{Truncate: true}))
 	if seg := m.st.writeSegment(tab); seg == nil || again == nil {
-		t.Fatal("no segment takes rows")
+		t.Fatal("the table has no write segment")
 	}
 	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
 	if m.st.blocks.Len() != 0 || m.st.Partition(tab, clusterstate.WritePartition) != nil {
-		t.Error("something is left of the table")
+		t.Error("blocks or the write partition remain after the drop")
 	}
 }
 
@@ -136,6 +136,6 @@ func TestWritePartitionComesBack(t *testing.T) {
 	}
 	keep("b", 6)
 	if p := m.st.Partition(tab, clusterstate.WritePartition); p.HeldBytes != 2 {
-		t.Errorf("%d bytes are held: rows were given up that one server has", p.HeldBytes)
+		t.Errorf("%d inline bytes: rows were dropped although only one server has persisted them", p.HeldBytes)
 	}
 }

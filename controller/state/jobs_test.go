@@ -50,7 +50,7 @@ func TestJobs(t *testing.T) {
 	before := s.st.Job(a).Version
 	s.steer(a, pb.JobStatus_JOB_PAUSED, 0)
 	if s.st.Job(part).Status != pb.JobStatus_JOB_PAUSED {
-		t.Error("a part goes on while the whole is paused")
+		t.Error("a child job runs while its parent is paused")
 	}
 	s.advance(a, before, pb.JobStatus_JOB_DONE, 409) // the leader did not see the pause yet
 	s.begin("drain", 0, 409, "place/1")              // a paused job keeps its locks
@@ -76,6 +76,6 @@ func TestJobHistoryIsBounded(t *testing.T) {
 		t.Errorf("%d jobs are kept", n)
 	}
 	if s.st.Job(rare) == nil || s.st.Job(open) == nil {
-		t.Error("frequent jobs pushed out a rare one, or an open one")
+		t.Error("frequent jobs evicted a rare or open job")
 	}
 }

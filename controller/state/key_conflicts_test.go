@@ -73,7 +73,7 @@ func TestKeys(t *testing.T) {
 	write(1, keysOf(4, 1), api.ErrConflict) // the hashes since that snapshot were evicted
 	tx.keys.DropTable(7)
 	if countRecords(tx.keys.Snapshot) != 0 {
-		t.Errorf("%d entries of a table that is gone", countRecords(tx.keys.Snapshot))
+		t.Errorf("%d entries remain for a dropped table", countRecords(tx.keys.Snapshot))
 	}
 }
 

@@ -92,7 +92,7 @@ func TestLoadBecomesVisibleTogether(t *testing.T) {
 	m.rejected(api.ErrConflict, "2 staged segments, not 1", commitOf(l.Id, 1))
 	res := m.must(commitOf(l.Id, 2))
 	if len(res.Changes) != 2 {
-		t.Errorf("the commit told of %d changes", len(res.Changes))
+		t.Errorf("the commit emitted %d changes, want 2", len(res.Changes))
 	}
 	m.sees(tab, "a", "b")
 	if again := m.load(commitOf(l.Id, 2)); again.Status != pb.LoadStatus_LOAD_COMMITTED || again.Rows != 2 || again.Bytes != 20 {
@@ -124,7 +124,7 @@ func TestBeginLoadIsIdempotent(t *testing.T) {
 	aborted := m.load(begin(tab, "x", all))
 	m.must(abortOf(aborted.Id, 0))
 	if again := m.load(begin(tab, "x", all)); again.Id == aborted.Id {
-		t.Errorf("an aborted load was taken up")
+		t.Errorf("an aborted load was resumed")
 	}
 }
 
@@ -171,7 +171,7 @@ func TestReplaceRange(t *testing.T) {
 	m.must(commitOf(r.Id, 1))
 	m.sees(tab, "day1", "new2", "timeless")
 	if !m.st.Load(l.Id).Superseded {
-		t.Error("the load of the replaced segment counts as whole")
+		t.Error("the load of the replaced segment is not marked as superseded")
 	}
 	m.rejected(api.ErrConflict, "only partly", begin(tab, "part", mode, 15, 40))
 	later := m.load(begin(tab, "later", mode, 35, 40))
@@ -194,7 +194,7 @@ func TestAbortLoad(t *testing.T) {
 	m.must(abortOf(l.Id, touched))
 	m.must(abortOf(l.Id, 0))
 	if m.st.Segment("a") != nil || len(slices.Collect(m.st.Deleted())) != 1 {
-		t.Error("the staged segment is still there, or its file is forgotten")
+		t.Error("the staged segment remains, or its file is not queued for deletion")
 	}
 	m.rejected(api.ErrConflict, "aborted: by test", stage(l.Id, "a", 1))
 	m.rejected(api.ErrConflict, "aborted: by test", commitOf(l.Id, 0))
@@ -218,7 +218,7 @@ func TestDeleteTableForgetsLoads(t *testing.T) {
 	m.must(stage(l.Id, "a", 1))
 	m.must(deleteTable("t"))
 	if len(slices.Collect(m.st.Loads())) != 0 || m.st.NumSegments() != 0 || len(slices.Collect(m.st.Deleted())) != 1 {
-		t.Error("something of the load is left, or its file is forgotten")
+		t.Error("the load or its segment remains, or its file is not queued for deletion")
 	}
 }
 
@@ -245,11 +245,11 @@ func TestLoadsInSnapshots(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !proto.Equal(st.Load(l.Id), m.st.Load(l.Id)) || !bytes.Equal(raw, snapshotOf(t, st)) {
-		t.Error("the load is another after the snapshot")
+		t.Error("the load differs after a snapshot restore")
 	}
 	m.st = st
 	if again := m.load(begin(tab, "k", pb.LoadMode_LOAD_REPLACE_RANGE, 1, 9)); again.Id != l.Id {
-		t.Error("the key is forgotten after the snapshot")
+		t.Error("the load key was lost in a snapshot restore")
 	}
 }
 

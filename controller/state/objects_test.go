@@ -44,7 +44,7 @@ func TestObjects(t *testing.T) {
 	m.must(dropObject(v.Id))
 	m.must(deleteTable("t"))
 	if n := len(slices.Collect(m.st.Objects())); n != 0 {
-		t.Errorf("%d objects are left, which were about what was dropped", n)
+		t.Errorf("%d dependent objects remain after the drop", n)
 	}
 }
 
@@ -65,7 +65,7 @@ func TestRenameTable(t *testing.T) {
 	m.must(create)
 	next := m.st.TableByName("t~1")
 	if next.GetPending() == nil {
-		t.Fatal("the table of a transaction is like any other")
+		t.Fatal("an uncommitted table is not marked as pending")
 	}
 	m.rejected(api.ErrConflict, `table "t" already exists`, changeTable(next, renamed("T")))
 	m.rejected(api.ErrInvalid, "requires both", changeTable(next, func(c *pb.ChangeTable) { c.Name = "u" }))
@@ -96,7 +96,7 @@ func TestDrawNumbers(t *testing.T) {
 	f := func(cmd *pb.Command, want uint64) {
 		t.Helper()
 		if m.must(cmd); m.st.Object(id).Drawn != want {
-			t.Errorf("%d numbers are drawn, want %d", m.st.Object(id).Drawn, want)
+			t.Errorf("%d sequence values allocated, want %d", m.st.Object(id).Drawn, want)
 		}
 	}
 	f(draw(32), 32)

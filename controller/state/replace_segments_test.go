@@ -53,12 +53,12 @@ func TestRevertedSegmentsCountAsLoaded(t *testing.T) {
 	one, two := replace("a", "c"), replace("b", "d")
 	m.must(one)
 	if !m.st.Load(first.Id).Superseded {
-		t.Error("the load counts as whole while one of its segments is replaced")
+		t.Error("the load is not marked as superseded although one of its segments was replaced")
 	}
 	m.must(two)
 	m.sees(id, "a", "b")
 	if again := m.load(begin(id, "file", pb.LoadMode_LOAD_APPEND)); again.Id != first.Id {
-		t.Error("the same load would bring the rows a second time")
+		t.Error("repeating the load would duplicate its rows")
 	}
 }
 

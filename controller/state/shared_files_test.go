@@ -105,7 +105,7 @@ func (m *machine) checkFiles(backups map[string]*pb.Manifest, ever map[string]bo
 	}
 	for uri := range ever {
 		if had[uri] == deleted[uri] {
-			m.t.Fatalf("entry %d: somebody has %s: %v; it is deleted: %v", m.index, uri, had[uri], deleted[uri])
+			m.t.Fatalf("entry %d: file %s: referenced = %v, deleted = %v", m.index, uri, had[uri], deleted[uri])
 		}
 	}
 }
@@ -165,6 +165,6 @@ func TestCommandInParts(t *testing.T) {
 	later := part("c", 0, raw)
 	later.TimeMicros = math.MaxInt64
 	if next, _ := m.st.Apply(m.index+1, later); countRecords(next.parts.Snapshot) != 1 {
-		t.Error("the parts of a proposer that died stay")
+		t.Error("the parts of an abandoned command were not dropped")
 	}
 }

@@ -66,7 +66,7 @@ func (m *machine) rejected(want error, text string, cmd *pb.Command) {
 		m.t.Errorf("%v: error %v, want %v with %q", cmd, err, want, text)
 	}
 	if len(res.Changes) > 0 || !sameExceptIndex(m.t, before, m.st) {
-		m.t.Errorf("%v: refused, but it changed something: %v", cmd, res.Changes)
+		m.t.Errorf("%v: rejected, but changed the state: %v", cmd, res.Changes)
 	}
 }
 
@@ -234,7 +234,7 @@ func TestIdempotencyKey(t *testing.T) {
 		t.Errorf("another command: %+v", res)
 	}
 	if res := m.apply(other); res.Code != 409 {
-		t.Errorf("a refusal again: %+v", res)
+		t.Errorf("retry of a rejected command: %+v", res)
 	}
 	for i := range delivery.MaxResults {
 		m.must(&pb.Command{Key: fmt.Sprint("n", i), Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "x", Value: "1"}}})
@@ -253,7 +253,7 @@ func TestBootstrapOnce(t *testing.T) {
 	m := newMachine(t)
 	m.must(&pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c2", Admin: &pb.User{Name: "x"}}}})
 	if m.st.ClusterID != "c1" || m.st.User("x") != nil {
-		t.Error("a second bootstrap counts")
+		t.Error("a second bootstrap took effect")
 	}
 }
 
@@ -313,7 +313,7 @@ func TestEndSegmentAgain(t *testing.T) {
 	for _, offset := range []string{"010", "005", "999"} {
 		again := m.must(end(seg.Name, offset, 1))
 		if !bytes.Equal(first.Answer, again.Answer) || len(again.Changes) > 0 {
-			t.Errorf("end at %s: another answer or a change", offset)
+			t.Errorf("end at %s: the response differs or the state changed", offset)
 		}
 	}
 	m.must(end(m.last(id, 0).Name, "020", 1))
@@ -331,7 +331,7 @@ func TestShards(t *testing.T) {
 		t.Error("a child is opened before its parents are done")
 	}
 	if m.last(id, 3) == nil {
-		t.Error("a child of a parent that the stream forgot is not opened")
+		t.Error("the child of an expired parent was not opened")
 	}
 	done := func(r *pb.EndSegmentRequest) { r.PartitionDone = true }
 	m.must(end(m.last(id, 0).Name, "050", 5, done))
@@ -350,7 +350,7 @@ func TestShards(t *testing.T) {
 		t.Errorf("answer %v, %v", answer, err)
 	}
 	if again := m.must(cmd); !bytes.Equal(again.Answer, res.Answer) {
-		t.Error("another answer to the same end")
+		t.Error("a repeated end request got a different response")
 	}
 	m.must(propose(id, partition(0), partition(1), partition(2, 0, 1)))
 	if n := m.last(id, 0); n.Status != pb.SegmentStatus_SEGMENT_ENDED {
@@ -383,7 +383,7 @@ func TestPublishAndDurable(t *testing.T) {
 	}
 	m.must(publish(seg, 1))
 	if s := m.st.Segment(seg); s.Status != pb.SegmentStatus_SEGMENT_DURABLE {
-		t.Errorf("publishing takes a durable segment back: %v", s)
+		t.Errorf("publishing reverted a durable segment: %v", s)
 	}
 }
 
@@ -427,10 +427,10 @@ func TestAssignAndDelete(t *testing.T) {
 	res := m.must(deleteTable("t"))
 	last := res.Changes[len(res.Changes)-1]
 	if last.GetTable() == nil || !last.Deleted {
-		t.Errorf("the table is not the last to go: %v", last)
+		t.Errorf("the table deletion is not the last change: %v", last)
 	}
 	if m.st.NumSegments() != 0 || m.st.Partition(id, 0) != nil {
-		t.Error("something of the table is left")
+		t.Error("segments or partitions remain after the drop")
 	}
 	m.must(&pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: &pb.PurgeSegmentsRequest{Segments: []string{first}}}})
 	for s := range m.st.Deleted() {
@@ -634,7 +634,7 @@ func FuzzApply(f *testing.F) {
 		}
 		next, res := base.Apply(base.Index+1, cmd)
 		if res.Code != 0 && len(res.Changes) > 0 {
-			t.Fatalf("refused with changes: %+v", res)
+			t.Fatalf("rejected with changes: %+v", res)
 		}
 		var b bytes.Buffer
 		if _, err := next.WriteTo(&b); err != nil {

@@ -149,7 +149,7 @@ func TestStopAndResume(t *testing.T) {
 	seg := m.last(id, 0)
 	resume()
 	if m.st.Partition(id, 0).Resume != nil {
-		t.Error("a partition that is read was told to go on")
+		t.Error("a resume request was recorded for an active partition")
 	}
 	m.must(stop(seg.Name, "a gap"))
 	if s := m.st.Partition(id, 0).Stop; s.GetReason() != "a gap" || s.Segment != seg.Name || s.TimeMicros == 0 {
@@ -157,7 +157,7 @@ func TestStopAndResume(t *testing.T) {
 	}
 	resume(5)
 	if m.st.Partition(id, 0).Resume != nil {
-		t.Error("another partition was meant")
+		t.Error("a resume request affected the wrong partition")
 	}
 	resume(0)
 	if r := m.st.Partition(id, 0).Resume; r.GetFrom() != "largest" || r.Segment != seg.Name {
@@ -193,11 +193,11 @@ func TestReplicasStopByThemselves(t *testing.T) {
 	m.must(&pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: &pb.ResumePartitions{TableId: id, From: "largest"}}})
 	goesOn("r")
 	if p := m.st.Partition(id, 0); p.Stop == nil || p.Resume == nil {
-		t.Error("another replica ended the stop")
+		t.Error("another replica cleared the stop")
 	}
 	place("r") // removes the stopped replica
 	goesOn("r")
 	if p := m.st.Partition(id, 0); p.Stop != nil || p.Resume != nil {
-		t.Errorf("nobody stands still any more: %v", p)
+		t.Errorf("the stop remains although no replica is stopped: %v", p)
 	}
 }

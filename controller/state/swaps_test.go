@@ -83,7 +83,7 @@ func (m *machine) balanced(table uint32) {
 	}
 	for _, p := range ledger.Check(segs, nil) {
 		if len(p.Faults) > 0 {
-			m.t.Errorf("the account is not exact: %q", p.Faults)
+			m.t.Errorf("the ledger is inconsistent: %q", p.Faults)
 		}
 	}
 }
@@ -145,11 +145,11 @@ func TestSwapConflicts(t *testing.T) {
 		before := m.visible(tab)
 		m.rejected(api.ErrConflict, what, commitOf(l.Id, 1))
 		if m.visible(tab) != before {
-			t.Errorf("%s: a refused commit changed what queries see", what)
+			t.Errorf("%s: a rejected commit changed the visible segments", what)
 		}
 		m.must(abortOf(l.Id, 0))
 		if m.st.Segment("m") != nil {
-			t.Errorf("%s: something is left of the attempt", what)
+			t.Errorf("%s: the attempt's output remains", what)
 		}
 		m.balanced(tab)
 	}
@@ -184,13 +184,13 @@ func TestMergedLoadsStayIdempotent(t *testing.T) {
 	m.must(deleteSegments(tab, "a", "b"))
 	m.sees(tab, "ab")
 	if again := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND)); again.Id != first.Id {
-		t.Error("a load whose segments were merged counts as gone")
+		t.Error("a load is no longer idempotent after its segments were merged")
 	}
 	all := m.load(begin(tab, "all", pb.LoadMode_LOAD_REPLACE_ALL))
 	m.must(stage(all.Id, "c", 1))
 	m.must(commitOf(all.Id, 1))
 	if again := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND)); again.Id == first.Id {
-		t.Error("a load that was merged and then replaced counts as there")
+		t.Error("a load still counts as intact after it was merged and replaced")
 	}
 }
 
@@ -202,7 +202,7 @@ func TestMarksAreSetWithTheSwap(t *testing.T) {
 	l := m.load(cmd)
 	m.must(stageSwap(l.Id, merged(m, "m", names...)))
 	if marks := m.st.Table(tab).TaskMarks; len(marks) != 0 {
-		t.Errorf("marked too early: %v", marks)
+		t.Errorf("the watermark was set too early: %v", marks)
 	}
 	m.must(commitOf(l.Id, 1))
 	if marks := m.st.Table(tab).TaskMarks; marks["T"] != "7" {

@@ -55,7 +55,7 @@ func TestUsage(t *testing.T) {
 	s = reported(t, s, now, "r", 1, now, "x")
 	want("USAGE_DAY 26-01-30T00 x 3", "USAGE_DAY 26-01-30T00 y 1", "USAGE_HOUR 26-03-07T22 x 1")
 	if s.Usage().Reported("p") != 0 || s.Usage().Reported("r") != 1 {
-		t.Error("sources that are long gone are kept, or others are not")
+		t.Error("an inactive source was retained, or an active one expired")
 	}
 
 	now = now.AddDate(30, 0, 0)
@@ -71,7 +71,7 @@ func TestUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !slices.EqualFunc(slices.Collect(read.Usage().Rows()), slices.Collect(s.Usage().Rows()), func(a, b *pb.UsageRow) bool { return proto.Equal(a, b) }) || read.Usage().Reported("s") != 7 {
-		t.Error("a snapshot has other usage")
+		t.Error("usage differs after a snapshot restore")
 	}
 }
 

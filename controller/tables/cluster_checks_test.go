@@ -16,7 +16,7 @@ func TestOnlyAdministratorsDefineViews(t *testing.T) {
 	}
 	for _, was := range []*schema.TableConfig{{}, view("SELECT a FROM t")} {
 		if CheckViewAuthor(t.Context(), was, view("SELECT a FROM secret")) == nil {
-			t.Error("another query is taken")
+			t.Error("a changed view query was accepted")
 		}
 	}
 }

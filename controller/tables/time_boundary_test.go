@@ -31,7 +31,7 @@ func TestBoundaryRule(t *testing.T) {
 	f("at the beginning of time", false, row(100), row(math.MinInt64), false, 76, true)
 	for moved, want := range map[int64]int64{110: 100, 90: 90} {
 		if got, _ := boundaryOf(def(false), boundaryFacts{newest: row(100), oldest: row(10), exact: true, moved: moved}); got != want {
-			t.Errorf("files of the stream itself up to %d: %d, want %d", moved, got, want)
+			t.Errorf("with the task watermark at %d: boundary %d, want %d", moved, got, want)
 		}
 	}
 }

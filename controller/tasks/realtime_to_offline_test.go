@@ -159,7 +159,7 @@ func TestMovesOnce(t *testing.T) {
 	f := func(want Status) {
 		t.Helper()
 		if got := SubtaskStates(h.state(), &pb.Job{Number: 9}, Plan{Units: units})[0].Status; got != want {
-			t.Errorf("the unit is %s, want %s", got, want)
+			t.Errorf("the subtask is %s, want %s", got, want)
 		}
 	}
 	f(Waiting)

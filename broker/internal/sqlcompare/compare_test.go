@@ -174,7 +174,7 @@ func ordered(sql string) bool {
 // TestFile compares the statements of a file.
 func TestFile(t *testing.T) {
 	if *file == "" || *dsn == "" {
-		t.Skip("needs -file and -postgres: statements of one's own beside a server")
+		t.Skip("needs -file and -postgres to compare custom statements with a live server")
 	}
 	text, err := os.ReadFile(*file)
 	if err != nil {
@@ -197,14 +197,14 @@ func TestFile(t *testing.T) {
 // Reproduce one with -seed N -count-of 1.
 func TestRandom(t *testing.T) {
 	if *dsn == "" {
-		t.Skip("needs -postgres: scripts/compat/compare-postgres.sh gives it, in make nightly")
+		t.Skip("needs -postgres, which scripts/compat/compare-postgres.sh sets in make nightly")
 	}
 	c := comparer{ours: openLocal(t), theirs: openPostgres(t, *dsn)}
 	found, statement := 0, statements[cmp.Or(*only, "random")]
 	if statement == nil {
 		t.Fatalf("no statements are of the kind %q", *only)
 	}
-	defer func() { t.Logf("%d statements, of which PostgreSQL refused %d", *count, c.refused) }()
+	defer func() { t.Logf("%d statements, of which PostgreSQL rejected %d", *count, c.refused) }()
 	for n := *seed; n < *seed+uint64(*count) && found < 60; n++ {
 		sql := statement(n)
 		first, ok := c.differs(sql)

@@ -42,13 +42,13 @@ func TestJoinStrategies(t *testing.T) {
 			}
 		}
 		if asked < testutil.Scale(10, 100) || refused > asked/20 {
-			t.Errorf("%s: of %d statements %d were refused", setting, asked, refused)
+			t.Errorf("%s: of %d statements, %d were rejected", setting, asked, refused)
 		}
 		if spills && spill.Files() == 0 {
-			t.Errorf("%s: no statement wrote a file", setting)
+			t.Errorf("%s: no statement spilled", setting)
 		}
 		if n := ours.c.Exchanged(); servers > 0 && n < int64(asked/4) {
-			t.Errorf("%s: %d of %d statements were divided among servers", setting, n, asked)
+			t.Errorf("%s: only %d of %d statements used exchanges", setting, n, asked)
 		}
 	}
 	f("SET leaf_joins = off", 0, false)

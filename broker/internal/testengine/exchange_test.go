@@ -94,12 +94,12 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 				}
 			}
 			if refused > len(statements)/2 {
-				t.Errorf("%d servers, limit %s: %d of %d statements were refused", servers, limit, refused, len(statements))
+				t.Errorf("%d servers, limit %s: %d of %d statements were rejected", servers, limit, refused, len(statements))
 			}
 		}
 	}
 	if spill.Files() == 0 {
-		t.Error("nothing was written to files")
+		t.Error("no statement spilled")
 	}
 	if spill.Used() != 0 {
 		t.Errorf("%d bytes of temporary files are left", spill.Used())

@@ -135,7 +135,7 @@ func TestPredicatesGuardedByCase(t *testing.T) {
 	w.ids(t, "CASE WHEN desk = 'mine' AND n = 0 THEN same::int = 1 ELSE false END", "", "")
 	for _, table := range variantNames {
 		if _, err := run(w.sessions["postgres"], "SELECT id FROM "+table+" WHERE CASE WHEN desk = 'mine' THEN same::int = 1 ELSE false END"); err == nil {
-			t.Errorf("%s: a row that is let there does not fail", table)
+			t.Errorf("%s: no error for an invalid row that passes the CASE guard", table)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func TestResultCacheBySQL(t *testing.T) {
 		}
 	}
 	if plan := ask("EXPLAIN ANALYZE SELECT country, avg(qty) FROM sales WHERE day > '2025-11-30' GROUP BY 1 ORDER BY 1"); !strings.Contains(plan, ": cached") {
-		t.Errorf("a moving window is not kept:\n%s", plan)
+		t.Errorf("a sliding time window missed the result cache:\n%s", plan)
 	}
 	f(false, "SELECT count(*) FROM sales WHERE age(day::timestamp) > '1 hour' AND qty > 3")
 	f(false, "SELECT country, qty, price, customer FROM sales ORDER BY 3, 2, 4, 1 LIMIT 5")

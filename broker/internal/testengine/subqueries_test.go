@@ -134,7 +134,7 @@ func TestSubqueriesAsJoins(t *testing.T) {
 		s.Close()
 	}
 	if errs > answers/2 || spared > errs/10 {
-		t.Errorf("%d of %d statements are errors both ways, %d only for each row", errs, answers, spared)
+		t.Errorf("%d of %d statements fail with both plans, %d only with per-row evaluation", errs, answers, spared)
 	}
 }
 

@@ -126,10 +126,10 @@ func TestTPCH(t *testing.T) {
 					t.Fatal(err)
 				}
 				if err := answer.Same(got, want[q.Name]); err != nil {
-					t.Errorf("%v, which is DuckDB's, for\n%s", err, q.SQL)
+					t.Errorf("result differs from DuckDB's: %v, for\n%s", err, q.SQL)
 				}
 				if len(got) == 0 {
-					t.Error("the answer is empty and proves little")
+					t.Error("the result is empty, so the comparison is vacuous")
 				}
 			})
 		}

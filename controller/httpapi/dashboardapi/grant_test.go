@@ -38,7 +38,7 @@ func TestGrants(t *testing.T) {
 	f("rubbish", "grant.....", "", "")
 	f("nothing", "", "", "")
 	if _, err := (&grantSigner{accounts, "another secret", g.open}).verify(token); err == nil {
-		t.Error("a grant of another cluster is good")
+		t.Error("a token signed with another secret was accepted")
 	}
 	accounts["ann"] = auth.Account{Verifier: "new"}
 	f("another password", token, "", "")

@@ -26,7 +26,7 @@ func TestEveryCommandHasAVersion(t *testing.T) {
 	}
 	for name, versions := range commands {
 		if body.ByName(name) == nil {
-			t.Errorf("the table commands lists %s, which is none", name)
+			t.Errorf("the commands map lists unknown command %s", name)
 		}
 		if versions[0] < 1 || !slices.IsSorted(versions) {
 			t.Errorf("versions of %s: %v", name, versions)
@@ -55,12 +55,12 @@ func TestEveryFieldHasAVersion(t *testing.T) {
 	for name := range known {
 		_, listed := fields[name]
 		if !listed && !released[string(name)] && released[string(name.Parent())] && !isCommand(name) {
-			t.Errorf("field %s is new: add it to the table fields, with 0 when older controllers may keep it without looking at it", name)
+			t.Errorf("field %s is new: add it to the fields map, with 0 if older controllers can store it without interpreting it", name)
 		}
 	}
 	for name := range fields {
 		if !known[name] {
-			t.Errorf("the table fields lists %s, which is in no command", name)
+			t.Errorf("the fields map lists %s, which no command contains", name)
 		}
 	}
 }
@@ -156,6 +156,6 @@ func TestValuesNeedVersions(t *testing.T) {
 
 func TestOldVotersAndAudit(t *testing.T) {
 	if Set(&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: audit.SettingEvents, Value: "all"}}}, WithAudit-1) {
-		t.Error("the audit is turned on before all voters can keep its entries")
+		t.Error("auditing can be enabled before all voters support it")
 	}
 }

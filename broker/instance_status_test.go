@@ -25,14 +25,14 @@ func TestObserver(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	if got["d"].State != "UNKNOWN" {
-		t.Errorf("with a new leader, got %+v, want d UNKNOWN", got["d"])
+		t.Errorf("with a new leader, d is %+v, want UNKNOWN", got["d"])
 	}
 	if o.get(t.Context()); asked != 1 {
 		t.Errorf("the controllers were asked %d times for one page", asked)
 	}
 	o.at, leading = o.at.Add(-observationTTL), 4000
 	if got := o.get(t.Context()); got["d"].State != "SILENT" {
-		t.Errorf("without heartbeats, got %+v, want d SILENT", got["d"])
+		t.Errorf("without heartbeats, d is %+v, want SILENT", got["d"])
 	}
 	o.at, answer = o.at.Add(-observationTTL), errors.New("no leader")
 	if got := o.get(t.Context()); got != nil {

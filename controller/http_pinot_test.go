@@ -58,7 +58,7 @@ func TestPinotOperations(t *testing.T) {
 	for _, op := range pinotOperations(t) {
 		rt := routes[op]
 		if rt == nil {
-			t.Errorf("%s %s is neither served nor refused with a sentence", op.method, op.path)
+			t.Errorf("%s %s is neither implemented nor listed as unsupported", op.method, op.path)
 			continue
 		}
 		if rt.Unsupported == "" {
@@ -76,7 +76,7 @@ func TestPinotOperations(t *testing.T) {
 		}
 	}
 	if old, err := os.ReadFile(path); err != nil || !bytes.Equal(old, doc.Bytes()) {
-		t.Errorf("docs/reference/pinot-controller-api.md is not what the routes say (%v): go test ./controller -run TestPinotOperations -rewrite", err)
+		t.Errorf("docs/reference/pinot-controller-api.md is out of date (%v): go test ./controller -run TestPinotOperations -rewrite", err)
 	}
 }
 
@@ -117,7 +117,8 @@ func (n *testNode) ask(t *testing.T, list []requestCase) {
 	}
 }
 
-// consumingTable has a table with a sealed and a consuming segment at one server.
+// consumingTable starts a controller whose table has one sealed and one consuming segment, both on
+// the same server.
 func consumingTable(t *testing.T) (n *testNode, sealed, open *pb.Segment) {
 	t.Helper()
 	n = one(t, nil)
@@ -292,13 +293,13 @@ func testSegmentFiles(t *testing.T) {
 	if status, text := upload(form, "multipart/form-data; boundary=x"); status != 200 || !strings.Contains(text, "events_OFFLINE") {
 		t.Fatalf("%d %s", status, text)
 	}
-	f(file, 200, "a") // once more
+	f(file, 200, "a") // a repeated upload succeeds
 	if n := l.visible(); n != 1 {
 		t.Errorf("%d segments are visible", n)
 	}
 	f(l.segmentFile("a", nil, 3), 409, "different content")
 	if status, body := l.call(t, "GET", "/segments/events/a", ""); status != 200 || body != string(file) {
-		t.Errorf("loaded down: %d, %d bytes of %d", status, len(body), len(file))
+		t.Errorf("download: status %d, %d of %d bytes", status, len(body), len(file))
 	}
 	var meta segmentapi.TableMetadata
 	_, body := l.call(t, "GET", "/tables/events/metadata?columns=user", "")

@@ -27,7 +27,7 @@ func logicalConfig(tables ...string) string {
 	return `{"tableName":"orders","refOfflineTableName":"` + tables[0] + `","physicalTableConfigMap":{"` + strings.Join(tables, `":{},"`) + `":{}}}`
 }
 
-// regions has the OFFLINE tables us and eu, and the schema orders.
+// regions starts a controller with the OFFLINE tables "us" and "eu" and the schema "orders".
 func regions(t *testing.T) *testNode {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
@@ -123,7 +123,7 @@ func testLogicalTablesHaveOwners(t *testing.T) {
 	f("ann", "POST", "/logicalTables", us, 200)
 	f("ann", "PUT", "/logicalTables/orders", eu, 200)
 	if owner := n.authz.Model(n.State()).Owner(tables.FindLogical(n.State(), "orders").Object.Id); owner != "ann" {
-		t.Errorf("it reads as %q", owner)
+		t.Errorf("the view's owner is %q, want ann", owner)
 	}
 }
 

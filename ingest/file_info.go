@@ -34,9 +34,9 @@ const (
 // ValueType is the type of a value in a file. Types may be recursive.
 type ValueType struct {
 	Kind   ValueKind
-	Fields []FieldType // of a struct
-	Elem   *ValueType  // of a list
-	Values *ValueType  // of a map
+	Fields []FieldType // set for a struct
+	Elem   *ValueType  // element type of a list
+	Values *ValueType  // value type of a map
 	// Unreadable, if set, explains why records omit the value. The records are rejected if a column
 	// needs the value.
 	Unreadable error

@@ -13,5 +13,5 @@ func TestGuardPassesPanics(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	err := Guard(func() error { panic("x") })
-	t.Errorf("the panic did not pass: %v", err)
+	t.Errorf("the panic did not propagate: %v", err)
 }

@@ -7,7 +7,7 @@ func TestMemo(t *testing.T) {
 	keys := make([]int, 3*memoSlots)
 	for i := range keys {
 		if s.Put(&keys[i], i); s.Get(&keys[i]) != i {
-			t.Fatalf("%d is not there", i)
+			t.Fatalf("entry %d is missing", i)
 		}
 		s.Put(&keys[i], -i)
 	}

@@ -29,8 +29,8 @@ type Needs struct {
 	// Opened lists the columns that expose their dictionaries. Other columns appear to have none,
 	// so nothing is fetched for them until a value is read.
 	Opened []uint32
-	// Searched is the subset of Opened that exposes indexes. Ordered columns expose at least their
-	// zone maps.
+	// Searched is the subset of Opened whose indexes the query may use. Ordered lists further
+	// columns whose zone maps it needs.
 	Searched, Ordered []uint32
 	// Late lists the remaining columns that may be read (late materialization).
 	Late []uint32

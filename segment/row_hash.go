@@ -9,15 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The hash of a row is built so that it costs one addition per cell and does
-// not depend on encodings, row order or the order of columns:
+// Row hashes make up RowSum, the checksum by which replicas of a segment are compared. They do not
+// depend on encodings, row order or column order:
 //
-//	cell = mix(seed(column id) ^ canonical hash of the value, or the NULL tag)
-//	row  = mix(sum of the row's cells)
+//	cell   = mix(seed(column id) ^ canonical hash of the value, or the NULL tag)
+//	row    = mix(sum of the row's cells)
 //	RowSum = sum of the rows
 //
-// All sums wrap. Values that compare equal hash equally: -0 and 0, 1.0 and
-// 1.00, all NaNs, an int32 and the int64 it was widened to.
+// All sums wrap. Values that compare equal hash equally: -0 and 0, 1.0 and 1.00, all NaNs, an int32
+// and the int64 it was widened to.
 
 // CellHasher hashes the values of one column.
 type CellHasher struct{ seed uint64 }
@@ -213,8 +213,8 @@ func (s *RowSummer) AddIDs(from int, ids []uint32, cells []uint64) {
 	}
 }
 
-// AddOne adds one cell to row i; with wrapping arithmetic it also corrects
-// cells that AddIDs added for NULL rows.
+// AddOne adds one cell hash to row i. Sums wrap, so adding a difference replaces the hash that
+// AddIDs added for a NULL row.
 func (s *RowSummer) AddOne(i int, cell uint64) { s.acc[i] += cell }
 
 // AddAll adds the same cell to every row.

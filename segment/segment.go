@@ -226,11 +226,13 @@ type ValueRange struct {
 	LoFloat, HiFloat float64
 }
 
-// Zones is a zone map: per block of BlockRows documents the smallest and
-// largest value (Ids for dictionary columns). Floats use Float slices. NULLs
-// do not count; a block of NULLs has Min above Max. A block that holds a NaN
-// has Max = NaN, one of NaN only also Min = NaN, so that comparing with < and >
-// never excludes or includes it wholly.
+// Zones is a zone map: the minimum and maximum of each block of BlockRows documents, ignoring
+// NULLs. The bounds of a dictionary column are dictionary ids, and float columns use the Float
+// slices.
+//
+// An all-NULL block has Min > Max. A block that contains a NaN has Max = NaN, and an all-NaN block
+// also has Min = NaN. Comparisons with such a bound are false, so it never causes the whole block
+// to be skipped or accepted.
 type Zones struct {
 	MinInt, MaxInt     []int64
 	MinFloat, MaxFloat []float64

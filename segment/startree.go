@@ -49,11 +49,11 @@ func (m *StarTreeMeta) Metric(key string) int {
 	return -1
 }
 
-// StarTreeMetricMeta describes an aggregation whose states a tree holds.
+// StarTreeMetricMeta describes one aggregation that a star-tree precomputes.
 type StarTreeMetricMeta struct {
 	// Key is the canonical form of the aggregation. It is opaque outside the StarTreeCompiler.
 	Key string
-	// States is the number of columns that a state takes.
+	// States is the number of columns that store the aggregation's intermediate state.
 	States int
 }
 

@@ -28,7 +28,7 @@ type Parts interface {
 	UnpackedBytes() int64
 }
 
-// ValuesOf returns the values of a vector.
+// ValuesOf wraps an uncompressed vector as Values.
 func ValuesOf(v *column.Vector) *Values { return &Values{Type: v.Type, N: v.N, whole: v} }
 
 // PackedValues returns n values backed by p.
@@ -101,10 +101,10 @@ func (v *Values) Value(id int) column.Value {
 	return part.Value(id - first)
 }
 
-// HasNulls reports whether a value is NULL.
+// HasNulls reports whether any value is NULL.
 func (v *Values) HasNulls() bool { return v.whole != nil && v.whole.HasNulls() }
 
-// MemoryBytes returns the memory of a vector of all values.
+// MemoryBytes returns the uncompressed size of all values.
 func (v *Values) MemoryBytes() int64 {
 	if v.whole != nil {
 		return v.whole.MemoryBytes()

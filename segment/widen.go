@@ -41,7 +41,7 @@ func widenNumbers(v *column.Vector, t schema.Type) *column.Vector {
 	return out
 }
 
-// sameScale reports whether numbers of both types have the same unit.
+// sameScale reports whether both types store numbers with the same decimal scale.
 func sameScale(a, b schema.Type) bool {
 	scaled := func(t schema.Type) bool { return t.ID == schema.TypeNumeric && t.Elem().Kind() == schema.KindInt64 }
 	return !scaled(a) && !scaled(b) || a.Scale == b.Scale && scaled(a) == scaled(b)

@@ -103,7 +103,7 @@ func testGapPolicyChange(t *testing.T) {
 	key := "table events partition 0"
 	eventually(t, "the partition stops", func() bool { h, _ := c.srv.Health(); return strings.HasPrefix(h[key], "stopped: ") })
 	c.define(func(cfg *schema.TableConfig) { cfg.OnGap = schema.GapResume })
-	eventually(t, "the rows behind the gap", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
+	eventually(t, "the rows after the gap", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
 	if h, _ := c.srv.Health(); h[key] != "" {
 		t.Errorf("health still says %q", h[key])
 	}
@@ -288,7 +288,7 @@ func TestDeletedTableLeavesNothing(t *testing.T) {
 					c.start()
 				}
 				eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
-				eventually(t, "an empty data folder", func() bool {
+				eventually(t, "an empty data directory", func() bool {
 					files, _ := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*", "*"))
 					return len(files) == 0
 				})
@@ -367,7 +367,7 @@ func testOtherClusterIsRejected(t *testing.T) {
 	data := b.data
 	b.data = a.data
 	b.start()
-	eventually(t, "the other cluster is refused", func() bool {
+	eventually(t, "the other cluster is rejected", func() bool {
 		h, ready := b.srv.Health()
 		return !ready && strings.Contains(h["cluster"], "belongs to cluster")
 	})

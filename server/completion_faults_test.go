@@ -48,7 +48,7 @@ func TestDeathAtEveryStep(t *testing.T) {
 					}
 					c.link.cut.Store(&cut)
 					c.restart()
-					eventually(t, "the line is cut", func() bool {
+					eventually(t, "the controller link fails", func() bool {
 						c.add(0, rows, 20)
 						rows += 20
 						lock <- struct{}{}
@@ -199,6 +199,6 @@ func testUnopenableSegmentIsVisible(t *testing.T) {
 		t.Errorf("got %v, %v; want one failed attempt", got, err)
 	}
 	if c.srv.segments.Get(seg.Name) != nil || c.srv.consumers.Consumer(seg.Name) != nil {
-		t.Error("something is left of the segment")
+		t.Error("the segment still has a handle or a consumer")
 	}
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/peer"
 )
 
-// sendCopy sends the copy of a segment to another server.
+// sendCopy sends this server's copy of a segment, either its file or its journal, to another
+// server.
 func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send func(*pb.CopySegmentChunk) error) error {
 	if r.Feeds && s.consumers.FeedUnreachable(r.TableId) {
 		return api.Errorf(http.StatusServiceUnavailable, "this server cannot read the stream")
@@ -47,7 +48,7 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 	if err != nil {
 		return api.Errorf(http.StatusNotFound, "segment %s has no journaled rows on this server: %v", seg.Name, err)
 	}
-	slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) }) // newest first, before it is replaced
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) }) // the newest file first, before rotation deletes it
 	for _, name := range names {
 		if !journal.IsFile(name) {
 			continue

@@ -55,7 +55,7 @@ func testDiskFaultPasses(t *testing.T) {
 	broken.down.Store(true)
 	c.add(0, 50, 300)
 	c.awaitEvents(350)
-	eventually(t, "the fault is visible", func() bool {
+	eventually(t, "the error is reported", func() bool {
 		for _, r := range c.srv.heartbeat().Segments {
 			if r.State == segstore.StateError && r.Error != "" {
 				return true
@@ -67,7 +67,7 @@ func testDiskFaultPasses(t *testing.T) {
 	c.awaitDurable(3)
 	c.awaitEvents(350)
 	if p := c.srv.segments.Memory.Pending.Load(); p != 0 {
-		t.Errorf("%d bytes wait for builds that are done", p)
+		t.Errorf("%d bytes are still pending after all builds finished", p)
 	}
 }
 

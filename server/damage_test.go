@@ -32,14 +32,14 @@ func testTruncatedFileHeals(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := c.total(); sqlerr.Code(err) != sqlerr.DataCorrupted {
-		t.Errorf("reading a file that was cut short: %v", err)
+		t.Errorf("reading a truncated file: %v", err)
 	}
 	c.awaitEvents(2500)
 	if _, err := os.Stat(path + ".corrupt"); err != nil {
-		t.Errorf("the file was not set aside: %v", err)
+		t.Errorf("the file was not quarantined: %v", err)
 	}
 	if info, err := os.Stat(path); err != nil || uint64(info.Size()) != seg.Bytes {
-		t.Errorf("the file did not come back: %v, %v", info, err)
+		t.Errorf("the file was not restored: %v, %v", info, err)
 	}
 }
 
@@ -81,7 +81,7 @@ func testUnopenedFileIsKept(t *testing.T) {
 		t.Errorf("the file was replaced: %v", err)
 	}
 	if _, err := os.Stat(path + ".corrupt"); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a good file was set aside: %v", err)
+		t.Errorf("an intact file was quarantined: %v", err)
 	}
 }
 
@@ -173,5 +173,5 @@ func testScrubReports(t *testing.T) {
 	if err := os.WriteFile(strings.TrimPrefix(seg.Uri, "file://"), whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "nothing is wrong any more", func() bool { h, _ := c.srv.Health(); return h["segments"] == "ok" })
+	eventually(t, "the error is cleared", func() bool { h, _ := c.srv.Health(); return h["segments"] == "ok" })
 }

@@ -36,7 +36,7 @@ func (s *Server) Leave(ctx context.Context) {
 func (s *Server) Drain(ctx context.Context) {
 	s.env.Draining.Store(true)
 	s.env.RequestHeartbeat()
-	s.env.RequestReconcile() // uploads no longer wait for their turn
+	s.env.RequestReconcile() // a draining server uploads without deferring to other replicas
 	s.handOver(ctx)
 	s.consumers.CancelConsumers()
 	if err := s.archiveBlocks(ctx); err != nil {

@@ -52,7 +52,7 @@ func TestQueriesDuringFaults(t *testing.T) {
 				t.Error(err)
 				return
 			case n < least || n > most:
-				t.Errorf("%d rows, sealed before were %d, produced by then %d", n, least, most)
+				t.Errorf("got %d rows, want between %d (sealed) and %d (produced)", n, least, most)
 				return
 			default:
 				answered++
@@ -85,7 +85,7 @@ func TestQueriesDuringFaults(t *testing.T) {
 	close(stop)
 	wg.Wait()
 	if answered < 20 {
-		t.Errorf("only %d queries were answered", answered)
+		t.Errorf("only %d queries succeeded", answered)
 	}
 	c.awaitDurableRows(80*40 - 2*99)
 	c.awaitEvents(80 * 40)
@@ -104,7 +104,7 @@ func testRowsWhileEndIsAwaited(t *testing.T) {
 	c.add(0, 100, 60)
 	c.awaitEvents(160)
 	if n := len(c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)); n != 1 {
-		t.Fatalf("%d consuming segments before the answer", n)
+		t.Fatalf("%d consuming segments before the response", n)
 	}
 	c.link.frozen.Store(nil)
 	close(frozen)
@@ -152,7 +152,7 @@ func TestNothingStaysRetained(t *testing.T) {
 		note()
 	}
 	c.awaitEvents(1500)
-	eventually(t, "all is built", func() bool { note(); return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 15 })
+	eventually(t, "all segments are built", func() bool { note(); return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 15 })
 	note()
 	close(stop)
 	wg.Wait()

@@ -242,7 +242,7 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 	}
 	st := c.srv.View().State()
 	if !c.srv.feeds.PeerCanFeed(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
-		t.Error("a busy server seems to be away")
+		t.Error("a busy server is considered unreachable")
 	}
 	if gaps := c.gaps(1); gaps[0].Partition != 1 || gaps[0].Missing != 1 {
 		t.Errorf("gaps: %v", gaps)
@@ -275,7 +275,7 @@ func testOffsetsOfFedTable(t *testing.T) {
 	if !status.PauseFlag {
 		t.Error("the table is not paused")
 	}
-	eventually(t, "the feeder rests", func() bool {
+	eventually(t, "the feeder is paused", func() bool {
 		reports := c.srv.consumers.FeedReports()
 		return len(reports) == 1 && reports[0].State == streams.ConsumerPaused
 	})

@@ -25,7 +25,7 @@ func testSegmentsForAnOlderRelease(t *testing.T) {
 		if _, err := c.ctl.Register(t.Context(), &pb.RegisterRequest{Instance: in}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the server knows of it", func() bool { return c.srv.env.SegmentFormat() == form })
+		eventually(t, "the server's view has the change", func() bool { return c.srv.env.SegmentFormat() == form })
 		recs := make([]string, rows)
 		for k := range recs {
 			n := i*rows + k

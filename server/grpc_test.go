@@ -129,15 +129,15 @@ func testQueryService(t *testing.T) {
 	}
 	a := ask(&plan.Fragment{Leaf: leaf, Segments: append(slices.Clone(names), "events__0__99__x"), Consuming: names})
 	if a.rows != 0 || a.stats != nil || a.err == nil || !slices.Equal(a.err.MissingSegments, []string{"events__0__99__x"}) {
-		t.Errorf("answer with a missing segment: %+v", a)
+		t.Errorf("response with a missing segment: %+v", a)
 	}
 	if a := ask(&plan.Fragment{Leaf: leaf, Segments: names, Consuming: names, Snapshot: []plan.SnapshotMark{{Partition: 0, Seq: 120}}}); a.rows != 120 || a.err != nil {
-		t.Errorf("answer at a snapshot: %+v", a)
+		t.Errorf("response at a snapshot: %+v", a)
 	}
 	other := *leaf
 	other.Table = &schema.Table{ID: 99, Name: "other"}
 	if a := ask(&plan.Fragment{Leaf: &other, Segments: names, Consuming: names}); a.err.GetSqlstate() != sqlerr.UndefinedTable {
-		t.Errorf("answer for another table: %+v", a)
+		t.Errorf("response for an unknown table: %+v", a)
 	}
 
 	refused := func(r *pb.QueryRequest, want codes.Code) {
@@ -205,7 +205,7 @@ func testFragmentsEnd(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := ask(ctx, time.Minute); err == nil {
-		t.Error("no error for a client that is gone")
+		t.Error("no error after the client disconnected")
 	}
 	eventually(t, "the fragment ends with its client", func() bool { return c.srv.fragments.Running() == 0 })
 }

@@ -55,20 +55,20 @@ type cluster struct {
 	link   *link
 	stream *servertest.Stream
 	deep   *flakyStore
-	fs     vfs.FS               // of the server; nil means the operating system's
-	disk   *killableDisk        // over fs
-	open   func() ingest.Source // nil means stream
+	fs     vfs.FS               // the server's file system; nil means the operating system's
+	disk   *killableDisk        // wraps fs
+	open   func() ingest.Source // opens the server's source; nil uses the stream field
 	scrub  time.Duration        // 0 means the default
 	// diskUsed is the simulated disk usage, in GiB out of 100.
 	diskUsed *atomic.Uint64
-	// stuckAfter is the server's; 0 means the default.
+	// stuckAfter sets Config.StuckAfter; 0 means the default.
 	stuckAfter time.Duration
 	tune       func(*Server) // called before Start; may be nil
 	id         string
 	hidden     bool           // other servers cannot reach this one
-	replica    *replicaStream // the stream as the server reads it, nil for the stream itself
+	replica    *replicaStream // this server's wrapper of the shared stream, or nil
 	data       string         // the server's data directory
-	grpc       net.Listener   // of the controller, not served
+	grpc       net.Listener   // the controller's listener; unused until serveController
 	srv        *Server
 	disconnect func() // makes srv unreachable for other servers
 	// shown simulates a broker's read watermarks by partition; nil disables them.
@@ -122,9 +122,9 @@ type link struct {
 	lose atomic.Int32
 	// frozen, if set, blocks EndSegment until it is closed.
 	frozen atomic.Pointer[chan struct{}]
-	// proposed is the first end that was proposed while it was nil.
+	// proposed captures the first EndSegment request since it was last set to nil.
 	proposed atomic.Pointer[pb.EndSegmentRequest]
-	// lag is held while the server's watch is behind.
+	// lag, while held, keeps cluster state updates from reaching the server.
 	lag gate
 	// cut, if set, decides whether a completion call fails before or after it is applied.
 	cut atomic.Pointer[func() (before, after bool)]
@@ -207,7 +207,7 @@ type flakyStore struct {
 	down    atomic.Bool // nothing can be written
 	keeping atomic.Bool // nothing can be deleted
 	gone    atomic.Bool // nothing can be read
-	slow    gate        // held while reads and writes wait
+	slow    gate        // blocks reads and writes while held
 	puts    atomic.Int32
 }
 

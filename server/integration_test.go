@@ -45,7 +45,7 @@ func newRealTopic(t *testing.T) *realTopic {
 
 func (r *realTopic) make(partitions int32) {
 	r.t.Helper()
-	eventually(r.t, "the topic is made", func() bool {
+	eventually(r.t, "the topic is created", func() bool {
 		_, err := r.admin.CreateTopic(r.t.Context(), partitions, 1, nil, r.name)
 		return err == nil
 	})

@@ -44,9 +44,9 @@ func testStopCostsNoRows(t *testing.T) {
 	c.awaitDurable(1)
 	c.awaitEvents(1150)
 	if s := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]; s.Records != s.Rows+1 || s.Rejected != 1 {
-		t.Errorf("%d records, %d refused, %d rows", s.Records, s.Rejected, s.Rows)
+		t.Errorf("%d records, %d rejected, %d rows", s.Records, s.Rejected, s.Rows)
 	}
-	eventually(t, "the rows of the built segment are gone from the folder of consuming ones", func() bool {
+	eventually(t, "the journal of the built segment is removed", func() bool {
 		names, err := filepath.Glob(filepath.Join(c.data, "consuming", "*", "*"))
 		return err == nil && len(names) == 1
 	})
@@ -152,7 +152,7 @@ func testSegmentEndsBeforeItIsShown(t *testing.T) {
 	c.awaitEvents(50)
 	release := c.link.lag.hold(t)
 	c.add(0, 50, 300)
-	eventually(t, "all is read", func() bool {
+	eventually(t, "all records are consumed", func() bool {
 		for _, x := range c.srv.consumers.All() {
 			if x.Describe().OffsetText == "350" {
 				return true
@@ -226,7 +226,7 @@ func testTruncatedJournalBlockIsReread(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := c.total(); !errors.Is(err, segment.ErrCorrupt) {
-		t.Errorf("a query over a file that was cut short: %v", err)
+		t.Errorf("query over a truncated file: %v", err)
 	}
 	c.awaitEvents(rows + 10)
 }
@@ -243,7 +243,7 @@ func testCarryOverSurvivesStreamLoss(t *testing.T) {
 	release := c.link.lag.hold(t)
 	c.link.lose.Store(1 << 20)
 	c.add(0, 50, 50)
-	eventually(t, "an end is fixed", func() bool {
+	eventually(t, "an end offset is committed", func() bool {
 		for seg := range c.ctl.State().Segments() {
 			if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
 				return true

@@ -33,11 +33,11 @@ func testKeyCheckpoint(t *testing.T) {
 	for range 3 {
 		add()
 	}
-	eventually(t, "keys are kept", func() bool { k := keys(); return k != nil && k.Checkpoint().End >= 200 })
+	eventually(t, "a key checkpoint is written", func() bool { k := keys(); return k != nil && k.Checkpoint().End >= 200 })
 	c.kill()
 	c.start()
 	// Check before querying, because a query would index these few rows itself.
-	eventually(t, "the index begins with what was kept", func() bool { k := keys(); return k != nil && k.Checkpoint().Resumed >= 200 })
+	eventually(t, "the index resumes from the checkpoint", func() bool { k := keys(); return k != nil && k.Checkpoint().Resumed >= 200 })
 	c.shows(l.total())
 	add()
 	path := keys().CheckpointPath()

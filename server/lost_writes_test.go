@@ -69,7 +69,7 @@ func testLostWrites(t *testing.T) {
 	}
 	give := "/segments/one/" + name + "?lost=true"
 	if code := c.status("DELETE", give, nil); code != 409 {
-		t.Errorf("rows that are there are given up: %d", code)
+		t.Errorf("abandoning available rows: status %d, want 409", code)
 	}
 	w.mu.Lock()
 	c.srv.Close()
@@ -79,16 +79,16 @@ func testLostWrites(t *testing.T) {
 	if _, err := conn.Exec(context.Background(), "INSERT INTO one VALUES (1, 1), (2, 2), (3, 3)"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "queries tell of the loss", func() bool {
+	eventually(t, "queries report the loss", func() bool {
 		_, err := ask("SELECT count(*) FROM one")
 		return err != nil && strings.Contains(err.Error(), give)
 	})
 	if code := c.status("DELETE", give, nil); code != 200 {
-		t.Errorf("rows that are lost are not given up: %d", code)
+		t.Errorf("abandoning lost rows: status %d, want 200", code)
 	}
 	has(3)
 	if n, err := ask("SELECT sum(rows_lost)::int FROM system.ingestion_gaps"); err != nil || n != 2*copied {
-		t.Errorf("%d rows are told to be lost, %v", n, err)
+		t.Errorf("%d rows are reported as lost, %v", n, err)
 	}
 	if _, err := conn.Exec(context.Background(), "DELETE FROM one WHERE id = 2; INSERT INTO one VALUES (4, 4)"); err != nil {
 		t.Fatal(err)

@@ -38,7 +38,7 @@ func testMonotonicReadsAfterKill(t *testing.T) {
 		_, _, err := c.total()
 		return err
 	}
-	eventually(t, "the partition that is behind is named", func() bool {
+	eventually(t, "the lagging partition is reported", func() bool {
 		err := behind()
 		return err != nil && strings.Contains(err.Error(), `partition 0 of table "events"`)
 	})
@@ -107,7 +107,7 @@ func testOldStateMissesNoRows(t *testing.T) {
 	check := func() {
 		t.Helper()
 		if n, _, err := c.totalOf(old); n != 350 || err != nil {
-			t.Errorf("%d rows by an old state, %v", n, err)
+			t.Errorf("%d rows with a stale state, %v", n, err)
 		}
 	}
 	check()
@@ -206,7 +206,7 @@ func testWatermarkWithBufferedBatch(t *testing.T) {
 		c.add(0, 100, 20)
 	}()
 	if st, err := c.queryWithWatermark(t, 170); err == nil {
-		t.Errorf("170 rows were seen elsewhere, and the answer has %+v", st.Shown)
+		t.Errorf("query succeeded below the watermark of 170 rows: %+v", st.Shown)
 	}
 }
 

@@ -43,7 +43,7 @@ func (c *cluster) move(to string, which func(*pb.Segment) bool) {
 	c.moveShown(to, 0, which)
 }
 
-// moveShown is move for segments of which queries have seen a number of rows.
+// moveShown is like move, but also records how many rows of the segments queries have seen.
 func (c *cluster) moveShown(to string, shown uint64, which func(*pb.Segment) bool) {
 	c.t.Helper()
 	c.place([]string{to}, shown, which)
@@ -179,7 +179,7 @@ func testLastCopyIsKept(t *testing.T) {
 	a.stream.Trim(0, 100)
 	b := a.second()
 	a.move(b.id, all)
-	eventually(t, "the new place lacks it", func() bool { h, ready := b.srv.Health(); return !ready && h["segments"] != "ok" })
+	eventually(t, "the new replica lacks the segment", func() bool { h, ready := b.srv.Health(); return !ready && h["segments"] != "ok" })
 	time.Sleep(100 * time.Millisecond)
 	if files, _ := filepath.Glob(filepath.Join(a.data, "segments", "*", "*.seg")); len(files) != 1 {
 		t.Fatalf("files %v", files)

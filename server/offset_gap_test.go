@@ -24,7 +24,7 @@ func (c *cluster) awaitStopped() string {
 // awaitResumed waits until the table has n rows and no partition is stopped.
 func (c *cluster) awaitResumed(n int64) {
 	c.t.Helper()
-	eventually(c.t, "the partition goes on", func() bool {
+	eventually(c.t, "the partition resumes", func() bool {
 		got, _, err := c.total()
 		return err == nil && got == n && c.srv.View().State().TableByName("events").Partitions[0].Stop == nil
 	})

@@ -35,7 +35,7 @@ type pauseStatus struct {
 // awaitPaused waits until the paused table has no consuming segments.
 func (c *cluster) awaitPaused() {
 	c.t.Helper()
-	eventually(c.t, "the table rests", func() bool {
+	eventually(c.t, "the table is paused", func() bool {
 		var p pauseStatus
 		c.callJSON("GET", "/tables/events/pauseStatus", "", &p)
 		return p.PauseFlag && len(p.ConsumingSegments) == 0
@@ -127,7 +127,7 @@ func TestReingest(t *testing.T) { testutil.VirtualTime(t, testReingest) }
 
 func testReingest(t *testing.T) {
 	c := newCluster(t, 1, 40, "")
-	c.stream.Add(0, `{"user":"u0","n":"none"}`) // is rejected
+	c.stream.Add(0, `{"user":"u0","n":"none"}`) // rejected, because n is not a number
 	c.add(0, 1, 99)
 	rows := func() int64 {
 		n, _, err := c.total()
@@ -158,10 +158,10 @@ func testReingest(t *testing.T) {
 		t.Error("the preview changed something")
 	}
 	c.callJSON("POST", "/v1/tables/events/offsets", `{"to":"smallest"}`, &plan)
-	eventually(t, "the refused record has its row", func() bool {
+	eventually(t, "the rejected record is re-ingested", func() bool {
 		n := rows()
 		if n != -1 && n != 99 && n != 100 {
-			t.Fatalf("%d rows on the way", n)
+			t.Fatalf("%d rows during re-ingestion", n)
 		}
 		return n == 100
 	})
@@ -190,7 +190,7 @@ func testOperatorRequestsReachAllReplicas(t *testing.T) {
 	b.awaitEvents(150)
 	var plan struct{ Load uint64 }
 	a.callJSON("POST", "/v1/tables/events/offsets", `{"to":"smallest"}`, &plan)
-	eventually(t, "what was read again is there", func() bool {
+	eventually(t, "the re-ingested rows are visible", func() bool {
 		l := a.ctl.State().Load(plan.Load)
 		return l.GetStatus() == pb.LoadStatus_LOAD_COMMITTED && l.Rows == 150
 	})

@@ -29,6 +29,6 @@ func testCommittedPartitions(t *testing.T) {
 		t.Fatalf("statistics %+v", col)
 	}
 	if !col.Holds(column.IntValue(schema.Int64, 1005)) || col.Holds(column.IntValue(schema.Int64, 500)) {
-		t.Error("the partitions are others")
+		t.Error("wrong partition metadata")
 	}
 }

@@ -63,23 +63,23 @@ func testPurgedKeys(t *testing.T) {
 		}
 	}
 	add(3, 1003, "a 1 1", "b 1000 1", "c 2 1", "a 1 2")
-	add(4, 2006, "b 4 2", "d 8 1", "a 1000 5", "d 1000 5") // the last rows of a segment
-	add(4, 2006, "a 1000 6")                               // a whole segment
+	add(4, 2006, "b 4 2", "d 8 1", "a 1000 5", "d 1000 5") // the purge will remove the last rows of this segment
+	add(4, 2006, "a 1000 6")                               // the purge will remove this whole segment
 	c.post("/v1/tables/events/purge", `{"where":"n = 1000"}`, http.StatusOK)
 	eventually(t, "the task waits for a minion", func() bool { return len(c.srv.View().State().Jobs) == 2 })
 	add(5, 2038, "a 16 3", "e 32 1")
 	before, keys := c.srv.View().State(), c.srv.keys.All()[0]
-	eventually(t, "keys are kept", func() bool { return keys.Checkpoint().End > 0 })
+	eventually(t, "a key checkpoint is written", func() bool { return keys.Checkpoint().End > 0 })
 	old := keys.CheckpointPath()
 
 	c.startMinion()
 	add(4, 2+4+16+32)
 	var missing *segstore.MissingError
 	if count, _, err := c.totalOf(before); !errors.As(err, &missing) {
-		t.Errorf("the segments of before show %d rows: %v", count, err)
+		t.Errorf("pre-purge segments still return %d rows: %v", count, err)
 	}
 	if _, err := os.Stat(old); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the keys of before are still in their file: %v", err)
+		t.Errorf("the pre-purge key checkpoint still exists: %v", err)
 	}
 	servers[1].kill()
 	servers[1].start()

@@ -97,7 +97,7 @@ func TestIndexesOfALiveTable(t *testing.T) {
 	c.putIndexes(200, `"invertedIndexColumns":["user"]`)
 	c.allIndexed(5, "inverted")
 	if left, _ := filepath.Glob(filepath.Join(c.srv.env.SegmentDir(), "*", "*.derived")); len(left) > 0 {
-		t.Errorf("derived files stay though the committed ones serve: %v", left)
+		t.Errorf("unneeded derived files remain: %v", left)
 	}
 	c.add(0, 1000, 200)
 	c.awaitDurable(6)
@@ -153,10 +153,10 @@ func testUnsupportedChangesAreRejected(t *testing.T) {
 	c.awaitEvents(0)
 	before := c.ctl.State().TableByName("events").Version
 	if got := c.status("PUT", "/tables/events", eventTable(1, 100, `,"alluvium.max.record.bytes":"100"`)); got != 422 {
-		t.Errorf("another bound of records: status %d", got)
+		t.Errorf("changing the record size limit: status %d", got)
 	}
 	if got := c.status("PUT", "/tables/events", []byte(strings.Replace(string(eventTable(1, 100, "")), `["user"]`, `["nope"]`, 1))); got != 400 {
-		t.Errorf("an index on no column: status %d", got)
+		t.Errorf("index on an unknown column: status %d", got)
 	}
 	if after := c.ctl.State().TableByName("events").Version; after != before {
 		t.Errorf("version %d became %d", before, after)

@@ -90,7 +90,7 @@ type replicaReader struct {
 	heard atomic.Int64 // Unix ns of the last unblocked fetch
 }
 
-// LastResponse implements ingest.Listener. A held stream appears unresponsive.
+// LastResponse implements ingest.LivenessReporter. A held stream appears unresponsive.
 func (r *replicaReader) LastResponse() time.Time {
 	if at := r.heard.Load(); at > 0 {
 		return time.Unix(0, at)
@@ -264,7 +264,7 @@ func TestReplicaBehind(t *testing.T) {
 				a.add(0, 40, 210)
 				a.awaitEvents(250)
 				if late {
-					eventually(t, "the file is taken", func() bool {
+					eventually(t, "the committed file is downloaded", func() bool {
 						return slices.ContainsFunc(b.srv.segments.All(), func(h *segstore.Handle) bool { return h.HasFile() })
 					})
 				}
@@ -298,7 +298,7 @@ func testReplicaThatDiffers(t *testing.T) {
 	a.awaitDurable(1)
 	b.replica.held.Store(false)
 	awaitSameFiles(t, r)
-	eventually(t, "the difference is noted", func() bool {
+	eventually(t, "the conflict is recorded", func() bool {
 		c := a.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Conflicts
 		return len(c) == 1 && strings.HasPrefix(c[0], b.id)
 	})
@@ -345,7 +345,7 @@ func testFewerRowsAreNotTaken(t *testing.T) {
 	a.add(0, 60, 40)
 	a.stream.Trim(0, 80)
 	b.start()
-	eventually(t, "the partition stands still", func() bool {
+	eventually(t, "the partition stops", func() bool {
 		for _, c := range b.srv.consumers.All() {
 			if c.Describe().State == streams.ConsumerStoppedGap {
 				return true
@@ -372,7 +372,7 @@ func testScrubHealsFromPeers(t *testing.T) {
 	b.scrub = 20 * time.Millisecond
 	b.start()
 	b.awaitEvents(1500)
-	eventually(t, "the object is there again", func() bool { return len(a.objects()) == 1 })
+	eventually(t, "the object is restored", func() bool { return len(a.objects()) == 1 })
 	awaitSameFiles(t, r)
 }
 
@@ -416,7 +416,7 @@ func testLeavingCopyWaitsForRows(t *testing.T) {
 	b.replica.held.Store(true)
 	b.start()
 	seg := a.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0]
-	eventually(t, "the empty copy answers", func() bool {
+	eventually(t, "the empty replica responds", func() bool {
 		can, _ := b.srv.canServe(seg)
 		return can && a.srv.View().State().Instances[b.id].GrpcAddr == b.srv.env.Instance.GrpcAddr
 	})
@@ -424,7 +424,7 @@ func testLeavingCopyWaitsForRows(t *testing.T) {
 	seg.Serving = []string{b.id}
 	h := a.srv.segments.Get(seg.Name)
 	if err := a.srv.sealed.EnsureOtherCopy(t.Context(), nil, seg, h); err == nil || h.HandedOver.Load() {
-		t.Fatalf("the only copy with rows may go: %v", err)
+		t.Fatalf("the only copy with rows was cleared for deletion: %v", err)
 	}
 	b.replica.held.Store(false)
 	b.awaitEvents(50)
@@ -502,7 +502,7 @@ func testMonotonicReadsAcrossReplicas(t *testing.T) {
 			case err != nil:
 				refusals++
 			case n < last:
-				t.Fatalf("%s tells %d rows, %d were seen before", c.id, n, last)
+				t.Fatalf("%s returns %d rows, but an earlier query saw %d", c.id, n, last)
 			default:
 				last = n
 				answers++
@@ -511,7 +511,7 @@ func testMonotonicReadsAcrossReplicas(t *testing.T) {
 	}
 	t.Logf("%d answers, %d refusals", answers, refusals)
 	if answers < 20 { // a lagging replica rejects queries at a timing-dependent rate
-		t.Error("hardly any answers")
+		t.Error("too few queries succeeded")
 	}
 	for _, c := range r {
 		c.replica.held.Store(false)

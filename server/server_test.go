@@ -103,7 +103,7 @@ func testControllerOutage(t *testing.T) {
 	c.link.down.Store(true)
 	c.add(0, 50, 100)
 	c.awaitEvents(150) // ingestion continues past the threshold
-	eventually(t, "the fault is visible", func() bool {
+	eventually(t, "the error is reported", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["controller"], "away")
 	})
@@ -145,7 +145,7 @@ func testDeepStoreOutage(t *testing.T) {
 	c.add(0, 0, 450)
 	c.awaitEvents(450)
 	eventually(t, "committed segments", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 4 })
-	eventually(t, "the fault is visible", func() bool {
+	eventually(t, "the error is reported", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["deep store"], "away")
 	})
@@ -191,7 +191,7 @@ func testCorruptFileIsReplaced(t *testing.T) {
 	c.start()
 	c.awaitEvents(250)
 	if _, err := os.Stat(path + ".corrupt"); err != nil {
-		t.Errorf("the corrupt file was not set aside: %v", err)
+		t.Errorf("the corrupt file was not quarantined: %v", err)
 	}
 }
 
@@ -227,7 +227,7 @@ func testGapResumesWithARecord(t *testing.T) {
 	if g.FromText != "100" || g.ToText != "150" || g.Missing != 50 {
 		t.Errorf("gap %v", g)
 	}
-	eventually(t, "the rows behind the gap", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
+	eventually(t, "the rows after the gap", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
 }
 
 func TestRejectedRecords(t *testing.T) { testutil.VirtualTime(t, testRejectedRecords) }
@@ -292,7 +292,7 @@ func testStreamOutage(t *testing.T) {
 	c.add(0, 0, 10)
 	c.awaitEvents(10)
 	c.stream.Fail(errors.New("stream is away"))
-	eventually(t, "the fault is visible", func() bool {
+	eventually(t, "the error is reported", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["stream events"], "away")
 	})
@@ -369,7 +369,7 @@ func testMemoryIsBoundedWhileBuildsFail(t *testing.T) {
 		time.Sleep(200 * time.Millisecond)
 		return c.srv.segments.Memory.Held.Load() == held
 	})
-	// An ended segment and one that holds at most a batch, per partition.
+	// Each partition may hold one ended segment, plus a consuming segment with at most one batch.
 	if most := 8 * limit; held > most {
 		t.Errorf("%d bytes are held, the limit is %d", held, limit)
 	}

@@ -53,9 +53,9 @@ func testServingStatusIsReported(t *testing.T) {
 		return slices.Contains(a.srv.View().State().Segment(sealed.TableID, sealed.Name).Serving, b.id)
 	}
 	sealed.Behind.Store(true)
-	eventually(t, "the copy serves no more", func() bool { return !serving() })
+	eventually(t, "the replica stops serving", func() bool { return !serving() })
 	sealed.Behind.Store(false)
-	eventually(t, "the copy serves again", serving)
+	eventually(t, "the replica serves again", serving)
 }
 
 // A server is registered as starting until it serves its previous segments.
@@ -69,7 +69,7 @@ func testStartingEndsWhenAllIsServed(t *testing.T) {
 	c.awaitEvents(250)
 	c.awaitDurable(2)
 	starting := func() bool { return c.ctl.State().Instance(c.id).Starting }
-	eventually(t, "the first start is over", func() bool { return !starting() })
+	eventually(t, "the first startup has finished", func() bool { return !starting() })
 	c.srv.Close()
 	mustRemove(t, c.srv.env.SegmentDir())
 	release := c.deep.slow.hold(t)
@@ -77,10 +77,10 @@ func testStartingEndsWhenAllIsServed(t *testing.T) {
 	eventually(t, "the server is starting", starting)
 	time.Sleep(200 * time.Millisecond) // the consuming segment is ready by now
 	if !starting() {
-		t.Error("the start is over although segments are missing")
+		t.Error("startup finished although segments are missing")
 	}
 	release()
-	eventually(t, "the start is over", func() bool { return !starting() })
+	eventually(t, "startup has finished", func() bool { return !starting() })
 	c.awaitEvents(250)
 }
 
@@ -98,7 +98,7 @@ func testLoadedCopiesAreWarmed(t *testing.T) {
 	def := c.srv.View().State().TableByName("events").Def
 	damageColumn(t, path, def.Schema.Fields[def.Schema.Index("n")].ID)
 	c.start()
-	eventually(t, "the damaged file is set aside", func() bool {
+	eventually(t, "the corrupt file is quarantined", func() bool {
 		_, err := os.Stat(path + ".corrupt")
 		return err == nil
 	})

@@ -46,7 +46,7 @@ func TestCompletionSimulated(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			defer func() {
 				if t.Failed() {
-					t.Logf("again with -sim-seed %d", seed)
+					t.Logf("reproduce with -sim-seed %d", seed)
 				}
 			}()
 			simulate(t, rand.New(rand.NewPCG(seed, 1)))

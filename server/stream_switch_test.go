@@ -112,7 +112,7 @@ func testStreamDeletedAndMadeLater(t *testing.T) {
 	}
 	c.awaitEvents(30)
 	c.stream.Delete()
-	eventually(t, "the fault is visible", func() bool {
+	eventually(t, "the error is reported", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["stream events"], "does not exist")
 	})
@@ -120,7 +120,7 @@ func testStreamDeletedAndMadeLater(t *testing.T) {
 	c.stream.Recreate(1)
 	c.add(0, 30, 10)
 	c.awaitEvents(40)
-	eventually(t, "no fault is told of partitions that are gone", func() bool {
+	eventually(t, "removed partitions report no error", func() bool {
 		states := map[uint32]string{}
 		for _, x := range c.srv.consumers.All() {
 			r := x.Describe()
@@ -179,7 +179,7 @@ func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 			strings.Contains(h["segments"], "DELETE /segments/events/"+seg.Name+"?lost=true")
 	})
 	c.call("DELETE", "/segments/events/"+seg.Name+"?lost=true", nil)
-	eventually(t, "answers without it", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
+	eventually(t, "queries succeed without the segment", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
 	if p := c.checkLedger()[0]; p.Missing != -1 || p.Gaps != 2 {
 		t.Errorf("account %+v", p)
 	}

@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
-// watched is a source that knows how many readers it has and whether it was
-// closed under one.
+// watched is a source that counts its open readers and detects being closed while it has any.
 type watched struct {
 	ingest.Source
 	mu      sync.Mutex
@@ -69,8 +68,8 @@ func (r *watchedReader) Close() error {
 	return r.Reader.Close()
 }
 
-// Streams are closed when their config changed, their table is gone, or the
-// server closes: once, and after their last reader.
+// A source is closed exactly once, after its last reader, when its config changes, its table is
+// dropped or the server closes.
 func TestStreamsAreClosed(t *testing.T) { testutil.VirtualTime(t, testStreamsAreClosed) }
 
 func testStreamsAreClosed(t *testing.T) {
@@ -122,7 +121,7 @@ func testStreamsAreClosed(t *testing.T) {
 	}
 }
 
-// The partition that stopped is no longer shown when its table is gone.
+// Dropping a table removes its stopped partition from the server's health.
 func TestDeletedTableLeavesNoHealth(t *testing.T) {
 	testutil.VirtualTime(t, testDeletedTableLeavesNoHealth)
 }
@@ -138,7 +137,7 @@ func testDeletedTableLeavesNoHealth(t *testing.T) {
 		t.Errorf("loss horizon %d ms after a loss", r.LossHorizonMillis)
 	}
 	c.call("DELETE", "/tables/events", nil)
-	eventually(t, "health forgets the table", func() bool {
+	eventually(t, "the table is removed from the health report", func() bool {
 		h, _ := c.srv.Health()
 		for k := range h {
 			if strings.Contains(k, "events") {
@@ -179,7 +178,7 @@ func testDeletionOutlivesRestart(t *testing.T) {
 		}
 	}
 	f(before)
-	eventually(t, "the fault is visible", func() bool {
+	eventually(t, "the error is reported", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["deep store"], "keeps") && strings.Contains(h["segments"], "delete")
 	})

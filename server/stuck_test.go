@@ -59,11 +59,11 @@ func testStuckConsumer(t *testing.T) {
 		return false
 	})
 	if n := deaf.Load(); n != 0 {
-		t.Errorf("the stream was not opened anew: %d", n)
+		t.Errorf("the stream was not reopened: %d", n)
 	}
 	c.srv.consumers.ReopenStream(c.ctl.State().TableByName("events").Id) // as another server would
 	c.awaitEvents(20)
-	eventually(t, "the consumer is well", func() bool { return c.srv.consumers.All()[0].Describe().State == streams.ConsumerConsuming })
+	eventually(t, "the consumer has recovered", func() bool { return c.srv.consumers.All()[0].Describe().State == streams.ConsumerConsuming })
 }
 
 // panickingStream opens readers that panic.

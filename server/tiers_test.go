@@ -159,7 +159,7 @@ func testTierTakenBackMovesNothing(t *testing.T) {
 	}
 	eventually(t, "the tiers", func() bool { return tiers() > 0 })
 	time.Sleep(coldAge)
-	eventually(t, "moves that wait", busy(true))
+	eventually(t, "tier moves are waiting", busy(true))
 	c.putTiers("")
 	eventually(t, "no tiers", func() bool { return tiers() == 0 })
 	<-c.srv.sealed.TierSlots
@@ -208,7 +208,7 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 	c.awaitEvents(1000)
 	rows := c.srv.sealed.RemoteRows()
 	if n := c.store.ranges.Load() - before; n != 0 || rows.N != 1 || rows.Cols[8].Int64s[0] == 0 {
-		t.Errorf("%d requests for what the disk has; %d tables", n, rows.N)
+		t.Errorf("%d requests for data in the disk cache; %d tables", n, rows.N)
 	}
 	c.call("DELETE", "/tables/events", nil)
 	eventually(t, "no files in the cache", func() bool {
@@ -254,7 +254,7 @@ func testRemoteFailures(t *testing.T) {
 	c.awaitEvents(1000)
 	c.deep.gone.Store(false)
 	c.awaitTier(true)
-	for _, h := range c.srv.segments.All() { // so that each query reads all
+	for _, h := range c.srv.segments.All() { // empty the cache, so that queries read the deep store
 		if r := h.RemoteForm(); r != nil {
 			c.srv.cache.Evict(r.Object())
 		}

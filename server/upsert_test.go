@@ -38,7 +38,7 @@ func (c *cluster) makeKeyed(replicas, rows int, how string) {
 // keyedRows is the reference model of an upsert table.
 type keyedRows struct {
 	rng  *rand.Rand
-	rows map[string][2]int64 // n and at by user; n is -1 after a delete
+	rows map[string][2]int64 // columns n and at of each user's latest row; n is -1 after a delete
 	at   int64
 	sums bool // n is an optional increment
 }
@@ -182,7 +182,7 @@ func TestEachKeyOnce(t *testing.T) {
 	<-done
 	c.shows(users, users*60)
 	if answers == 0 {
-		t.Error("no query was answered while rows came")
+		t.Error("no query succeeded during ingestion")
 	}
 }
 

@@ -52,7 +52,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (*Sou
 	}
 	s := &Source{options: o, ledger: newLedger(nil, ""), events: ev}
 	if home, ok := ctx.Value(ledgerKey{}).(ledgerLocation); ok {
-		address := hashOf(cfg.Topic) // a table may read several prefixes
+		address := hashOf(cfg.Topic) // each prefix that a table reads has its own ledger
 		s.ledger = newLedger(home.store, fmt.Sprintf("%s%x/", home.prefix, address[:8]))
 	}
 	if s.store, err = objstore.Open(ctx, "s3://"+o.bucket, o.s3); err != nil {
@@ -156,7 +156,7 @@ func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Sta
 // ledger entry are sorted by modification time.
 func (s *Source) searchTime(ctx context.Context, micros int64) (position, error) {
 	var failed error
-	first := func(entry int) int { // -1 for none
+	first := func(entry int) int { // index of the entry's first matching file, or -1
 		e, err := s.ledger.entry(ctx, uint64(entry))
 		if err != nil {
 			failed = err

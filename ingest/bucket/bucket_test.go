@@ -220,7 +220,7 @@ func TestLedger(t *testing.T) {
 		must(t, []*ledger{a, b}[i%2].add(t.Context(), []ledgerFile{{Key: fmt.Sprint(max(i-1, 0), "-")}, {Key: fmt.Sprint(i)}}))
 	}
 	if loseAnswer = true; b.add(t.Context(), []ledgerFile{{Key: "x"}}) == nil {
-		t.Fatal("no answer was lost")
+		t.Fatal("the injected loss of a response caused no error")
 	}
 	loseAnswer = false
 	must(t, b.add(t.Context(), []ledgerFile{{Key: "x"}, {Key: "7"}}))
@@ -233,7 +233,7 @@ func TestLedger(t *testing.T) {
 	must(t, store.Put(t.Context(), "l/"+summaryName, strings.NewReader("twelve bytes"), 12))
 	c = newLedger(store, "l/")
 	if must(t, c.catchUp(t.Context())); !maps.Equal(c.names, b.names) {
-		t.Errorf("%d names of %d behind a damaged summary", len(c.names), len(b.names))
+		t.Errorf("got %d of %d names after a corrupt summary", len(c.names), len(b.names))
 	}
 }
 

@@ -31,7 +31,7 @@ type content struct {
 	store objstore.Store
 	ledgerFile
 	ready chan struct{} // closed when fetch returns
-	data  []byte        // of a small file
+	data  []byte        // prefetched content, if the file is small
 
 	mu         sync.Mutex // guards the fields below
 	storeErr   error

@@ -214,7 +214,7 @@ type batcher struct {
 	*reader
 	entry   *entry
 	content *content
-	skip    uint64 // records that were read before
+	skip    uint64 // leading records to skip when resuming
 	records []ingest.Record
 	values  []byte // backing buffer of the record values
 	bytes   int

@@ -179,7 +179,7 @@ type avroEnvelope struct {
 	fields []avroschema.Field
 	// Indexes into fields; source is -1 if absent.
 	before, after, op, source int
-	// rows are the steps of before and after.
+	// rows holds the decoding plans of the before and after row images.
 	rows [2]avroStep
 	// starts holds the start of each field in the current record.
 	starts [][]byte

@@ -18,7 +18,7 @@ type csvRows struct {
 	d *jsonDecoder
 	schema.RecordFormat
 	columns   [][]*target // targets of each CSV field, in header order
-	names     []string    // of the header
+	names     []string    // column names from the header
 	tokenizer *csvtext.Tokenizer
 }
 

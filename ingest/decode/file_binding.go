@@ -44,7 +44,7 @@ func (d *jsonDecoder) bindFile(info *ingest.FileInfo) {
 	}
 }
 
-// scalar returns the target that takes single values: t, or that of its elements.
+// scalar returns the element target if t is a list column, and t otherwise.
 func (t *target) scalar() *target {
 	if t.elem != nil {
 		return t.elem

@@ -305,7 +305,7 @@ func (f *Filler) Instant(micros int64) string {
 	case t.op == opText:
 		f.buf = time.UnixMicro(micros).UTC().AppendFormat(f.buf[:0], "2006-01-02 15:04:05.999999")
 		return f.done(t.putText(f.buf))
-	case t.op == opFloat64: // the input type of transforms
+	case t.op == opFloat64: // transforms read timestamps as DOUBLE milliseconds
 		t.putFloat64(float64(micros) / 1000)
 		return f.done("")
 	case t.op == opInt && f.ticks != nil:

@@ -57,7 +57,7 @@ func TestHostileRecords(t *testing.T) {
 				for range 500 {
 					record, frame := seed.record, 0
 					if record.Schema != nil {
-						frame = ingest.FrameBytes // The source has read the frame to find the schema.
+						frame = ingest.FrameBytes // keep the registry header, which the source has already parsed
 					}
 					switch n := rng.IntN(10); {
 					case n == 0:

@@ -35,7 +35,7 @@ type jsonDecoder struct {
 	objects     uint64 // counts the JSON objects read
 	foreignKeys int
 	unmatched   []string
-	usedAlias   bool // by the current record
+	usedAlias   bool // a key of the current record matched only case-insensitively
 	lookAhead   bool
 
 	levels []*level // the top level, then one per unnested array
@@ -56,7 +56,7 @@ type jsonDecoder struct {
 	// changes is nil unless the records are Debezium's change events.
 	changes *debezium
 
-	file  fileBinding // of the current record
+	file  fileBinding // describes the file that the current record comes from
 	typed Filler      // reused by fromTyped
 }
 

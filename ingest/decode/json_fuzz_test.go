@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// fuzzFields has fields that any value can fill, so that acceptance depends on
-// the grammar alone, and numbers whose values are compared.
+// fuzzFields returns JSON columns. They accept any value, so only a syntax error can get a record
+// rejected.
 func fuzzFields() []schema.Field {
 	return []schema.Field{
 		{Name: "j", Type: schema.JSON},

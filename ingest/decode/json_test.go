@@ -482,6 +482,6 @@ func TestJSONDefaults(t *testing.T) {
 	}
 	fields[0].Default = "many"
 	if _, err := NewJSON(&schema.Schema{Fields: fields}, Options{FillDefault: (&schema.Table{}).FillsDefault}); err == nil {
-		t.Error("a default that is no value of the type is taken")
+		t.Error("a default of the wrong type was accepted")
 	}
 }

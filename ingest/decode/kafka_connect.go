@@ -22,7 +22,7 @@ const (
 	connectZonedTimestamp  = "io.debezium.time.ZonedTimestamp"
 )
 
-// timeKind is what an integer of a logical type counts.
+// timeKind classifies the temporal logical types that are encoded as integers.
 type timeKind uint8
 
 const (

@@ -43,7 +43,7 @@ type node struct {
 	// folded maps lower-case keys to aliases of the children that match in any case.
 	folded map[string]*node
 
-	path   string // of the children in reports: empty, or ending in a dot
+	path   string // prefix for reporting unmatched child keys: empty, or ending in a dot
 	stored bool   // a column stores this value or one that contains it
 }
 

@@ -54,7 +54,7 @@ type target struct {
 	absent       int                                             // rows of the batch without a value, including rejected ones
 	parseSQL     func([]byte, schema.Type) (column.Value, error) // opSQL: as Options.ParseSQL
 
-	source ingest.ValueKind // of the values in the current file
+	source ingest.ValueKind // original type of the column's values in the current file
 	owner  *target          // the column: the target itself, or the list whose elements it takes
 
 	lo, hi    int64 // opInt; opScaled: the bounds that the precision sets

@@ -23,7 +23,7 @@ type csvReader struct {
 	rows   *rowFiller
 	opt    Options
 	fields [][]int // table fields that read each file column
-	length int     // of the current record in bytes
+	length int     // size of the current record in bytes
 	// sawQuotes is set once a tab-separated file has had a quoted cell.
 	sawQuotes bool
 }
@@ -190,10 +190,10 @@ func (r *csvReader) record() (bool, error) {
 		}
 		switch {
 		case status == csvtext.TextAfterQuote && r.BackslashQuote && r.Escape == 0 && r.opt.Escape == 0 && !r.BackslashPair:
-			r.Escape = '\\' // No earlier row would have been read differently.
+			r.Escape = '\\' // Switching the escape character now changes no earlier row.
 			continue
 		case (status == csvtext.TextAfterQuote || status == csvtext.Incomplete && r.at < len(r.buf)) && r.Delimiter == '\t' && !r.NoQuotes && !r.sawQuotes:
-			r.NoQuotes = true // No earlier row would have been read differently.
+			r.NoQuotes = true // Disabling quotes now changes no earlier row.
 			continue
 		case status == csvtext.TooManyFields:
 			return false, &Error{Path: r.in.Path, Row: r.rows.row, Err: fmt.Errorf("%w: more than %d fields in a row", fileerr.ErrUnsupported, maxCells)}

@@ -74,7 +74,7 @@ func TestDialects(t *testing.T) {
 	f("a.csv", long+`2,"say \"b\", c"`+"\n", strings.Repeat("1|the text of a row\n", many)+`2|say "b", c`)
 	_, err := texts(writeTemp(t, "a.csv", []byte("id,txt\n1,\"a \\\\ b\"\n"+long[7:]+`2,"say \"b\", c"`+"\n")), Options{})
 	if !errors.Is(err, fileerr.ErrCorrupt) || !strings.Contains(err.Error(), "--csv-escape") {
-		t.Fatalf("rows that would have been read otherwise: %v", err)
+		t.Fatalf("escape detected after ambiguous rows: %v", err)
 	}
 }
 

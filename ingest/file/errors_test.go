@@ -123,7 +123,7 @@ func TestFind(t *testing.T) {
 	f("error", "*.avro")
 	f("error", "readme.txt")
 	if base, _, err := splitURI("s3://b?endpoint=http:%2F%2Flocalhost/a.csv"); err == nil {
-		t.Errorf("%s is opened with its options", base)
+		t.Errorf("URI with query options was accepted: %s", base)
 	}
 }
 
@@ -137,7 +137,7 @@ func fuzzRead(f *testing.F, name string, seeds ...[]byte) {
 		_, err := readAll(path, testSchema, Options{})
 		var e *Error
 		if err != nil && (!errors.As(err, &e) || e.Path != path) {
-			t.Fatalf("no file in %v", err)
+			t.Fatalf("error does not name the file: %v", err)
 		}
 		if first, second := recordsOf(name, data, Options{}), recordsOf(name, data, Options{}); !slices.Equal(first, second) {
 			t.Fatalf("the same bytes give the records %q and %q", first, second)

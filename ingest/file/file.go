@@ -121,7 +121,7 @@ type Options struct {
 	// FS, if set, is used to read local files, e.g. to decrypt them.
 	FS vfs.FS
 
-	content blob                 // of the one file that Records reads
+	content blob                 // set by Records to the content of its file
 	pool    *resource.DecodePool // nil means the pool of the process
 }
 

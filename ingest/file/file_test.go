@@ -542,6 +542,6 @@ func TestSQLOnlyTypes(t *testing.T) {
 		}
 	}
 	if _, err := read("y.csv", "took\n1 day\n"); err == nil || !strings.Contains(err.Error(), "INTERVAL") {
-		t.Errorf("an interval of a file: %v", err)
+		t.Errorf("reading an INTERVAL column: %v", err)
 	}
 }

@@ -184,7 +184,7 @@ func TestPinotChunksAreCharged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The sample is too small to need a lease otherwise.
+	// Use up the memory that needs no lease, because the small test file would otherwise fit in it.
 	if err := r.memory.Reserve(filemem.Input, filemem.UnleasedBytes-r.memory.Bytes()); err != nil {
 		t.Fatal(err)
 	}

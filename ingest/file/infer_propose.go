@@ -23,7 +23,7 @@ type columnStats struct {
 	firsts      uint64 // hash of the row numbers of first occurrences; equal for correlated columns
 	descents    int    // rows whose value is below the one before
 	last        int64
-	lo, hi      int64 // of integer kinds
+	lo, hi      int64 // value range of an integer column
 }
 
 // measure reads a sample of the rows.

@@ -20,7 +20,7 @@ import (
 type jsonReader struct {
 	*stream
 	path    string
-	info    *ingest.FileInfo // of the objects that findObjects finds
+	info    *ingest.FileInfo // attached to each record that findObjects produces
 	refill  func() error     // sets todo to the next records, or returns io.EOF
 	decoder ingest.Decoder
 	records []ingest.Record
@@ -84,7 +84,7 @@ func (r *jsonReader) Next(ctx context.Context) (*column.Batch, error) {
 	}
 }
 
-// next reads some objects, which may give no row.
+// next decodes the next batch of objects. It may produce no rows.
 func (r *jsonReader) next(ctx context.Context) (*column.Batch, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (r *jsonReader) next(ctx context.Context) (*column.Batch, error) {
 	return &r.out.Rows, nil
 }
 
-// findObjects finds the next objects that are in the window.
+// findObjects splits the buffered input into the next batch of records, one per JSON object.
 func (r *jsonReader) findObjects() error {
 	for r.records = r.records[:0]; len(r.records) < batchRows; {
 		b, err := r.object(len(r.records) > 0)

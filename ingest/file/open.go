@@ -26,7 +26,7 @@ func open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader,
 			r, err = openRecords(ctx, in, s, opt)
 		}
 	case format == Pinot:
-		in.Partitions = nil // Directories do not apply to segments.
+		in.Partitions = nil // partition directories do not apply to Pinot segments
 		r, err = openPinot(ctx, in, s, opt)
 	default:
 		err = &Error{Path: in.Path, Err: fmt.Errorf("%w: format %q", fileerr.ErrUnsupported, in.Format)}

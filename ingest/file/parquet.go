@@ -127,7 +127,7 @@ func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
 			continue
 		}
 		if f.Path != "" {
-			f.Path, _ = keyPath(keys) // The keys come from a path.
+			f.Path, _ = keyPath(keys) // cannot fail: the keys were parsed from a path
 		}
 		has[i] = len(keys) == 0 || locate(&f, columns, nodes).node != nil
 	}

@@ -29,7 +29,7 @@ type converter struct {
 	field    *schema.Field
 	elem     schema.Type
 	opt      decode.Options
-	filler   *decode.Filler // of a field with single values
+	filler   *decode.Filler // converts scalars, also for a list field
 	required string
 	fast     func(*column.Vector) (*column.Vector, bool)
 }
@@ -161,7 +161,7 @@ func (c *converter) widen(v *column.Vector) (*column.Vector, bool) {
 	return out, true
 }
 
-// scaled takes decimals as scaled integers.
+// scaled is the fast path for decimals that the column stores as scaled int64 values.
 func (c *converter) scaled(v *column.Vector) (*column.Vector, bool) {
 	switch v.Kind() {
 	case schema.KindInt32:

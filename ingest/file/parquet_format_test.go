@@ -160,7 +160,7 @@ func TestUnusualParquetLayouts(t *testing.T) {
 	f(buildParquet(1, []thriftValue{groupElement("root", 1), int32Element("a", 3, optional)}, testChunk{1, compress.Codecs.Snappy, page}), "NULL")
 }
 
-// No size that a file declares is allocated.
+// A huge size declared in a file must not cause a huge allocation.
 func TestDeclaredSizesAreBounded(t *testing.T) {
 	const huge = 2_000_000_000
 	deep := append(slices.Repeat([]thriftValue{groupElement("g", 1)}, 10*parquetfmt.MaxSchemaDepth), int32Element("id"))
@@ -195,7 +195,7 @@ func TestDeclaredSizesAreBounded(t *testing.T) {
 	}
 }
 
-// A column that is too large costs rows only in a table that uses it.
+// An oversized column causes errors only for a table that reads it.
 func TestOversizedParquetColumn(t *testing.T) {
 	data := buildParquet(1, []thriftValue{groupElement("root", 2), int32Element("blob"), int32Element("id")},
 		testChunk{1, compress.Codecs.Zstd, plainPage(1, 250<<20, []byte{0})}, int32Chunk("", "", 7))
@@ -239,7 +239,7 @@ func TestReadRowsIsBounded(t *testing.T) {
 	}
 	n := p.file.Groups[0]
 	if _, err := p.readRows(t.Context(), filemem.NewReservation(t.Context(), nil), 0, 0, n, int(n)*(valueBytes+1)); !errors.Is(err, errBatchTooLarge) {
-		t.Errorf("texts were not counted: %v", err)
+		t.Errorf("strings do not count toward the batch limit: %v", err)
 	}
 }
 

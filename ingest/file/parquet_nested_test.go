@@ -148,7 +148,7 @@ func TestNestedParquetRowCount(t *testing.T) {
 			t.Fatal(err)
 		}
 		if p.file.Groups[0] = 1 << 40; !errors.Is(read(), fileerr.ErrCorrupt) {
-			t.Fatal("rows that are not there were read")
+			t.Fatal("an overstated row count was not reported as corruption")
 		}
 	}
 }
@@ -165,7 +165,7 @@ func TestLoadOfFlippedNestedParquet(t *testing.T) {
 					var named *Error
 					err := p.ReadColumn(t.Context(), group, field, 0, min(rows, 2), func(*column.Encoded) error { return nil })
 					if err != nil && !errors.As(err, &named) {
-						t.Fatalf("byte %d: no file in %v", i, err)
+						t.Fatalf("byte %d: error does not name the file: %v", i, err)
 					}
 				}
 			}

@@ -22,7 +22,7 @@ type parquetRows struct {
 	at, n  int // rows of cols already returned, and their total
 	rows   int64
 	batch  column.Batch
-	memory *filemem.Reservation // of cols
+	memory *filemem.Reservation // accounts for cols
 }
 
 func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Options) (*parquetRows, error) {

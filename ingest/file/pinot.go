@@ -134,7 +134,7 @@ func (f *inferrer) samplePinot(ctx context.Context, in Input) error {
 	return seg.Close()
 }
 
-// pinotReader reads the rows of a segment of Pinot.
+// pinotReader reads the rows of a Pinot segment.
 type pinotReader struct {
 	seg     *pinotseg.Segment
 	rows    *rowFiller
@@ -143,7 +143,7 @@ type pinotReader struct {
 	memory  *filemem.Reservation
 }
 
-// pinotColumn is a column that a field takes.
+// pinotColumn is a Pinot column that a table field reads.
 type pinotColumn struct {
 	pinotseg.Column
 	cursor *pinotseg.Cursor

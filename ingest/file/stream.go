@@ -28,8 +28,8 @@ type stream struct {
 
 	buf []byte
 	at  int   // read position in buf
-	eof bool  // buf holds the rest
-	err error // of reading
+	eof bool  // buf holds the rest of the file
+	err error // read error
 }
 
 const (

@@ -53,8 +53,8 @@ type fetchDecompressor struct {
 
 	mu      sync.Mutex
 	current *responseMemory
-	// The client requests a response after the previous one has been polled. The previous one
-	// stays in use until the reader's caller has finished with the last batch.
+	// The client fetches the next response while the caller may still use a batch of the previous
+	// one. While batchInUse is true, polled retains the memory leases of earlier responses.
 	batchInUse bool
 	polled     []*resource.Lease
 }

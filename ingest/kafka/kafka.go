@@ -31,7 +31,7 @@ type Source struct {
 	only       partitionSet
 	client     *kgo.Client // for metadata only; every reader has its own
 	admin      *kadm.Client
-	dials      *dialTracker // of client
+	dials      *dialTracker // connection errors of client
 	events     ingest.Events
 	broker     string    // first seed broker, for error messages
 	iam        *iamLogin // nil unless MSK IAM authentication is used

@@ -217,7 +217,7 @@ func TestLastResponseIsMonotonic(t *testing.T) {
 	b.read(r, 5)
 	at := r.(ingest.LivenessReporter).LastResponse()
 	if at.IsZero() || at == at.Round(0) {
-		t.Errorf("heard at %v, which has no monotonic reading", at)
+		t.Errorf("LastResponse %v has no monotonic clock reading", at)
 	}
 }
 
@@ -259,7 +259,7 @@ func TestResolve(t *testing.T) {
 	}
 	for _, bad := range []string{"", "x", "-1", "1.5"} {
 		if _, err := b.src.ParseOffset(bad); err == nil {
-			t.Errorf("offset %q was taken", bad)
+			t.Errorf("invalid offset %q was accepted", bad)
 		}
 	}
 }

@@ -20,10 +20,10 @@ func TestDelayedResponseIsBackdated(t *testing.T) {
 	before := time.Now()
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
 	if !r.LastResponse().Before(before) {
-		t.Errorf("an answer that took an hour is of %v", r.LastResponse())
+		t.Errorf("a response delayed by an hour was not backdated: %v", r.LastResponse())
 	}
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, fetchMaxWait, nil)
 	if r.LastResponse().Before(before) {
-		t.Errorf("an answer in time is of %v", r.LastResponse())
+		t.Errorf("a prompt response was backdated to %v", r.LastResponse())
 	}
 }

@@ -63,7 +63,7 @@ func TestInvalidOptions(t *testing.T) {
 	f("ssl.keystore", "security.protocol", "SSL", "ssl.keystore.type", "PEM", "ssl.keystore.key", "x")
 
 	if _, _, err := readOptions(context.Background(), &schema.StreamConfig{}); err == nil {
-		t.Error("a stream without a topic was taken")
+		t.Error("a stream without a topic was accepted")
 	}
 }
 

@@ -128,7 +128,7 @@ func TestCost(t *testing.T) {
 			b.must(err)
 			r := b.follow(b.table(map[string]string{"fanOut": fanOut}), trimHorizon)
 			b.quiet(5*time.Second, r)
-			b.delay(strings.Repeat(" ", 1<<16-1), r) // and a key of one byte
+			b.delay(strings.Repeat(" ", 1<<16-1), r) // 64 KiB including the one-byte partition key
 			u := b.hub.Usage()[1]
 			expect(t, "usage", []any{u.Stream, u.Billing, u.PushedBytes + u.PolledBytes, u.ShardHours > 0}, []any{"priced", mode, 1 << 16, fanOut})
 			if want := perGB/(1<<14) + perHour*u.ShardHours; math.Abs(u.Dollars-want) > 1e-12 {

@@ -34,7 +34,7 @@ func TestDeaggregation(t *testing.T) {
 			var tails []string
 			for i := range batch.Records {
 				if i > 0 && batch.Offset(i) <= batch.Offset(i-1) {
-					t.Errorf("offset %d is not behind the one before", i)
+					t.Errorf("offset %d is not greater than its predecessor", i)
 				}
 				text := src.FormatOffset(batch.Offset(i))
 				tails = append(tails, strings.TrimLeft(text, "0123456789"))

@@ -21,11 +21,11 @@ import (
 // registered on first use and deregistered when no table needs it (Hub.Deregister).
 type consumer struct {
 	stream *stream
-	name   string // or ARN
+	name   string // consumer name or ARN
 
 	lock     fifoMutex // guards the next four fields and serializes lookups
 	arn      string
-	identity string // of the stream that arn belongs to
+	identity string // identity of the stream that arn belongs to
 	err      error  // result of the last lookup
 	searched time.Time
 

@@ -183,7 +183,7 @@ func (t *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.S
 		}
 		event, ok := e.(*types.SubscribeToShardEventStreamMemberSubscribeToShardEvent)
 		if !ok {
-			return nil, fmt.Errorf("unexpected event type %T", e) // it might hold records
+			return nil, fmt.Errorf("unexpected event type %T", e) // skipping the event could lose records
 		}
 		v, now := &event.Value, time.Now()
 		meter.pushed(sizeOf(v.Records), now.Sub(counted))

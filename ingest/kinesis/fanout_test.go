@@ -185,7 +185,7 @@ func TestBacklogIsPushedWithinBounds(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		if got := b.usage().PushedBytes; got > 13*size {
-			t.Errorf("%d bytes were pushed and not taken", got)
+			t.Errorf("%d bytes were pushed ahead of the reader", got)
 		}
 		time.Sleep(time.Minute)
 		values, _ := b.read(r, n)
@@ -213,7 +213,7 @@ func TestSubscriptionErrors(t *testing.T) {
 				b.quiet(15*time.Second, r)
 				expect(t, "delay", b.delay("pushed", r), "0s")
 				if b.fake.FailAlways(operation, code); operation != "SubscribeToShard" {
-					return // it is not called again
+					return // only SubscribeToShard is called again after it has succeeded
 				}
 			}
 		})

@@ -321,7 +321,7 @@ func TestExpiredIteratorIsReplaced(t *testing.T) {
 	b.fake.ExpireIterators()
 	values, _ := b.read(r, 4)
 	expect(t, "values", values, numbers(2, 4))
-	b.fake.ExpireIterators() // at the end
+	b.fake.ExpireIterators() // while the reader is at the end of the shard
 	b.put(6, 1)
 	values, _ = b.read(r, 1)
 	expect(t, "values", values, numbers(6, 1))
@@ -376,7 +376,7 @@ func TestReshardingParentsBeforeChildren(t *testing.T) {
 		values, last := b.read(r, len(want))
 		expect(t, "values", values, want)
 		if partition == 3 {
-			return // open
+			return // this shard is still open, so it has no end
 		}
 		if _, err := r.Fetch(b.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
 			t.Errorf("end of %d: %v", partition, err)
@@ -384,7 +384,7 @@ func TestReshardingParentsBeforeChildren(t *testing.T) {
 		if last == nil {
 			return
 		}
-		// The end is found again by a new reader.
+		// A new reader also detects the end of the shard.
 		if _, err := b.open(partition, last.Next).Fetch(b.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
 			t.Errorf("end of %d by a new reader: %v", partition, err)
 		}

@@ -148,6 +148,6 @@ func TestClosedShardTrimmedWhole(t *testing.T) {
 	b.trim(4)
 	out := b.lost(b.open(0, stood))
 	if _, err := b.open(0, out.Earliest).Fetch(b.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
-		t.Errorf("behind the gap: %v", err)
+		t.Errorf("fetch after the gap: %v", err)
 	}
 }

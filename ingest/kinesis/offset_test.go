@@ -47,7 +47,7 @@ func TestOffsetsRoundTripAndOrder(t *testing.T) {
 		"49590338271490256608559692538361571095921575989136588898:4294967294", "1:", "1:-1", "1:2+",
 	} {
 		if _, err := s.ParseOffset(bad); err == nil {
-			t.Errorf("offset %q was taken", bad)
+			t.Errorf("invalid offset %q was accepted", bad)
 		}
 	}
 }

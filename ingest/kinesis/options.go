@@ -32,7 +32,7 @@ type options struct {
 // access identifies a stream and its credentials. Sources with equal access share state.
 type access struct {
 	awsconf.Access
-	name     string // or ARN
+	name     string // stream name or ARN
 	endpoint string
 }
 

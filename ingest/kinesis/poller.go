@@ -41,7 +41,7 @@ type poller struct {
 	src       *Source
 	partition uint32
 	shard     *shard
-	identity  string // of the stream that the position belongs to
+	identity  string // identity of the stream that the position belongs to
 	at        position
 	tail      *subscriber // nil unless subscribed to the tailer
 	iterator  *string

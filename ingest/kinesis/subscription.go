@@ -19,7 +19,7 @@ import (
 // caught up.
 type subscription struct {
 	fanOut   *fanOut
-	identity string // of the stream
+	identity string // see summary.identity
 	begun    time.Time
 	cancel   context.CancelFunc
 	linger   *time.Timer
@@ -30,7 +30,7 @@ type subscription struct {
 	events []event
 	first  int   // number of events[0]
 	taken  int   // number of the first event that no reader has read
-	bytes  int64 // of events
+	bytes  int64 // total size of events
 	base   position
 	oldest *big.Int // sequence number of the first record received
 	head   position // after the last record received

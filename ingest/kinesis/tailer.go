@@ -79,7 +79,7 @@ func (s *shard) read(ctx context.Context, iterator *string, limit int32) (*kines
 // later.
 type tailer struct {
 	shard    *shard
-	identity string // of the stream
+	identity string // see summary.identity
 	iterator *string
 	limit    int32
 	cancel   context.CancelFunc

@@ -180,7 +180,7 @@ func TestExpiredShardIsAGap(t *testing.T) {
 			expect(t, "earliest", b.src.FormatOffset(out.Earliest), "SHARD_END")
 			behind := b.from(b.src, 0, ingest.Position{Stream: stream, Offset: out.Earliest})
 			if _, err := behind.Fetch(b.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
-				t.Errorf("behind the gap: %v", err)
+				t.Errorf("fetch after the gap: %v", err)
 			}
 		}
 		expect(t, "partitions", shards(b.partitions()), "[1 [] 2 []]")
@@ -309,14 +309,14 @@ func TestLastResponseIsRequestTime(t *testing.T) {
 		age := func() time.Duration { return time.Since(r.(ingest.LivenessReporter).LastResponse()) }
 		b.quiet(5*time.Second, r)
 		if age() > 2*time.Second {
-			b.t.Errorf("an idle shard was last heard of %v ago", age())
+			b.t.Errorf("LastResponse of an idle shard is %v old", age())
 		}
 		const delay = 10 * time.Second
 		b.fake.SetDelay(delay)
 		b.quiet(delay, r)
 		for range 20 {
 			if b.quiet(time.Second, r); age() < delay {
-				b.t.Fatalf("responses take %v, but the shard was last heard of %v ago", delay, age())
+				b.t.Fatalf("responses take %v, but LastResponse is only %v old", delay, age())
 			}
 		}
 		b.fake.SetDelay(0)

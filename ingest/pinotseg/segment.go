@@ -219,7 +219,7 @@ func read(r *io.SectionReader, start, size int64) ([]byte, error) {
 	return b, eofAsCorrupt(err)
 }
 
-// readReserved is read for blocks that can be large.
+// readReserved is like read, but reserves the memory first.
 func readReserved(r *io.SectionReader, start, size int64, reserve func(int) error) ([]byte, error) {
 	if size > 0 && size <= min(r.Size(), maxBufferBytes) { // read rejects other sizes
 		if err := reserve(int(size)); err != nil {

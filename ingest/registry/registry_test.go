@@ -62,7 +62,7 @@ func TestOutageRejectsNothing(t *testing.T) {
 	for _, status := range []int32{200, 401, 404, 500, 503} {
 		fault.Store(status)
 		if err := c.Resolve(ctx, record(2, time.Unix(0, 0))); err == nil {
-			t.Errorf("no error while the registry answers %d", status)
+			t.Errorf("no error while the registry returns status %d", status)
 		}
 	}
 	fault.Store(0)
@@ -76,7 +76,7 @@ func TestOutageRejectsNothing(t *testing.T) {
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	if err := c.Resolve(ended, record(1, time.Now())); err == nil || errors.Is(err, context.Canceled) {
-		t.Errorf("%v would be taken for a fetch without records", err)
+		t.Errorf("error %v would be mistaken for an empty fetch", err)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestUnknownSchema(t *testing.T) {
 	now = now.Add(grace)
 	f(c, 6, future, false)
 	f(client(t, bad, good), 1, now, false)
-	f(client(t, bad, good), 5, time.Unix(0, 0), true) // the other one might have it
+	f(client(t, bad, good), 5, time.Unix(0, 0), true) // the failing registry might have the schema
 }
 
 func TestSettings(t *testing.T) {
@@ -137,7 +137,7 @@ func TestManyUnknownSchemas(t *testing.T) {
 		}
 		for attempt := 0; c.Resolve(context.Background(), records) != nil; attempt++ {
 			if attempt == 200 {
-				t.Fatalf("records of %v from now wait for ever", written)
+				t.Fatalf("records timestamped %v from now are never resolved", written)
 			}
 			now = now.Add(time.Second / 2)
 			asked.Store(0)

@@ -47,7 +47,7 @@ import (
 type msk struct {
 	*kfake.Cluster
 	t    *testing.T
-	dir  string // of the secrets
+	dir  string // directory of the secret files
 	cert tls.Certificate
 	sts  *kinesisfake.Server
 

@@ -74,7 +74,7 @@ func (f *fakeObject) get(s *Session, p *Piece) error {
 	return nil
 }
 
-// scan reads all pieces, one after the other, and returns the requests that it took.
+// scan reads all pieces in order and returns the number of source requests that this caused.
 func (f *fakeObject) scan(t *testing.T, c *Cache) int64 {
 	t.Helper()
 	s := c.Session(context.Background())
@@ -83,7 +83,7 @@ func (f *fakeObject) scan(t *testing.T, c *Cache) int64 {
 			t.Fatal(err)
 		}
 		if st := c.Stats(); st.MemoryBytes > st.MemoryLimit || st.DiskBytes > st.DiskLimit || st.HeldBytes != 0 {
-			t.Fatalf("beyond the bounds: %+v", st)
+			t.Fatalf("cache exceeds its limits: %+v", st)
 		}
 	}
 	return s.Requests.Load()
@@ -137,7 +137,7 @@ func TestSessionsShareARequest(t *testing.T) {
 	left := errors.New("left")
 	cancel(left)
 	if err := first.Wait(); err != left {
-		t.Fatalf("a session that has ended waits: %v", err)
+		t.Fatalf("Wait of a canceled session returned %v", err)
 	}
 	first.Release()
 	<-asked
@@ -188,7 +188,7 @@ func TestFailures(t *testing.T) {
 	o.do(func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 	err := o.get(open(t, Config{Timeout: time.Millisecond}).Session(context.Background()), o.pieces[4])
 	if err == nil || errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a source that never answers: %v", err)
+		t.Errorf("unresponsive source: %v", err)
 	}
 }
 
@@ -203,20 +203,20 @@ func TestAdmission(t *testing.T) {
 			hot.scan(t, c)
 			once.scan(t, c)
 			if n := hot.scan(t, c); n != 0 {
-				t.Errorf("a single scan put out %d pieces", n)
+				t.Errorf("a single scan evicted %d hot pieces", n)
 			}
 			large.scan(t, c)
 			large.scan(t, c) // the second scan evicts colder pieces
 			for range 3 {
 				if n := large.scan(t, c); n > 70 {
-					t.Errorf("a scan that comes again finds %d of its pieces, 30 have room", 100-n)
+					t.Errorf("a repeated scan hit %d pieces, although 30 fit", 100-n)
 				}
 			}
 			hot.scan(t, c)
 			hot.scan(t, c)
 			hot.scan(t, c)
 			if n := hot.scan(t, c); n != 0 {
-				t.Errorf("%d pieces that are used again and again are not admitted", n)
+				t.Errorf("%d frequently used pieces were not admitted", n)
 			}
 		})
 	}
@@ -283,7 +283,7 @@ func TestTail(t *testing.T) {
 	}
 	c.Evict(a.Object)
 	if c.StoreTail(b.Object, b.data[:20*kB]); c.Tail(a.Object) != nil || c.Tail(b.Object) == nil {
-		t.Error("the tail of an object that is forgotten takes room")
+		t.Error("the tail of an evicted object still uses disk space")
 	}
 }
 

@@ -23,7 +23,7 @@ type disk struct {
 type objectDir struct {
 	path  string
 	files map[span]*file
-	tail  *file // also in files; may be nil
+	tail  *file // the cached footer (tail.go), or nil; also listed in files
 	bytes int64
 }
 
@@ -232,7 +232,7 @@ func (c *Cache) load(f *file, p *Piece, raw []byte) bool {
 	}
 	c.mu.Lock()
 	defer c.unlock()
-	if !f.dropped { // else it was evicted meanwhile
+	if !f.dropped { // a dropped file was evicted during the read
 		c.disk.errors++
 		c.dropFile(f)
 	}

@@ -42,7 +42,7 @@ type Config struct {
 	ColumnMemory func(bytes int64) error
 }
 
-// yielder is Config.Yield.
+// yielder is the throttling callback of a build (Config.Yield).
 type yielder func()
 
 func (y yielder) yield() {
@@ -71,10 +71,10 @@ func Segment(ctx context.Context, fsys vfs.FS, path string, src segment.Segment,
 	return write(ctx, fsys, path, segmentSource{src, cfg.Yield}, cfg)
 }
 
-// source gives the rows of a build, column by column.
+// source supplies the input of a build, one column at a time.
 type source interface {
 	rows() int
-	// load returns a column as field f of the schema, nil if it has none.
+	// load reads the column of schema field f. It returns nil if the source lacks the column.
 	load(f *schema.Field) (*data, error)
 	// seqs returns the stored _seq of each row, nil if the source stores none.
 	seqs() ([]int64, error)

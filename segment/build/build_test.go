@@ -161,7 +161,7 @@ func TestSameRowsSameBytes(t *testing.T) {
 			parts = append(parts, b)
 		}
 		if got, err := FromBatches(ctx, fs, "b", parts, cfg); err != nil || got.CRC != want.CRC {
-			t.Errorf("sorted %q: batches of other sizes give other bytes: %v", sorted, err)
+			t.Errorf("sorted %q: output depends on the batch size: %v", sorted, err)
 		}
 		for _, withDict := range []bool{false, true} {
 			src := &fakeSegment{meta: *meta, cols: map[uint32]*fakeColumn{}}
@@ -174,7 +174,7 @@ func TestSameRowsSameBytes(t *testing.T) {
 			}
 			got, err := Segment(ctx, fs, "c", src, Config{Table: cfg.Table})
 			if err != nil || got.CRC != want.CRC || got.Metadata.RowSum != want.Metadata.RowSum {
-				t.Errorf("sorted %q, dictionary %v: consuming segment gives other bytes: %v", sorted, withDict, err)
+				t.Errorf("sorted %q, dictionary %v: output differs for a consuming source: %v", sorted, withDict, err)
 			}
 		}
 	}
@@ -387,7 +387,7 @@ func TestBuilderRejectsInvalidBatches(t *testing.T) {
 	f(&column.Batch{N: 6, Cols: cols})
 	f(&column.Batch{N: 5, Cols: []*column.Vector{cols[1], cols[1], cols[2], cols[3]}})
 	if b.Rows() != 0 {
-		t.Errorf("%d rows after refused batches", b.Rows())
+		t.Errorf("%d rows after rejected batches", b.Rows())
 	}
 }
 

@@ -11,8 +11,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// data is one column of a build in one of three forms: all NULL, dictionary
-// (ids into dict; ids of NULL rows are 0), or values.
+// data holds one column during a build. It has one of three forms:
+//
+//   - All NULL: neither dict nor values is set.
+//   - Dictionary form: ids index dict, and NULL rows have id 0.
+//   - Values form: values has one plain value per row.
 type data struct {
 	typ     schema.Type
 	n       int
@@ -22,14 +25,14 @@ type data struct {
 	dict *column.Vector // distinct values, no NULL
 	ids  []uint32
 
-	runs *encoding.RunLengths[uint32] // cached by idRuns once cut is set; nil if there are too many runs
+	runs *encoding.RunLengths[uint32] // RLE of ids, valid if runsComputed; nil if there are too many runs
 	cut  bool
 
 	values *column.Vector // n rows; its own Nulls are not used
 	// manyValues is true if the cardinality is already known to exceed the dictionary limit.
 	manyValues bool
 
-	chunks   []byte // see chunked
+	chunks   []byte // cached compressed encoding of chunksOf
 	chunksOf *column.Vector
 }
 
@@ -208,7 +211,7 @@ func (d *data) reorder(perm []uint32) {
 	d.values = gatherRows(d.values, perm)
 }
 
-// materialise turns the dictionary form into the values form.
+// materialise replaces the dictionary and ids of d with one plain value per row.
 func (d *data) materialise() {
 	if d.dict == nil || d.allNull {
 		return

@@ -116,8 +116,8 @@ func (a *accumulator) addRun(e *column.Encoded) error {
 	return a.enforceLimits()
 }
 
-// addIDs translates ids of the run's dictionary into those of the column, each
-// value once.
+// addIDs appends a dictionary-encoded run, translating its ids to the accumulator's dictionary.
+// Each distinct value is looked up only once.
 func (a *accumulator) addIDs(e *column.Encoded) {
 	if a.last != e.Values {
 		a.last, a.remap = e.Values, a.remap[:0]

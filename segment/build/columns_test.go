@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// vectors are columns in memory, read in runs.
+// vectors implements Columns over in-memory vectors.
 type vectors []*column.Vector
 
 func (v vectors) Rows() int { return v[0].N }
@@ -58,7 +58,7 @@ func TestColumnsEqualBatches(t *testing.T) {
 	cfg.Ahead = true
 	ahead, err := FromColumns(ctx, fsys, "ahead", cols, cfg)
 	if err != nil || ahead.CRC != got.CRC {
-		t.Errorf("columns loaded ahead: checksum %08x, not %08x, %v", ahead.CRC, got.CRC, err)
+		t.Errorf("with prefetching: checksum %08x, want %08x, error %v", ahead.CRC, got.CRC, err)
 	}
 	want, err := FromBatches(ctx, fsys, "batches", []*column.Batch{{N: rows, Cols: cols}}, cfg)
 	if err != nil {

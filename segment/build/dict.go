@@ -122,8 +122,8 @@ func floatIdentity(f float64) uint64 {
 	return math.Float64bits(f)
 }
 
-// buildDictionary turns the values form into the dictionary form (in order of
-// first occurrence) if there are at most limit distinct values.
+// buildDictionary dictionary-encodes the plain values of d if there are at most limit distinct
+// ones. Ids are assigned in order of first occurrence.
 func (d *data) buildDictionary(p *plan, limit int) bool {
 	e := newDictEncoder(d.typ)
 	ids := make([]uint32, 0, d.n)

@@ -16,11 +16,11 @@ import (
 type dictEncoder struct {
 	values vector
 	slots  []slot
-	exact  bool // equal keys are equal values
+	exact  bool // keys are the values themselves rather than hashes
 	warm   byte // keeps the loads in prefetch from being optimized away
 }
 
-// slot is empty while next is 0; next is one more than the id.
+// slot is a hash table entry. next is the dictionary id plus one, or 0 if the slot is empty.
 type slot struct {
 	key  uint64
 	next uint32
@@ -38,8 +38,8 @@ func newDictEncoder(t schema.Type) *dictEncoder {
 // keyStep is the batch size for hashing.
 const keyStep = 512
 
-// encode appends the ids of part's rows to ids; part's row 0 is row base of
-// nulls, whose rows get id 0.
+// encode appends the dictionary id of each row of part to ids. Row i is NULL, and gets id 0, if
+// nulls contains base+i.
 func (e *dictEncoder) encode(part vector, nulls column.Bitmap, base int, ids []uint32) []uint32 {
 	var keys [keyStep]uint64
 	ids = slices.Grow(ids, part.N)
@@ -166,7 +166,7 @@ func spreadHash(k uint64) uint64 {
 	return k ^ k>>32
 }
 
-// insert gives row i of part, which has the key, the next id.
+// insert adds the value in row i of part to the dictionary under key and assigns it the next id.
 func (e *dictEncoder) insert(s *slot, part vector, i int, key uint64) uint32 {
 	appendRow(e.values, part, i)
 	n := e.values.N

@@ -34,7 +34,7 @@ func (e *encodedColumn) buffer(role format.Role, b []byte) {
 }
 
 const (
-	// maxConst is the longest value that is kept in the directory.
+	// maxConst is the size limit for the value of a constant column, which is stored in the footer.
 	maxConst = 1024
 	// maxBound is the length beyond which text bounds are truncated.
 	maxBound = 256
@@ -71,7 +71,7 @@ func encode(d *data, p *plan) (*encodedColumn, error) {
 	return e, e.indexes(d, p)
 }
 
-// indexes writes the indexes that a column may have whatever its encoding is.
+// indexes writes the indexes that do not depend on the column's encoding.
 func (e *encodedColumn) indexes(d *data, p *plan) error {
 	e.bloom(d, p)
 	e.ranges(d, p)
@@ -84,10 +84,10 @@ func (e *encodedColumn) indexes(d *data, p *plan) error {
 	return e.geo(d, p)
 }
 
-// useDictionary decides between the dictionary form and the values form and
-// leaves d in that form, its dictionary sorted.
+// useDictionary decides whether to dictionary-encode d. It converts d to a sorted dictionary if so,
+// and to plain values otherwise.
 func useDictionary(d *data, p *plan) (bool, error) {
-	if p.noDict || noDictKind(d.typ.Kind()) { // The plan of array elements does not account for their kind.
+	if p.noDict || noDictKind(d.typ.Kind()) { // for array elements, p.noDict ignores the kind
 		d.materialise()
 		return false, nil
 	}
@@ -181,7 +181,7 @@ func isDocument(t schema.Type) bool {
 	return t.ID == schema.TypeJSON || t.ID == schema.TypeJSONB || t.ID == schema.TypeBytea
 }
 
-// rawSize returns the size of the values form.
+// rawSize returns the encoded size of the column without a dictionary.
 func rawSize(d *data, p *plan) (int, error) {
 	v := d.values
 	switch d.typ.Kind() {
@@ -214,7 +214,7 @@ func intSize[T int32 | int64](v []T) int {
 	return size
 }
 
-// dictionary encodes the dictionary form.
+// dictionary encodes a column as a dictionary and per-row ids.
 func (e *encodedColumn) dictionary(d *data, p *plan) error {
 	m := e.entry.Meta
 	card := d.dict.N
@@ -264,7 +264,7 @@ func (e *encodedColumn) values(d *data, p *plan) error {
 	return nil
 }
 
-// raw encodes the values form.
+// raw encodes a column without a dictionary.
 func (e *encodedColumn) raw(d *data, p *plan) error {
 	m, v := e.entry.Meta, d.values
 	e.valueRange(d)
@@ -351,7 +351,8 @@ func fillNulls[T encoding.Number](v []T, nulls column.Bitmap) []T {
 	return out
 }
 
-// decimals stores decimals of one scale that fit as scaled integers.
+// decimals encodes a decimal column, as scaled integers if all values share a scale and fit in an
+// int64.
 func (e *encodedColumn) decimals(d *data) {
 	m := e.entry.Meta
 	if ints, scale, ok := scaledInts(d); ok {
@@ -401,7 +402,7 @@ func (e *encodedColumn) setRange(lo, hi column.Value) {
 	m.HasRange, m.Truncated, m.Min, m.Max = true, cut, lo, hi
 }
 
-// valueRange finds Min and Max of the values form.
+// valueRange sets Min and Max for a column without a dictionary.
 func (e *encodedColumn) valueRange(d *data) {
 	if d.typ.Kind() == schema.KindList {
 		return

@@ -136,7 +136,7 @@ func TestMergeEqualsBuildingAtOnce(t *testing.T) {
 		got := cells(t, open(t, fs, "m"), def)
 		for _, row := range got {
 			if !want[row] {
-				t.Fatalf("seed %d: row %s is of no piece", seed, row)
+				t.Fatalf("seed %d: row %s is in no input segment", seed, row)
 			}
 		}
 		if len(got) != len(want) {

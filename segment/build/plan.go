@@ -153,7 +153,7 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 		return p, segment.Unsupportedf("a dictionary for column %q of type %v, which is stored without a dictionary", f.Name, f.Type)
 	}
 	if k == schema.KindBool {
-		p.noDict = false // one bit per row either way
+		p.noDict = false // booleans are always stored as one-bit dictionary ids
 	}
 	// A codec on a string column selects compressed chunks instead of a dictionary, unless a
 	// dictionary is forced.

@@ -20,8 +20,7 @@ func (e *encodedColumn) ranges(d *data, p *plan) {
 	e.buffer(format.RoleRange, index.AppendRange(nil, keys, d.isNull()))
 }
 
-// hasRangeKey reports whether values of a kind have a range key of their own,
-// without a dictionary.
+// hasRangeKey reports whether a column of this kind can have a range index without a dictionary.
 func hasRangeKey(k schema.Kind) bool {
 	switch k {
 	case schema.KindInt32, schema.KindInt64, schema.KindFloat32, schema.KindFloat64:

@@ -26,8 +26,8 @@ const (
 type Rollup struct {
 	// Metrics maps column names to aggregates. The default is Sum.
 	Metrics map[string]Aggregate
-	// Round has the width, in the column's own unit, to which times are rounded down
-	// before they are compared.
+	// Round maps time columns to a bucket width in the column's own unit. Times are rounded down to
+	// a multiple of the width before rows are grouped.
 	Round map[string]int64
 }
 

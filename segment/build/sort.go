@@ -122,7 +122,7 @@ func (d *data) rankRows() (ranks []uint32, groups int) {
 	return ranks, groups + 1
 }
 
-// rankValues ranks rows of the values form.
+// rankValues implements rankRows for a column without a dictionary.
 func (d *data) rankValues() (ranks []uint32, groups int) {
 	order := sortedOrder(d.values)
 	ranks = make([]uint32, d.n)

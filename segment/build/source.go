@@ -80,7 +80,7 @@ func (s segmentSource) loadValues(d *data, c segment.Column) error {
 	var block column.Vector
 	step := segment.BlockRows
 	if d.typ.Kind() == schema.KindBytes {
-		step /= 16 // a block of documents has tens of megabytes
+		step /= 16 // a full block of long strings can take tens of megabytes
 	}
 	for from := 0; from < d.n; from += step {
 		s.yield()
@@ -103,10 +103,11 @@ func (s segmentSource) loadValues(d *data, c segment.Column) error {
 	return nil
 }
 
-// reserveData grows v.Data by at least more bytes. It extrapolates the final size from the first
-// some of all rows, because append's growth policy would copy large columns about five times.
+// reserveData makes room in v.Data for extra more bytes. It extrapolates the final size from
+// rowsRead of totalRows rows, because append's growth policy would copy a large column about five
+// times.
 func reserveData(v *column.Vector, more, some, all int) {
-	const trusted = 256 << 20 // the first rows may be by far the longest
+	const trusted = 256 << 20 // caps the estimate, in case the first rows are unusually long
 	if need := len(v.Data) + more; need > cap(v.Data) {
 		guess := float64(need) * (1 + 1.05*float64(all-some)/float64(some))
 		v.Data = append(make([]byte, 0, min(max(int(guess), need+len(v.Data)/4), 2*need+trusted)), v.Data...)

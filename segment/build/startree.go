@@ -300,7 +300,7 @@ func (b *builder) values(id uint32) (*column.Vector, error) {
 	return &v, nil
 }
 
-// treeState writes one column of states.
+// treeState writes one column of a metric's intermediate aggregate states.
 func (b *builder) treeState(v *column.Vector) (format.Column, error) {
 	d := &data{typ: v.Type, n: v.N, values: column.New(v.Type, v.N)}
 	d.addNulls(v, 0)

@@ -24,8 +24,7 @@ type Float interface{ float32 | float64 }
 //	exception positions within their block (uint16)
 //	the integers, FOR-encoded
 
-// alpEntry describes one block: N exceptions from number First on, and the
-// exponents.
+// alpEntry describes one block: its exponents, and its N exceptions, which start at index First.
 type alpEntry struct {
 	First uint32
 	N     uint16
@@ -221,7 +220,7 @@ func (a *ALP[T]) Match(from uint32, n int, lo, hi T, dst column.Bitmap) {
 	}
 }
 
-// alpBounds is a range of the integers of one pair of exponents.
+// alpBounds is a float range translated to encoded integers for the exponents e and f.
 type alpBounds struct {
 	known  bool
 	e, f   uint8
@@ -232,7 +231,7 @@ type alpBounds struct {
 func boundsOf[T Float](lo, hi T, e, f uint8) alpBounds {
 	b := alpBounds{known: true, e: e, f: f, lo: 1, hi: 0}
 	if lo != lo {
-		return b // no integer is NaN
+		return b // empty range: NaN is never encoded as an integer
 	}
 	const span = 2*maxScaled + 1
 	b.lo = int64(sort.Search(span, func(i int) bool { return unscale[T](int64(i)-maxScaled, e, f) >= lo })) - maxScaled

@@ -29,7 +29,7 @@ func scale[T Float](x T, p exponents) (int64, bool) {
 	return d, z == x && (x != 0 || !math.Signbit(float64(x)))
 }
 
-// cost returns the bits that values take with a pair of exponents.
+// cost estimates the encoded size of the values in bits for one pair of exponents.
 func cost[T Float](v []T, p exponents) int {
 	var t T
 	lo, hi, bad := int64(math.MaxInt64), int64(math.MinInt64), 0

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// checkALP writes v as scaled integers and reads it in every way.
+// checkALP ALP-encodes v and checks all read methods against it.
 func checkALP[T Float](t *testing.T, rng *rand.Rand, v []T) int {
 	t.Helper()
 	buf, ok := AppendALP(nil, v, math.MaxInt)
@@ -66,7 +66,7 @@ func TestALPRejectsRandomFloats(t *testing.T) {
 		v[i] = rng.NormFloat64()
 	}
 	if _, ok := AppendALP(nil, v, 7*len(v)); ok {
-		t.Error("random bits were taken for decimals")
+		t.Error("ALP accepted random bits")
 	}
 }
 

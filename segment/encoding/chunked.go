@@ -269,7 +269,8 @@ func AppendChunkedYielding(dst []byte, v *column.Vector, codec Codec, yield func
 	return append(dst, body...), nil
 }
 
-// chunkEnd returns where the chunk that begins at a row ends and its longest value.
+// chunkEnd returns the end row of the chunk that starts at the given row, and the length of its
+// longest value.
 func chunkEnd(v *column.Vector, from int) (to, maxLen int, err error) {
 	size := 0
 	for to = from; to < v.N && to-from < chunkMaxRows; to++ {

@@ -18,7 +18,7 @@ import (
 //	for each id of the base, the id of this column
 const derivedHead = 64
 
-// tableEntry is an entry of a table of ids.
+// tableEntry is an element type of the lookup table of a derived column.
 type tableEntry interface{ uint8 | uint16 | uint32 }
 
 // DerivedIDs reads ids through the ids of another column.

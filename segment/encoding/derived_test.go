@@ -42,7 +42,7 @@ func TestDerivedIDs(t *testing.T) {
 		}
 		checkIDs(t, rng, d, ids, Width(card))
 		if card == 3000 && d != IDs(p) {
-			t.Error("equal ids are read through a table")
+			t.Error("an identity mapping uses a lookup table")
 		}
 		if _, err := NewDerived(buf, p, len(table)+1, card); err == nil {
 			t.Error("a base with more ids accepted")

@@ -46,7 +46,7 @@ type IDs interface {
 	Match(from uint32, n int, set segment.IDSet, dst column.Bitmap)
 }
 
-// Number is a fixed-width kind.
+// Number is the constraint for fixed-width numeric column values.
 type Number interface {
 	int32 | int64 | float32 | float64
 }

@@ -212,7 +212,7 @@ func AppendFOR[T Integer](dst []byte, v []T) []byte {
 	return appendHeaded(dst, Bytes(headers), words)
 }
 
-// appendBlock appends a packed block of w bits a value.
+// appendBlock appends one block, bit-packed at w bits per value.
 func appendBlock(words []uint64, rel *[BlockLen]uint64, w uint, tmp *[BlockLen]uint32) []uint64 {
 	at := len(words)
 	words = append(words, make([]uint64, 8*w)...)
@@ -220,7 +220,8 @@ func appendBlock(words []uint64, rel *[BlockLen]uint64, w uint, tmp *[BlockLen]u
 	return words
 }
 
-// appendHeaded appends headers, zeros to a multiple of 64 bytes, and words.
+// appendHeaded appends the block headers, zero-padded to a multiple of 64 bytes, followed by the
+// packed words.
 func appendHeaded(dst, headers []byte, words []uint64) []byte {
 	dst = append(dst, headers...)
 	dst = append(dst, make([]byte, align64(len(headers))-len(headers))...)

@@ -73,7 +73,7 @@ func gather32[T uint32 | Integer](dst []T, docs []uint32, b uint32, src []uint64
 	return fetch32(dst, docs, b, src, w, base)
 }
 
-// gatherInts is gather32 with the layout for the width, which may be 0 to 64.
+// gatherInts is like gather32 but supports any bit width from 0 to 64.
 func gatherInts[T Integer](dst []T, docs []uint32, b uint32, src []uint64, w uint, base T) int {
 	switch {
 	case w == 0:
@@ -90,7 +90,7 @@ func gatherInts[T Integer](dst []T, docs []uint32, b uint32, src []uint64, w uin
 	return fetch64(dst, docs, b, src, w, base)
 }
 
-// pick takes the values from an unpacked block.
+// pick gathers values from a block that is already unpacked.
 func pick[T uint32 | Integer, V uint32 | uint64](dst []T, docs []uint32, b uint32, vals *[BlockLen]V, base T) int {
 	dst = dst[:len(docs)]
 	for i, doc := range docs {

@@ -122,10 +122,9 @@ var spread = func() (t [256]uint16) {
 	return t
 }()
 
-// matchRange32Plain compares two values in one word: with the free top bit of
-// each half as a guard, (2^31 + hi) - v keeps it exactly when v <= hi, and
-// (2^31 + v) - lo when v >= lo. Values of 32 bits have no free bit and are
-// compared one by one.
+// matchRange32Plain compares two values per 64-bit word (SWAR), using the unused top bit of each
+// half as a borrow guard. That bit is set in (2^31 + hi) - v exactly if v <= hi, and in (2^31 + v)
+// - lo exactly if v >= lo. Values of 32 bits have no spare bit and are compared individually.
 func matchRange32Plain(dst *[blockWords]uint64, src []uint64, w uint, lo, hi uint32) {
 	hi = min(hi, lowMask(w))
 	switch {

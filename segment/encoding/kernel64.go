@@ -70,7 +70,7 @@ func get64(src []uint64, i, w uint) uint64 {
 	return x & lowMask64(w)
 }
 
-// packInts packs 512 values with the layout for their width.
+// packInts bit-packs 512 values into 32-bit or 64-bit lanes, depending on their width.
 func packInts(dst []uint64, src *[BlockLen]uint64, w uint, tmp *[BlockLen]uint32) {
 	if w > 32 {
 		pack64(dst, src, w)

@@ -17,7 +17,7 @@ type (
 	row64 [2][4]uint64
 )
 
-// counts32 and counts64 have each count in all elements of a register.
+// counts32 and counts64 hold each shift count, broadcast to all lanes of a register.
 var (
 	counts32 = func() (t [64][8]uint32) {
 		for n := range t {
@@ -97,7 +97,7 @@ func matchRange32AVX2(dst *[blockWords]uint64, src []uint64, w uint, lo, hi uint
 	a, b := load32(&rows[0][0]), load32(&rows[0][1])
 	shift, at := uint(0), 1
 	for i := range dst {
-		var out uint64 // the rows that are outside
+		var out uint64 // one bit per value outside the range
 		for range 4 {
 			down := load32(&counts32[shift&63])
 			x, y := a.ShiftRight(down), b.ShiftRight(down)

@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// The AVX-512 kernels hold a row of a packed block in one register. Reading
-// the lanes' streams they keep the rest of the current row, shifted so that
-// the next value begins at bit 0, and the number of bits left in it.
+// The AVX-512 kernels hold one 64-byte row of a packed block in a register. While unpacking, they
+// track the unread bits of the current row, shifted so that each lane's next value starts at bit 0,
+// and the number of those bits.
 
 func loadRow(src []uint64) archsimd.Uint32x16 {
 	return archsimd.LoadUint64x8((*[lanePairs]uint64)(src)).AsUint32x16()
@@ -77,11 +77,11 @@ func matchRange32AVX512(dst *[blockWords]uint64, src []uint64, w uint, lo, hi ui
 	archsimd.ClearAVXUpperBits()
 }
 
-// setTableBits is the size of the sets that two registers hold.
+// setTableBits is the size of the largest id bitmap that fits in two AVX-512 registers.
 const setTableBits = 1024
 
-// matchSet32AVX512 looks ids up in registers while the set is small; there is
-// no gain over plain lookups in memory for larger ones.
+// matchSet32AVX512 tests ids against a bitmap held in registers. Sets larger than setTableBits use
+// scalar lookups, which are just as fast for them.
 func matchSet32AVX512(dst *[blockWords]uint64, src *[BlockLen]uint32, set column.Bitmap) {
 	if len(set) > setTableBits/64 {
 		matchSet32Plain(dst, src, set)

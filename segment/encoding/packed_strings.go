@@ -16,10 +16,10 @@ import (
 
 // stringBlockEntry describes a block of front-coded strings.
 type stringBlockEntry struct {
-	Offset uint32 // in the body
+	Offset uint32 // byte offset among the compressed blocks
 	Raw    uint32 // bytes before compression
 	Codec  uint8
-	Width  uint8 // bytes of a length: 1, 2 or 4
+	Width  uint8 // size of a length field in bytes: 1, 2 or 4
 	_      [2]byte
 }
 

@@ -50,7 +50,7 @@ func AppendPackedStrings(dst []byte, v *column.Vector) (_ []byte, ok bool, err e
 	return append(dst, body...), true, nil
 }
 
-// appendAligned appends b and zeros to a multiple of 64 bytes of it.
+// appendAligned appends b, zero-padded to a multiple of 64 bytes.
 func appendAligned(dst, b []byte) []byte {
 	dst = append(dst, b...)
 	return append(dst, make([]byte, align64(len(b))-len(b))...)

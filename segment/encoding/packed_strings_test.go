@@ -65,23 +65,23 @@ func TestPackedStrings(t *testing.T) {
 		}
 		all := segment.PackedValues(schema.Text, v.N, x)
 		if got := all.Whole(); !slices.Equal(got.Offsets, v.Offsets) || !bytes.Equal(got.Data, v.Data) {
-			t.Fatalf("%d texts came back otherwise", c.n)
+			t.Fatalf("%d strings did not round-trip", c.n)
 		}
 		for range 200 {
 			id := r.IntN(v.N)
 			b := v.Bytes(id)
 			if !bytes.Equal(all.Bytes(id), b) {
-				t.Fatalf("text %d is %q, not %q", id, all.Bytes(id), b)
+				t.Fatalf("string %d is %q, want %q", id, all.Bytes(id), b)
 			}
 			if at := x.LowerBound(b); at != uint32(id) {
 				t.Fatalf("%q is found at %d, not %d", b, at, id)
 			}
 			if at := x.LowerBound(append(slices.Clone(b), 0)); at != uint32(id+1) {
-				t.Fatalf("what follows %q is found at %d, not %d", b, at, id+1)
+				t.Fatalf("lower bound after %q is %d, want %d", b, at, id+1)
 			}
 		}
 		if at := x.LowerBound([]byte{255, 255, 255, 255, 255}); at != uint32(v.N) {
-			t.Fatalf("the end is found at %d", at)
+			t.Fatalf("lower bound past the last string is %d", at)
 		}
 		lo := r.IntN(v.N)
 		hi := lo + r.IntN(v.N-lo+1)
@@ -127,11 +127,11 @@ func TestStringCache(t *testing.T) {
 	}
 	readers.Wait()
 	if blocks, held := StringCacheUsage(); held > limit || held < limit/2 || blocks == 0 {
-		t.Errorf("%d blocks of %d bytes are kept", blocks, held)
+		t.Errorf("cache holds %d blocks, %d bytes", blocks, held)
 	}
 	x.Clear()
 	if blocks, held := StringCacheUsage(); held != 0 || blocks != 0 {
-		t.Errorf("%d blocks of %d bytes are kept of a closed dictionary", blocks, held)
+		t.Errorf("cache holds %d blocks, %d bytes after Clear", blocks, held)
 	}
 }
 

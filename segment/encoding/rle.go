@@ -103,7 +103,7 @@ func countBlock(w *[blockWords]uint64) (n int) {
 	return n
 }
 
-// starts returns the bitmap of a block, nil for one run.
+// starts returns the run-start bitmap of a block, or nil if the block is a single run.
 func (m *runMap) starts(b int) *[blockWords]uint64 {
 	if e := m.entries[b]; e.Map != 0 {
 		return &m.maps[e.Map-1]
@@ -235,7 +235,8 @@ func expandRunsPlain[T uint32 | uint64](dst, vals []T, starts *[blockWords]uint6
 	}
 }
 
-// nextStart returns the first start at or after a row, BlockLen if none.
+// nextStart returns the first row at or after the given one that starts a run, or BlockLen if there
+// is none.
 func nextStart(starts *[blockWords]uint64, row int) int {
 	for i := row >> 6; i < blockWords; i++ {
 		w := starts[i]

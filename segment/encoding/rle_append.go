@@ -26,7 +26,8 @@ func CutRuns[T uint32 | Number](v []T, limit int) *RunLengths[T] {
 	return r
 }
 
-// cut adds a block.
+// addBlock run-length encodes the next block of values. Its first run may continue the previous
+// block's last run.
 func (r *RunLengths[T]) cut(part []T) {
 	if len(r.Values) == 0 || part[0] != r.Values[len(r.Values)-1] {
 		r.Values = append(r.Values, part[0])
@@ -73,12 +74,13 @@ func changes[T uint32 | Number](v []T) int {
 	return n
 }
 
-// MapBytes returns the size of what is written before the values.
+// MapBytes returns the number of bytes that AppendMap appends.
 func (r *RunLengths[T]) MapBytes() int {
 	return runHead + align64(len(r.entries)*runEntryBytes) + len(r.maps)*BlockLen/8
 }
 
-// AppendMap appends all but the values.
+// AppendMap appends the row-to-run map: the header, the block entries and the run-start bitmaps.
+// The caller appends the run values.
 func (r *RunLengths[T]) AppendMap(dst []byte) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, r.MapBytes()-len(r.maps)*BlockLen/8)...)

@@ -103,7 +103,8 @@ func (p *roaringPart) append(dst []byte) []byte {
 	return dst
 }
 
-// putRuns writes the number of runs, then of each its start and length less one.
+// putRuns writes a run container: the run count, then the start and the length minus one of each
+// run.
 func (p *roaringPart) putRuns(b []byte) {
 	le := binary.LittleEndian
 	le.PutUint16(b, uint16(p.runs))

@@ -61,7 +61,7 @@ func setWords(words []byte, dst column.Bitmap) {
 	}
 }
 
-// setListed sets the bits of 16-bit values.
+// setListed sets one bit for each value of an array container.
 func setListed(list []byte, dst column.Bitmap) {
 	for ; len(list) >= 2; list = list[2:] {
 		x := binary.LittleEndian.Uint16(list)

@@ -23,7 +23,7 @@ type kernelSet struct {
 
 var plainKernels = kernelSet{"plain", unpack32Plain, unpack64Plain, matchRange32Plain, matchSet32Plain, matchUintsPlain}
 
-// vectorKernels returns the sets that this processor runs.
+// vectorKernels returns the SIMD kernel sets that this CPU supports.
 func vectorKernels() []kernelSet {
 	var sets []kernelSet
 	if archsimd.X86.AVX2() {

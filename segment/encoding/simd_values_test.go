@@ -69,7 +69,7 @@ var plainValues = valueSet{"plain", addBasePlain[int32], addBasePlain[int64], ma
 	matchWordsPlain[float32], matchWordsPlain[float64],
 	expandRunsPlain[uint32], expandRunsPlain[uint64]}
 
-// vectorValues returns the sets that this processor runs.
+// vectorValues returns the SIMD value kernels that this CPU supports.
 func vectorValues() []valueSet {
 	var sets []valueSet
 	if archsimd.X86.AVX2() {

@@ -147,8 +147,8 @@ func (r *Runs) Range(lo, hi uint32) (start, end uint32) {
 	return r.starts[lo], r.starts[min(hi, last)+1]
 }
 
-// AppendRuns appends the runs of ids that do not descend and use every id
-// below cardinality.
+// AppendRuns encodes a sorted column as the first document of each id. ids must be non-decreasing
+// and contain every id below cardinality.
 func AppendRuns(dst []byte, ids []uint32, cardinality int) []byte {
 	starts := make([]uint32, cardinality+1)
 	for i := len(ids) - 1; i >= 0; i-- {

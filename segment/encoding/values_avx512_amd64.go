@@ -90,7 +90,8 @@ func matchFloat64sAVX512(v []float64, lo, hi float64, dst []uint64) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// unscaleAVX512 rounds as the plain loop does: one conversion, two products.
+// unscaleAVX512 decodes ALP integers. It uses one conversion and two multiplications, like the
+// scalar loop, so that both round identically.
 func unscaleAVX512(dst []float64, src []int64, up, down float64) int {
 	u, d := archsimd.BroadcastFloat64x8(up), archsimd.BroadcastFloat64x8(down)
 	n := len(dst) &^ 7

@@ -130,7 +130,7 @@ func FuzzReadFooter(f *testing.F) {
 			return
 		}
 		if _, err := ReadFooter(AppendFooter(nil, got), 1000); err != nil {
-			t.Fatalf("footer does not survive a second round: %v", err)
+			t.Fatalf("footer does not round-trip: %v", err)
 		}
 	})
 }

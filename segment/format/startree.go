@@ -13,8 +13,8 @@ const RoleNodes Role = 64
 type StarTree struct {
 	Meta  segment.StarTreeMeta
 	Nodes Buffer
-	// Dimensions are the ids of the records, an EncodingDict column each whose
-	// dictionary is that of the segment's column with the same id.
+	// Dimensions holds one EncodingDict column of dictionary ids per dimension. Each shares the
+	// dictionary of the segment column with the same column id.
 	Dimensions []Column
 	// Metrics are the state columns of each metric.
 	Metrics [][]Column

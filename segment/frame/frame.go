@@ -130,7 +130,7 @@ func (r *Reader) Array() []byte {
 type Writer struct {
 	dir    []byte
 	arrays [][]byte // array parts and padding
-	size   uint64   // of the arrays with their padding
+	size   uint64   // total bytes of arrays, including padding
 }
 
 // Reset empties the frame.

@@ -16,8 +16,8 @@ import (
 
 const maxHeight = 24
 
-// Documents without a vector still occupy a code. The index may therefore hold at most freeElements
-// plus sparsest times the number of input elements.
+// The index allocates a quantized vector even for a document that has none. To bound that waste, it
+// may hold at most freeElements plus maxExpansion times the number of input elements.
 const freeElements, sparsest = 32 << 20, 8
 
 // ErrSparse is returned if so few documents have vectors that the index would be many times larger

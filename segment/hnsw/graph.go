@@ -23,12 +23,12 @@ type Graph struct {
 	links int    // M: maximum neighbors in upper layers; 2M in layer 0
 	entry uint32 // entry point in the top layer, or none
 
-	rows  []uint32 // rowWords for each document
-	codes []int16  // stride for each document
+	rows  []uint32 // per-document metadata, rowWords each
+	codes []int16  // quantized vectors, stride elements per document
 	base  []uint32 // layer 0 neighbor list of each document
 	upper []uint32 // per upper-layer node: its height, then one list per layer
 
-	sketches []uint64 // sketchWords for each document
+	sketches []uint64 // one-bit sketches, sketchWords per document
 
 	odd []uint32 // unindexable documents; see segment.VectorMatches
 }

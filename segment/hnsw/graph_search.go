@@ -48,7 +48,8 @@ func (w *walker) start(g *Graph) {
 	w.g, w.compared = g, 0
 }
 
-// measure returns the distances of documents from a code. They are valid until the next call.
+// measure returns the distance of each document from a quantized vector. The result is valid until
+// the next call.
 func (w *walker) measure(q *code, docs []uint32) []hit {
 	g := w.g
 	w.products, w.hits = slices.Grow(w.products[:0], len(docs))[:len(docs)], w.hits[:0]

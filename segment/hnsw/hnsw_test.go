@@ -19,7 +19,8 @@ import (
 
 var distances = []schema.Distance{schema.DistanceL2, schema.DistanceCosine, schema.DistanceInnerProduct}
 
-// small keeps builds short, and makes graphs of a few thousand nodes as hard to walk as large ones.
+// small returns a config with few links and a narrow beam. It builds quickly, and makes a graph of
+// a few thousand nodes as hard to search as a large one.
 func small(by schema.Distance) schema.VectorIndexConfig {
 	return schema.VectorIndexConfig{Distance: by, Links: 8, Breadth: 32}
 }
@@ -50,7 +51,7 @@ func nearest(t *testing.T, g *Graph, q []float32, k int, among column.Bitmap) se
 	t.Helper()
 	m, ok := g.Nearest(&segment.VectorSearch{Vector: q, Distance: g.distance, K: k, Breadth: 32, Docs: g.Docs(), Among: among})
 	if !ok {
-		t.Fatalf("no answer for %v", q)
+		t.Fatalf("no result for %v", q)
 	}
 	return m
 }
@@ -163,7 +164,7 @@ func TestDuplicateVectors(t *testing.T) {
 	g := opened(t, small(schema.DistanceL2), vectors)
 	m := nearest(t, g, vectors[0], 50, where(len(vectors), func(i int) bool { return i > 100 }))
 	if !m.Walked || len(m.Near) < 50 || slices.ContainsFunc(m.Near, func(doc uint32) bool { return doc%2 != 0 || doc <= 100 }) {
-		t.Errorf("twins that pass: %+v", m)
+		t.Errorf("filtered search among duplicates: %+v", m)
 	}
 	for doc := 1; doc < len(vectors); doc += 202 {
 		if m := nearest(t, g, vectors[doc], 1, nil); !slices.Contains(m.Near, uint32(doc)) {
@@ -207,7 +208,7 @@ func TestSameBytes(t *testing.T) {
 		}
 	}
 	want := []uint32{0xf36b92b2, 0x1ea090d5, 0x1c056e86}
-	first := []uint32{0x1e37d4f3, 0x2e2cbe9d, 0xbea08b2e} // of version 1
+	first := []uint32{0x1e37d4f3, 0x2e2cbe9d, 0xbea08b2e} // checksums of format version 1
 	for i, by := range distances {
 		if got := crc32.ChecksumIEEE(opened(t, small(by), vectors).Append(nil, false)); got != first[i] {
 			t.Errorf("%v without sketches: checksum %#x, want %#x", by, got, first[i])
@@ -254,7 +255,7 @@ func useAll(t *testing.T, buf []byte, docs uint32) {
 	g, err := Open(buf, docs)
 	if err != nil {
 		if !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, segment.ErrUnsupported) {
-			t.Fatalf("error of no class: %v", err)
+			t.Fatalf("error is neither ErrCorrupt nor ErrUnsupported: %v", err)
 		}
 		return
 	}

@@ -122,7 +122,7 @@ func (s *space) factor(x []float32) float64 {
 	}
 }
 
-// encode returns the code of a vector, with its values in dst.
+// encode quantizes a vector, using dst to store the elements.
 func (s *space) encode(x []float32, dst []int16) (c code, ok bool) {
 	factor := s.factor(x)
 	if len(x) != len(s.centre) || factor == 0 {

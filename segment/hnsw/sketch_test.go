@@ -121,7 +121,7 @@ func TestStoredSketches(t *testing.T) {
 		t.Fatal(err)
 	}
 	if first, err := Open(g.Append(nil, false), docs); err != nil || !slices.Equal(first.sketches, g.sketches) {
-		t.Errorf("version 1 gets other sketches, or the error %v", err)
+		t.Errorf("sketches computed for a version 1 index differ; error: %v", err)
 	}
 	g.sketches[len(g.sketches)-1] ^= 1
 	if err := g.Check(); !errors.Is(err, segment.ErrCorrupt) {

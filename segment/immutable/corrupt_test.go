@@ -318,7 +318,7 @@ func checkCorrupt(t *testing.T, b []byte, what string) {
 	case err == nil && digest != sampleFile().digest:
 		t.Fatalf("%s: wrong answer", what)
 	case err != nil && !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, segment.ErrUnsupported):
-		t.Fatalf("%s: error without class: %v", what, err)
+		t.Fatalf("%s: error is neither ErrCorrupt nor ErrUnsupported: %v", what, err)
 	}
 }
 

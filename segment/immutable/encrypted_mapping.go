@@ -12,7 +12,7 @@ import (
 
 // fill makes bytes of the file readable. It is called within segment.Guard.
 func (s *Segment) fill(off, n uint64) error {
-	if s.mapping == nil { // a piece of a Remote
+	if s.mapping == nil { // remote data is already in memory
 		return nil
 	}
 	return s.mapping.Fill(int64(off), int64(n))

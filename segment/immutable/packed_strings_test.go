@@ -76,7 +76,7 @@ func checkCorruptStrings(t *testing.T, pos uint32, patch []byte) {
 
 func TestCorruptPackedStrings(t *testing.T) {
 	if packedTexts() == nil {
-		t.Fatal("the texts are not packed")
+		t.Fatal("the string dictionary is not packed")
 	}
 	r := rand.New(rand.NewPCG(11, 5))
 	for pos := range uint32(80) { // in the header and block table, and at random

@@ -118,7 +118,8 @@ type columnPieces struct {
 	entry *format.Column
 	// buffers has a piece for each buffer of the entry.
 	buffers []blockcache.Piece
-	// list is all buffers of a column of lists and of its elements, nil for other columns.
+	// list spans all buffers of a list column, including those of its elements. It is nil for other
+	// columns.
 	list *blockcache.Piece
 	// stripes holds the per-row forward data; an unstriped buffer is one stripe. starts has the
 	// first row of each stripe, followed by the row count.

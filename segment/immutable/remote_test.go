@@ -170,7 +170,8 @@ func TestStripes(t *testing.T) {
 	}
 }
 
-// checkMatchAcross compares a match that begins in the middle of a word with the values there.
+// checkMatchAcross checks a range match that is not aligned to a bitmap word against the decoded
+// values.
 func checkMatchAcross(t *testing.T, c segment.Column, from uint32, values *column.Vector) {
 	t.Helper()
 	bits, limit := column.NewBitmap(values.N), values.Value(values.N/2+1)

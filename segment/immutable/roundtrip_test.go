@@ -163,7 +163,7 @@ func randomIndexing(rng *rand.Rand, f *schema.Field, ix *schema.IndexingConfig) 
 	if schema.CheckRange(f.Type, false) == nil && rng.IntN(3) == 0 {
 		ix.Range = append(ix.Range, f.Name)
 		if schema.CheckRange(f.Type, true) != nil {
-			return // needs its dictionary
+			return // a range index on this type needs a dictionary
 		}
 	}
 	if k == schema.KindInterval || f.Type.ID == schema.TypeSymbol {
@@ -328,15 +328,14 @@ func checkSorted(t *testing.T, s *Segment, tb *table) {
 	m := s.Metadata().Column(f.ID)
 	switch f.Type.Kind() {
 	case schema.KindBytes, schema.KindDecimal, schema.KindInterval:
-		return // the values form does not track order for these
+		return // without a dictionary, Sorted is not computed for these kinds
 	}
 	if m.Nulls == 0 && tb.n > 0 && !m.Sorted {
 		t.Fatalf("sort column %s of %v is not sorted", name, f.Type)
 	}
 }
 
-// checkRebuild reads the segment back into a build: the bytes must not change,
-// whatever form the source was in.
+// checkRebuild rebuilds the segment from its own file and requires identical bytes.
 func checkRebuild(t *testing.T, fs vfs.FS, tb *table, res build.Result) {
 	t.Helper()
 	s, err := Open(fs, "seg", Options{})

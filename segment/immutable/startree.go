@@ -146,7 +146,7 @@ func (t *starTree) openDimension(e *format.Column, col *Column) (*Column, error)
 	return c, nil
 }
 
-// dimensionReader reads a dimension; nil is one of which all rows are NULL.
+// dimensionReader returns the reader of a star-tree dimension. c is nil if all rows are NULL.
 func dimensionReader(c *Column) startree.Reader {
 	if c == nil {
 		return startree.Reader{IDs: encoding.ConstIDs{}, Null: func(uint32) bool { return true }}

@@ -60,7 +60,7 @@ func treeFile(t *testing.T, rows int) (vfs.FS, *Segment) {
 	return fs, s
 }
 
-// sumOf adds a metric over the records of a selection.
+// sumOf sums a metric over the selected star-tree records.
 func sumOf(t *testing.T, tree segment.StarTree, key string, sel segment.StarTreeSelection) int64 {
 	t.Helper()
 	recs, err := tree.Records()
@@ -216,9 +216,9 @@ func TestEveryFlippedByteOfStarTrees(t *testing.T) {
 		got, err := openTrees(buf)
 		switch {
 		case err == nil && got != digest:
-			t.Fatalf("byte %d: wrong answer", pos)
+			t.Fatalf("byte %d: wrong result", pos)
 		case err != nil && !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, segment.ErrUnsupported):
-			t.Fatalf("byte %d: error without class: %v", pos, err)
+			t.Fatalf("byte %d: error is neither ErrCorrupt nor ErrUnsupported: %v", pos, err)
 		}
 		if pos < len(buf)-format.TrailerBytes {
 			_, _ = openTrees(repair(buf, sm))

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestTruncatedFile cuts a mapped file short: columns that were not used yet
-// are corrupt, reads of the others fault, and the fault names the segment.
+// TestTruncatedFile truncates a mapped file. Unopened columns must report corruption, and reads of
+// open columns must return a memory fault whose address identifies the segment.
 func TestTruncatedFile(t *testing.T) {
 	rng := rand.New(rand.NewPCG(13, 13))
 	tb := smallTable(rng, 5000)

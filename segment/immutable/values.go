@@ -142,8 +142,7 @@ func intBounds[T int32 | int64](r segment.ValueRange) (lo, hi T, empty bool) {
 	return T(a), T(b), a > b
 }
 
-// floatBounds narrows a range to the values of T: for float32 the bounds are
-// the outermost float32 values inside of it.
+// floatBounds converts a range to bounds of type T. For float32, the bounds are rounded inward.
 func floatBounds[T float32 | float64](r segment.ValueRange) (lo, hi T, empty bool) {
 	lo, hi = T(r.LoFloat), T(r.HiFloat)
 	if _, narrow := any(lo).(float32); narrow {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// noMatch is embedded by forms without a fast range match.
+// noMatch is embedded by value readers that have no fast path for range predicates.
 type noMatch struct{}
 
 func (noMatch) match(uint32, int, segment.ValueRange, column.Bitmap) bool { return false }

@@ -78,7 +78,7 @@ func TestVectorIndex(t *testing.T) {
 	near, _ := openLocalAndRemote(t, file)
 	b := near.Directory().Columns[1].Buffer(format.RoleVector)
 	if b.Required {
-		t.Error("older releases would refuse the column")
+		t.Error("older releases would reject the column")
 	}
 	file[b.Offset+b.Length/2] ^= 1
 	f(file, nil, segment.ErrCorrupt)

@@ -205,14 +205,15 @@ func openPiece[T any](v *View, p *blockcache.Piece, open func(*Segment) (T, erro
 	return x, nil
 }
 
-// window returns a segment of the bytes of one piece.
+// window returns a Segment backed only by raw, the bytes of p, so that the code for local files can
+// decode the piece.
 func (r *Remote) window(p *blockcache.Piece, raw []byte) *Segment {
 	s := &Segment{data: raw, first: uint64(p.Offset), footer: r.footer}
 	s.refs.Store(1)
 	return s
 }
 
-// Bloom implements segment.BloomReader, for the columns that are searched.
+// Bloom implements segment.BloomReader. It exposes filters only for the columns in Needs.Searched.
 func (v *View) Bloom(columnID uint32) (segment.BloomFilter, error) {
 	p := v.pieces(columnID)
 	if p == nil || p.buffer(format.RoleBloom) == nil || !v.searched(columnID) {

@@ -20,7 +20,8 @@ import (
 type viewColumn struct {
 	view   *View
 	pieces *columnPieces
-	// late hides the dictionary, so that the column is opened when a value is read.
+	// These flags follow from segment.Needs. late hides the dictionary and defers opening the
+	// column until a value is read. searched exposes the indexes, and zoned the zone map.
 	late, searched, zoned bool
 
 	// col is the open column. A late column uses lateCol instead, from its first read until Unload.

@@ -41,7 +41,7 @@ func TestBloomAccuracy(t *testing.T) {
 			}
 		}
 		if share := float64(passed) / probes; share > 2*fpp || share < fpp/3 {
-			t.Errorf("%.4f of absent values pass, not %.4f", share, fpp)
+			t.Errorf("false positive rate is %.4f, want about %.4f", share, fpp)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestBloomGolden(t *testing.T) {
 	segment.ValueHashes(v, hashes)
 	for i, h := range hashes {
 		if h != segment.ValueHash(v.Value(i)) {
-			t.Errorf("hash of value %d alone differs", i)
+			t.Errorf("ValueHash and ValueHashes differ for value %d", i)
 		}
 	}
 	const want = "0050000000022000004000020001000208010000100001000000050000002200"

@@ -168,14 +168,14 @@ func FuzzInverted(f *testing.F) {
 			for range 2 { // the second pass uses the cached validation
 				p, err := x.Postings(id)
 				if err == nil && (p.GetCardinality() > 300 || !p.IsEmpty() && p.Maximum() >= 300) {
-					t.Fatal("documents that do not exist")
+					t.Fatal("posting list has documents out of range")
 				}
 				if err == nil {
 					checkSetDocs(t, x, id, p, 300)
 				}
 			}
 			if _, err := x.Postings(id); err != nil && x.SetDocs(id, column.NewBitmap(300)) == nil {
-				t.Fatalf("posting %d is corrupt, its bits are not", id)
+				t.Fatalf("SetDocs accepted corrupt posting list %d", id)
 			}
 			x.Count(id)
 		}

@@ -1,9 +1,8 @@
 package index
 
-// AppendInvertedLists appends the index of a column of lists: document d holds
-// ids[starts[d]:starts[d+1]]; elements for which null reports true are left
-// out. The buffer is that of AppendInverted: a document is once in the posting
-// of each id that it holds.
+// AppendInvertedLists is AppendInverted for a list column, where document d has the elements
+// ids[starts[d]:starts[d+1]]. It skips elements for which null returns true. A document appears
+// once in the posting list of each of its distinct ids.
 func AppendInvertedLists(dst []byte, ids []uint32, starts []int64, cardinality int, null func(element uint32) bool) []byte {
 	docs, ends := groupElements(ids, starts, cardinality, null)
 	at, from := make([]uint32, cardinality+1), uint32(0)

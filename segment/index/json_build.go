@@ -57,7 +57,7 @@ type JSONBuilder struct {
 	records []uint32 // record of each term in postTo; ascending
 }
 
-// jsonNode is a path with the scalars found there.
+// jsonNode is a JSON path and the distinct scalar values seen at that path.
 type jsonNode struct {
 	key      []byte
 	skip     bool // neither the path nor anything below it is indexed

@@ -24,7 +24,7 @@ func find(t *testing.T, x *Range, keys []int64, r segment.ValueRange, lo, hi int
 			d := uint32(block)*segment.BlockRows + uint32(at)
 			in := keys[d] >= lo && keys[d] <= hi
 			if full && !in {
-				t.Fatalf("document %d with %d is in a whole bucket of [%d, %d]", d, keys[d], lo, hi)
+				t.Fatalf("document %d with value %d is in a fully covered bucket, but outside [%d, %d]", d, keys[d], lo, hi)
 			}
 			if in {
 				out = append(out, d)

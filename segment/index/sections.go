@@ -10,8 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// sections cuts an index into parts. Its head holds one length (uint64) per
-// part; head and parts are padded with zeros to multiples of 64 bytes.
+// sections is the container layout of an index with several parts: a header with the length
+// (uint64) of each part, followed by the parts. The header and each part are zero-padded to a
+// multiple of 64 bytes.
 type sections [][]byte
 
 func (s sections) append(dst []byte) []byte {

@@ -38,7 +38,7 @@ type ColumnBench struct {
 	Match      float64 `json:"matchRowsPerSecond"`  // range predicate on the lower half of the values
 }
 
-// benchBlock is the number of rows of one call.
+// benchBlock is the number of rows read per call.
 const benchBlock = 4096
 
 // gatherStep is the stride of the gather benchmark, coprime to the block sizes.
@@ -93,7 +93,7 @@ func benchColumn(ctx context.Context, s *immutable.Segment, e *format.Column, d 
 	return b, nil
 }
 
-// indexBytes is the size of the buffers that hold no rows.
+// indexBytes returns the total size of a column's indexes and zone map.
 func indexBytes(c *format.Column) uint64 {
 	var n uint64
 	for i := range c.Buffers {

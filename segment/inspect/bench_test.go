@@ -27,7 +27,7 @@ func TestBench(t *testing.T) {
 		if c.Read <= 0 || c.Gather <= 0 || c.Bytes != r.Columns[i].Bytes || c.IndexBytes > c.Bytes {
 			t.Errorf("%+v", c)
 		}
-		// Lists, documents in chunks and columns that are all NULL are not compared.
+		// List, chunked JSON and all-NULL columns have no range match to measure.
 		if matched := c.Match > 0; matched == (c.Name == "payload" || c.Name == "tags" || c.Name == "later") {
 			t.Errorf("%s: matched %v rows/s", c.Name, c.Match)
 		}

@@ -56,7 +56,7 @@ func open(t testing.TB, fs vfs.FS, end string) (*Journal, *mutable.Segment, Rest
 	v := s.Snapshot()
 	p := v.Position()
 	if n := int(v.NumDocs()); p.NextOffset != offset(n) || int(p.Records) != n+len(p.Errors) || p.Rejected != uint64(len(p.Errors)) {
-		t.Fatalf("restored %d rows and stands at %+v", n, p)
+		t.Fatalf("restored %d rows at position %+v", n, p)
 	}
 	checkRows(t, v)
 	return j, s, res

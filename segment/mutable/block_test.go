@@ -118,9 +118,9 @@ func TestDictionaryOfOneBigBlock(t *testing.T) {
 		return column.IntValue(schema.Int64, int64(i%distinct+i/segment.BlockRows*1000))
 	})
 	if c := onlyColumn(t, s.Snapshot()); c.Dictionary() == nil {
-		t.Error("the dictionary was given up")
+		t.Error("the column fell back to raw encoding")
 	} else if n := c.Dictionary().Len(); n <= segment.BlockRows/2 {
-		t.Errorf("%d values do not test what they should", n)
+		t.Errorf("%d distinct values are too few for this test", n)
 	}
 }
 
@@ -152,8 +152,8 @@ func TestFloat32Range(t *testing.T) {
 	f(1, 0, 0)
 }
 
-// TestPostingsOfDenseAndSparseIDs covers both container forms, and NULLs, whose
-// id 0 belongs to a value too.
+// TestPostingsOfDenseAndSparseIDs covers array and bitmap containers, and NULL rows, which share ID
+// 0 with a real value.
 func TestPostingsOfDenseAndSparseIDs(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Text}, schema.IndexingConfig{Inverted: []string{"c"}})
 	want := fill(t, s, schema.Text, segment.BlockRows+5000, func(i int) column.Value {

@@ -15,10 +15,10 @@ import (
 // writer stores the link block, then the link, and finally the head, atomically. A reachable link
 // never changes.
 type chains struct {
-	from  uint32                       // the first row with a link
+	from  uint32                       // first indexed row
 	heads atomic.Pointer[[]uint32]     // per ID: newest row + 1, or 0
-	links atomic.Pointer[[]*linkBlock] // of blocks from from/BlockRows on
-	open  *linkBlock                   // writer only
+	links atomic.Pointer[[]*linkBlock] // one per block, starting at the block of row from
+	open  *linkBlock                   // links of the open block; used only by the writer
 	// count is the number of links in open.
 	count int
 }

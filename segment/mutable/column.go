@@ -351,8 +351,8 @@ func (c *Column) describe() {
 	c.describeRange(m)
 }
 
-// describeRange sets the bounds: of the dictionary and of raw blocks of
-// numbers. Raw blocks of other kinds have no known bounds.
+// describeRange computes the column's min and max from its dictionary and from the zone maps of its
+// raw numeric blocks. Other raw blocks have no known bounds.
 func (c *Column) describeRange(m *segment.ColumnMeta) {
 	if d := c.st.dict; d != nil && d.values.N > 0 {
 		widen(m, d.values.Value(int(d.min)))

@@ -33,13 +33,13 @@ type columnWriter struct {
 	known []uint32  // maps input IDs to dictionary ID + 1; see translate
 	one   [1]uint32 // scratch for translate
 
-	nulls     []uint64 // of the open block, nil until a row is NULL
+	nulls     []uint64 // null bitmap of the open block; nil until a row is NULL
 	nullsOpen int
 	nullCount uint32 // in all blocks
 
 	closed       []*part
-	closedBytes  int64 // held by closed blocks
-	closedPacked int64 // their size in a sealed segment
+	closedBytes  int64 // memory used by closed blocks
+	closedPacked int64 // size of the closed blocks in a sealed segment
 	open         *part // cached reader of the open block; nil if stale
 }
 
@@ -49,7 +49,7 @@ type columnInfo struct {
 	name     string
 	typ      schema.Type
 	inverted bool
-	pages    bool // as in storage
+	pages    bool // compress string pages in memory
 }
 
 // columnState is a column as of one commit.
@@ -62,7 +62,7 @@ type columnState struct {
 	dict   *dictView
 	pure   bool
 	nulls  uint32
-	zone   *zone   // of the open block if it holds raw numbers
+	zone   *zone   // min and max of the open block, if it holds raw numbers
 	chains *chains // nil while all closed blocks have postings
 }
 

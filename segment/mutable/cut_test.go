@@ -50,7 +50,7 @@ func TestCutEqualsEarlier(t *testing.T) {
 					t.Fatal(err)
 				}
 				if !bytes.Equal(sealedBytes(t, then, cfg), sealedBytes(t, cut.Snapshot(), cfg)) {
-					t.Fatalf("cut at %d of %d rows it gives another file", at.Rows, last.NumDocs())
+					t.Fatalf("cut at %d of %d rows: the sealed file differs", at.Rows, last.NumDocs())
 				}
 				var rest column.Batch
 				if err := last.ReadRows(at.Rows, int(last.NumDocs()-at.Rows), &rest); err != nil {
@@ -61,7 +61,7 @@ func TestCutEqualsEarlier(t *testing.T) {
 				mustCommit(t, cut, Commit{NextOffset: end.NextOffset, Records: end.Records - at.Records, Rejected: end.Rejected - at.Rejected,
 					Errors: end.Errors[at.Rejected:], Marks: end.Marks[len(cut.marks):]})
 				if !bytes.Equal(sealedBytes(t, last, cfg), sealedBytes(t, cut.Snapshot(), cfg)) {
-					t.Fatalf("cut at %d rows and continued to %d it gives another file", at.Rows, last.NumDocs())
+					t.Fatalf("cut at %d rows and continued to %d: the sealed file differs", at.Rows, last.NumDocs())
 				}
 			}
 		})

@@ -23,12 +23,12 @@ var (
 // source describes how to find the rows of an ID in one block.
 type source struct {
 	block int
-	post  *postings // nil: a scan
+	post  *postings // nil if the block must be scanned
 	entry posting
 }
 
-// sources calls f for the blocks before end that have postings of the id or
-// must be scanned.
+// sources calls f for each block before end that either has a posting list for id or has no index
+// and must be scanned.
 func (x inverted) sources(id uint32, end int, f func(s source)) {
 	for k := range end {
 		p := x.col.part(k)

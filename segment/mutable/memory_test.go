@@ -74,7 +74,7 @@ func TestMemoryBound(t *testing.T) {
 		}
 		real := heapBytes() - before
 		if diff := real - held; diff > real/8+1<<20 || diff < -real/8-1<<20 {
-			t.Errorf("%s: says %d bytes, the heap grew by %d", name, held, real)
+			t.Errorf("%s: reports %d bytes, but the heap grew by %d", name, held, real)
 		}
 		t.Logf("%s: %d rows, %d bytes held, %d packed", name, s.Rows(), held, packed)
 		runtime.KeepAlive(batches)

@@ -102,7 +102,7 @@ func runMetamorphic(t *testing.T, r *rand.Rand, table *schema.Table, gens []*gen
 		t.Fatal(err)
 	}
 	held = append(held, heldView{s.Snapshot(), ref.cols[0].N})
-	for len(held) > 6 { // the ends and a few in between
+	for len(held) > 6 { // keep the first view, the last, and a few in between
 		k := 1 + r.IntN(len(held)-2)
 		held = append(held[:k], held[k+1:]...)
 	}
@@ -279,7 +279,7 @@ func TestSegmentRejectsInvalidBatches(t *testing.T) {
 	mustAppend(t, s, demoBatch(0, 2))
 	mustCommit(t, s, Commit{})
 	if s.Rows() != 2 {
-		t.Errorf("%d rows after refused batches", s.Rows())
+		t.Errorf("%d rows after rejected batches", s.Rows())
 	}
 }
 
@@ -312,7 +312,7 @@ func TestViewLifetime(t *testing.T) {
 	mustCommit(t, s, Commit{})
 	v := s.Snapshot()
 	if !v.Retain() {
-		t.Fatal("Retain of an open view")
+		t.Fatal("Retain failed on an open view")
 	}
 	v.Release()
 	if c, err := v.Column(1); err != nil || c == nil {
@@ -323,7 +323,7 @@ func TestViewLifetime(t *testing.T) {
 	}
 	v.Release()
 	if v.Retain() {
-		t.Error("Retain of a closed view")
+		t.Error("Retain succeeded on a closed view")
 	}
 	if _, err := v.Column(1); !errors.Is(err, segment.ErrClosed) {
 		t.Errorf("column of a closed view: %v", err)

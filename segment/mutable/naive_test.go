@@ -272,7 +272,7 @@ func checkDictionary(t *testing.T, r *rand.Rand, col segment.Column, d segment.D
 	col.ReadIDs(0, ids)
 	values := d.Values()
 	if values.N != d.Len() || d.Sorted() {
-		t.Fatalf("dictionary of %d values says %d", values.N, d.Len())
+		t.Fatalf("dictionary has %d values and Len %d, or claims to be sorted", values.N, d.Len())
 	}
 	used := make([]bool, d.Len())
 	for i, id := range ids {

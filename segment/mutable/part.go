@@ -13,16 +13,16 @@ import (
 // capacity of the writer's arrays, and the view's row count limits access. The writer creates a new
 // part whenever it reallocates an array.
 type part struct {
-	ids  idReader // dictionary-encoded if not nil
-	vals values   // otherwise
+	ids  idReader // set if the block is dictionary-encoded
+	vals values   // set if the block holds raw values
 	// nulls has a bit per row, nil when no row is NULL. Its words are read
 	// atomically because those of an open block are still written.
 	nulls []uint64
 	// lo and hi bound the ids of a closed block.
 	lo, hi uint32
 	closed bool
-	post   *postings // nil when there are none
-	zone   *zone     // of a closed block of raw numbers
+	post   *postings // the block's inverted index, or nil
+	zone   *zone     // min and max, for a closed block of raw numbers
 
 	// For closed parts only: known is the dictionary size at close, held is the memory usage, and
 	// packed is the size in a sealed segment.

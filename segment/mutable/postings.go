@@ -20,17 +20,19 @@ type postings struct {
 	words               []uint64
 }
 
-// posting is one entry.
+// posting locates the posting list of one ID: its row count, and its offset in postings.rows or
+// postings.words.
 type posting struct{ count, at uint32 }
 
 const (
 	// maxListed is the size of roaring's largest array container.
 	maxListed      = 4096
 	containerWords = segment.BlockRows / 64
-	// maxPostings is the number of ids in a block beyond which postings would
-	// take more memory than the packed ids that a scan reads.
+	// maxPostings is the largest number of distinct IDs for which a block gets posting lists.
+	// Beyond it, the lists would be larger than the packed IDs that a scan reads.
 	maxPostings = segment.BlockRows / 32
-	// maxSpan bounds the range of ids that buildPostings counts over.
+	// maxSpan limits the ID range of a block with posting lists, because buildPostings allocates a
+	// counter per ID.
 	maxSpan = 1 << 20
 )
 

@@ -85,7 +85,7 @@ func TestDamagedPages(t *testing.T) {
 	rest := len(closed.(*pagedValues).last)
 	for at := range len(image) - rest {
 		if at > 64 && at < 4*all.N {
-			continue // offsets
+			continue // skip the offsets array
 		}
 		image[at] ^= 0x11
 		if v, err := readImage(image); err == nil {
@@ -96,7 +96,7 @@ func TestDamagedPages(t *testing.T) {
 		image[at] ^= 0x11
 	}
 	if refused < 100 {
-		t.Errorf("only %d were refused", refused)
+		t.Errorf("only %d corruptions were detected", refused)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestPagesWaitForTheirFormat(t *testing.T) {
 		}
 		got := openRows(t, s, s.Snapshot())[0].Cols[0]
 		if !bytes.Equal(got.Data, docs.Data) || !slices.Equal(got.Offsets, docs.Offsets) || !got.IsNull(1000) || got.IsNull(999) {
-			t.Errorf("format %d: other rows come out of the frame", format)
+			t.Errorf("format %d: rows did not round-trip through the frame", format)
 		}
 	}
 }

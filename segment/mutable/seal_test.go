@@ -88,7 +88,7 @@ func TestNewAgreesWithBuild(t *testing.T) {
 			_, buildErr := build.Segment(context.Background(), vfs.NewMem(), "seg", plain.Snapshot(), build.Config{Table: table})
 			_, newErr := New(Config{Table: table})
 			if (buildErr == nil) != (newErr == nil) {
-				t.Errorf("%s with %+v: New says %v, build says %v", typ, ix, newErr, buildErr)
+				t.Errorf("%s with %+v: New returns %v, build returns %v", typ, ix, newErr, buildErr)
 			}
 		}
 	}

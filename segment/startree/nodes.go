@@ -225,7 +225,8 @@ func (s *selection) lowerBound(child, kids, v uint32) uint32 {
 	return lo
 }
 
-// take selects records.
+// take adds the records [from, to) to the result. It returns false if that exceeds the record
+// budget.
 func (s *selection) take(from, to uint32) bool {
 	s.limit -= int(to - from)
 	if n := len(s.out); n > s.first && s.out[n-1].To == from {

@@ -58,8 +58,8 @@ type Shape struct {
 	nodes  []node
 }
 
-// Step aggregates records From..To-1, which are complete, into later ones:
-// record From+i into Into[i], or all into Single when Into is nil.
+// Step merges the finished aggregates of records [From, To) into later records. Record From+i is
+// merged into record Into[i], or into record Single if Into is nil.
 type Step struct {
 	From, To uint32
 	Into     []uint32

@@ -40,7 +40,7 @@ func randomDims(rng *rand.Rand, rows int) []Dimension {
 	return dims
 }
 
-// memory reads dimensions of a shape as a file's reader would.
+// memory returns in-memory readers for the dimensions of a shape.
 type memory []uint32
 
 func (m memory) Read(from uint32, dst []uint32) { copy(dst, m[from:]) }
@@ -141,7 +141,7 @@ func want(dims []Dimension, rows int, sel *segment.StarTreeSelection) map[string
 	return out
 }
 
-// got does the same with the selected records.
+// got computes the same counts as want, from the selected star-tree records.
 func got(t *testing.T, s *Shape, n []int, runs []segment.DocRange, sel *segment.StarTreeSelection) map[string]int {
 	t.Helper()
 	out, end := map[string]int{}, uint32(0)
@@ -227,7 +227,7 @@ func TestNewIsDeterministic(t *testing.T) {
 func TestTooWideKeysGiveNoTree(t *testing.T) {
 	d := Dimension{IDs: []uint32{0}, Cardinality: 1 << 30}
 	if New([]Dimension{d, d, d, d, d}, 1, 1) != nil {
-		t.Error("a tree of keys of 150 bits")
+		t.Error("New accepted 150-bit keys")
 	}
 }
 
@@ -279,7 +279,7 @@ func FuzzOpenNodes(f *testing.F) {
 		nodes, err := OpenNodes(aligned(raw), readers(s), uint32(s.Records()))
 		if err != nil {
 			if !errors.Is(err, segment.ErrCorrupt) {
-				t.Fatalf("error without class: %v", err)
+				t.Fatalf("error is not ErrCorrupt: %v", err)
 			}
 			return
 		}

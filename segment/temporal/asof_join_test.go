@@ -85,7 +85,7 @@ func (h *history) lookUp(t *testing.T, q *Query, looks *Probes, clip bool) []row
 	}
 	if !ok {
 		if !h.Forward {
-			t.Error("LookUp refuses a table with periods")
+			t.Error("LookUp declined a table with periods")
 		}
 		return nil
 	}
@@ -111,7 +111,7 @@ func (h *history) lookUp(t *testing.T, q *Query, looks *Probes, clip bool) []row
 		}
 		for i, a := range asker {
 			if out[a].event >= 0 {
-				t.Errorf("row %d has two answers", a)
+				t.Errorf("probe row %d has two matches", a)
 			}
 			out[a] = row{event: int(event[i]), from: from[i], to: to[i]}
 		}

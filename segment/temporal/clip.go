@@ -25,7 +25,7 @@ type clipper struct {
 	// known runs from the earliest end to the latest start of any event. Clipping cannot occur
 	// outside it.
 	known Span
-	// buffers
+	// Scratch buffers for the events being read.
 	docs, all          []uint32
 	starts, ends, seqs []int64
 }

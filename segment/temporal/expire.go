@@ -94,7 +94,7 @@ type collector struct {
 	keys    []column.Bitmap   // per retained range; nil for all keys
 	expired []*roaring.Bitmap // by source
 
-	stays, firm []bool // per event of the current key: retained; retained even as a redundant Delete
+	stays, firm []bool // per event of the current key: stays if retained, firm if dropDeletes must keep it
 	parts       []Span
 }
 

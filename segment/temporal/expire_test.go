@@ -178,7 +178,7 @@ func TestForgotten(t *testing.T) {
 					event := int(events[d])
 					e := h.Events[event]
 					if e.Op == temporaltest.Put && event < h.EndAt(x.horizon) && e.Key != x.held && !x.needed(event) {
-						t.Errorf("event %d stays, and nobody needs it", event)
+						t.Errorf("unneeded event %d was retained", event)
 					}
 				}
 				h.segs[i] = segment.Mask(bare(seg), stays, new(segment.Identity))
@@ -195,7 +195,7 @@ func TestForgotten(t *testing.T) {
 			}
 			for i := range again {
 				if !again[i].IsEmpty() {
-					t.Errorf("asked again, %v more may go", again[i])
+					t.Errorf("a second pass expired more rows: %v", again[i])
 				}
 			}
 		}
@@ -204,6 +204,6 @@ func TestForgotten(t *testing.T) {
 		}
 	}
 	if gone < programmeCount() {
-		t.Errorf("only %d rows went in %d histories", gone, *programmes)
+		t.Errorf("only %d rows expired in %d histories", gone, *programmes)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // latest is the event of a key with the greatest start time up to the queried instant.
 type latest struct {
 	at     int64
-	source int // -1: none is known
+	source int // index of the event's source, or -1 if none was found
 	doc    uint32
 	closed bool
 }

@@ -104,7 +104,8 @@ func coalesce(cells []cell) []cell {
 	return out
 }
 
-// history replays one epoch after the other.
+// history applies the events of one key for a system-time query, one Epoch (the commits between two
+// rollbacks) at a time.
 func (p *replay) history(events []event) {
 	sys := p.r.q.System
 	for e := range sys.Epochs {

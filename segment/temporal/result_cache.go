@@ -20,7 +20,7 @@ type sourceKey struct {
 	indexKey
 	mask *segment.Identity
 	docs uint32
-	seen []Rows // nil: all of docs
+	seen []Rows // visible sequence ranges; nil if all documents are visible
 }
 
 func (a *sourceKey) sameSource(b *sourceKey) bool {

@@ -109,7 +109,7 @@ func (p *prices) segments(tb testing.TB) (segs []segment.Segment, rows int, byte
 	return []segment.Segment{openBuilt(tb, fs, res, err)}, rows, res.Bytes
 }
 
-// config describes a file that begins with a row.
+// config returns the build config of a segment that starts at the given row.
 func (p *prices) config(name string, first int) build.Config {
 	table := &schema.Table{ID: 1, Name: "px", Schema: priceSchema, Config: &schema.TableConfig{Temporal: &schema.Temporal{PartitionBy: p.layout}}}
 	return build.Config{Table: table, Meta: &segment.Metadata{Name: name, FirstSeq: uint64(first), Streamed: true}}
@@ -239,7 +239,7 @@ func TestInstantQueryPrunesSegments(t *testing.T) {
 	if _, err := table.Resolve(segs, &Query{Seen: []Rows{{0, uint64(rows)}}, Valid: At(3)}); err != nil {
 		t.Fatal(err)
 	}
-	if got := len(table.indexes); got != 2 { // of the first periods, and of corrections
+	if got := len(table.indexes); got != 2 { // the first segment of periods and the segment of corrections
 		t.Errorf("%d of %d files are read", got, len(segs))
 	}
 }

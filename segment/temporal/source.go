@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// source is a segment as one query reads it.
+// source is one query's read state for one segment: its visible rows, key index and temporal
+// columns.
 type source struct {
 	seg segment.Segment // without a mask
 	// id is the segment's identity, or nil. indexKey is valid only if cacheable is true.
@@ -38,7 +39,7 @@ type source struct {
 	lo, hi uint64
 
 	from, to *intReader // to is nil in FORWARD tables
-	op       *intReader // nil: all are Puts
+	op       *intReader // nil if all events are Puts
 }
 
 // indexKey identifies the rows of a segment for caching. The first sequence number normally

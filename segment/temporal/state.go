@@ -49,7 +49,7 @@ type walk struct {
 	parts         []Span
 	from, to, ops []int64
 	docs          []uint32
-	byKey         [][]uint32 // documents by ranges of keys
+	byKey         [][]uint32 // the batch's documents, partitioned by key range
 }
 
 // open prepares the walk to scan s. If known is not nil, it is an earlier result for s that the

@@ -226,7 +226,8 @@ func (h *history) restart(t *testing.T) {
 	}
 }
 
-// appended gives the last row the field of a key.
+// appended returns the first i rows of v, followed by "bid" for an even key or "ask" for an odd
+// one.
 func appended(v *column.Vector, i, key int) *column.Vector {
 	out := column.New(v.Type, i+1)
 	for j := range i {
@@ -363,7 +364,7 @@ func checkColumn(t *testing.T, seg segment.Segment, c segment.Column, v *column.
 	}
 	m := c.Meta()
 	if in := seg.Metadata().Column(m.ID); in == nil || in.HasRange != m.HasRange || in.HasRange && (in.Min.I != m.Min.I || in.Max.I != m.Max.I) {
-		t.Errorf("column %d is not described by its segment as by itself", m.ID)
+		t.Errorf("column %d: segment metadata and column metadata disagree", m.ID)
 	}
 	nulls := uint32(0)
 	for i := range v.N {
@@ -399,7 +400,7 @@ func checkColumn(t *testing.T, seg segment.Segment, c segment.Column, v *column.
 		c.MatchIDs(0, v.N, segment.IDSet{Lo: ids[0], Hi: ids[0]}, hit)
 		for i, id := range ids {
 			if segment.Compare(d.Values().Value(int(id)), v.Value(i)) != 0 || hit.Get(i) != (id == ids[0]) {
-				t.Errorf("column %d, document %d: its id is another value's", m.ID, i)
+				t.Errorf("column %d, document %d: dictionary id does not match the value", m.ID, i)
 			}
 		}
 	}
@@ -682,7 +683,7 @@ func (h *history) checkShadowed(t *testing.T) {
 				return r.event == i && r.from <= day && day < r.to && r.since == e.Commit && r.until == e.Commit
 			})
 			if gone != shown {
-				t.Errorf("day %d of event %d is gone with its commit: %v, and shown so: %v of %v", day, i, gone, shown, got)
+				t.Errorf("day %d of event %d: superseded within its commit: %v, reported as such: %v in %v", day, i, gone, shown, got)
 			}
 		}
 	}

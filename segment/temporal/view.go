@@ -10,7 +10,7 @@ import (
 // can add or override columns.
 type view struct {
 	of   segment.Segment
-	docs []uint32 // nil: all, once
+	docs []uint32 // selected documents; nil selects each document once
 	meta segment.Metadata
 	own  []segment.Column
 }

@@ -119,13 +119,13 @@ type plain struct{ unindexed }
 // Dictionary implements segment.Column, as the methods below do.
 func (plain) Dictionary() segment.Dictionary { return nil }
 
-// ReadIDs is for columns with a dictionary.
+// ReadIDs must not be called, because the column has no dictionary.
 func (plain) ReadIDs(uint32, []uint32) {}
 
-// GatherIDs is for columns with a dictionary.
+// GatherIDs must not be called, because the column has no dictionary.
 func (plain) GatherIDs([]uint32, []uint32) {}
 
-// MatchIDs is for columns with a dictionary.
+// MatchIDs must not be called, because the column has no dictionary.
 func (plain) MatchIDs(uint32, int, segment.IDSet, column.Bitmap) {}
 
 // intColumn is an in-memory integer column.
@@ -217,14 +217,14 @@ type seqColumn struct {
 	plain
 	meta  segment.ColumnMeta
 	s     *source
-	docs  []uint32 // nil: all
+	docs  []uint32 // selected documents; nil selects all
 	value func(seq uint64) uint64
 }
 
 // Meta implements segment.Column, as the methods below do.
 func (c *seqColumn) Meta() *segment.ColumnMeta { return &c.meta }
 
-// Nulls returns none.
+// Nulls returns nil, because no value is NULL.
 func (c *seqColumn) Nulls() *roaring.Bitmap { return nil }
 
 // Read computes values.

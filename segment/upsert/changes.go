@@ -32,7 +32,7 @@ type Rejection struct {
 // changeBatch is the state of one call of MergeChanges.
 type changeBatch struct {
 	Changes
-	columns  []int // omitted by any row
+	columns  []int // columns that at least one row omits
 	rejected []Rejection
 }
 

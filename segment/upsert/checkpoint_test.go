@@ -95,7 +95,7 @@ func TestLastRowStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := gone[0].GetCardinality(); n < 90 || gone[0].Contains(99) {
-		t.Errorf("%d rows are left out, the last one: %t", n, gone[0].Contains(99))
+		t.Errorf("%d rows dropped; last row dropped: %t", n, gone[0].Contains(99))
 	}
 }
 
@@ -119,12 +119,12 @@ func TestDamagedKeys(t *testing.T) {
 		}
 		if y, err := Restore(bytes.NewReader(data), x.rule, x.find, nil); err == nil {
 			y.Close()
-			t.Fatal("damaged bytes were taken for an index")
+			t.Fatal("a corrupt checkpoint was accepted")
 		}
 	}
 	other := x.rule
 	other.First = !other.First
 	if _, err := Restore(&w, other, x.find, nil); err == nil {
-		t.Error("keys that were found by another rule are taken")
+		t.Error("a checkpoint of a different rule was accepted")
 	}
 }

@@ -12,7 +12,7 @@ import (
 // comparisonCache holds the comparison values of recent rows and a zone map of all rows. A new row
 // usually exceeds the maximum of its predecessor's block, so old values rarely have to be read.
 type comparisonCache struct {
-	highest int64 // of all rows
+	highest int64 // maximum comparison value of all rows
 	any     bool
 	blocks  []bounds // by row / segment.BlockRows, from base on
 	base    uint64
@@ -123,7 +123,7 @@ type valueRead struct {
 func (x *Index) compare(b *batch) error {
 	b.was = slices.Grow(b.was[:0], len(b.seqs))[:len(b.seqs)]
 	if !x.rule.expires() && x.values.any && slices.Min(b.values) >= x.values.highest {
-		for i := range b.was { // all are newer than any row before them
+		for i := range b.was { // every row of the batch is newer than all earlier rows
 			b.was[i] = nullValue
 		}
 		return nil

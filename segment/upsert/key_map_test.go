@@ -41,11 +41,11 @@ func TestKeyMap(t *testing.T) {
 	}
 	for h, row := range want {
 		if at := m.find(h); at.found != (row >= 50_000) || at.found && at.row() != row {
-			t.Fatalf("row %d after forgetting: found %v", row, at.found)
+			t.Fatalf("row %d after deletion: found %v", row, at.found)
 		}
 	}
 	if per := float64(m.bytes()) / float64(m.n); per > 30 {
-		t.Errorf("%.1f bytes a key after forgetting", per)
+		t.Errorf("%.1f bytes per key after deletion", per)
 	}
 }
 
@@ -102,5 +102,5 @@ func TestKeysBeyondMemory(t *testing.T) {
 			return
 		}
 	}
-	t.Error("keys that fit nowhere are no error")
+	t.Error("no error for keys that fit neither in memory nor on disk")
 }

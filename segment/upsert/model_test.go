@@ -29,7 +29,7 @@ var (
 // event is a row of the model.
 type event struct {
 	key     string
-	value   int64 // of the column that rows are compared by, nullValue for NULL
+	value   int64 // comparison value; nullValue for NULL
 	deleted bool
 	cause   uint64 // the superseding row; the row itself if never visible; never if still visible
 }
@@ -91,7 +91,7 @@ func (m *model) visible(row, end uint64) bool {
 	return row >= uint64(m.begin) && row < end && m.rows[row].cause >= end
 }
 
-// partition is rows in segments that are sealed and merged as they come.
+// partition is a test partition whose segments are sealed and merged as rows arrive.
 type partition struct {
 	t     *testing.T
 	rng   *rand.Rand
@@ -292,7 +292,7 @@ func (p *partition) deleteOldest(x *Index) {
 		p.late.Add(uint32(row))
 	}
 	if x.UntrackLate(rows); len(x.Late(first, 1)) > 0 {
-		p.t.Fatal("late rows are still tracked after ForgetLate")
+		p.t.Fatal("late rows are still tracked after UntrackLate")
 	}
 }
 
@@ -428,17 +428,17 @@ func TestSnapshotTooOld(t *testing.T) {
 	x := p.index()
 	defer x.Close()
 	p.grow(100, 5)
-	if err := x.IndexRows(p.live.Snapshot(), time.Time{}); err != nil { // long ago
+	if err := x.IndexRows(p.live.Snapshot(), time.Time{}); err != nil { // the zero time keeps no undo log
 		t.Fatal(err)
 	}
 	p.grow(100, 5)
 	p.follow(x)
 	p.check(x, 150)
 	if _, err := x.Visible(p.live.Snapshot(), 50); !errors.Is(err, ErrSnapshotTooOld) {
-		t.Errorf("a moment that is not known: %v", err)
+		t.Errorf("read position before the undo log: %v", err)
 	}
 	x.TrimUndoLog(time.Now())
 	if _, err := x.Visible(p.live.Snapshot(), 149); !errors.Is(err, ErrSnapshotTooOld) {
-		t.Errorf("a moment that was forgotten: %v", err)
+		t.Errorf("read position trimmed from the undo log: %v", err)
 	}
 }

@@ -118,6 +118,6 @@ func TestMergeSkipsErasedRows(t *testing.T) {
 	m := &Merger{void: make([]bool, 5)}
 	got, err := m.read(x, []uint64{0, 1, 2, 4, 5}, p.def.Schema.Fields[2])
 	if err != nil || !slices.Equal(m.void, []bool{false, true, false, true, true}) || got.N != 5 || got.Value(2).I != p.model.rows[2].value {
-		t.Errorf("void are %v, read is %v: %v", m.void, got, err)
+		t.Errorf("got void flags %v, values %v, error %v", m.void, got, err)
 	}
 }

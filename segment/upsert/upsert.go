@@ -205,7 +205,7 @@ func (x *Index) apply(b *batch, now time.Time) error {
 		at := x.keys.find(h)
 		old, newer := uint64(0), true
 		there := at.found && at.row() >= x.begin
-		replaces := there // unless the key has expired
+		replaces := there // cleared below if the key has expired
 		if there {
 			old = at.row()
 			if x.rule.Compare != 0 {
@@ -256,7 +256,7 @@ func (x *Index) evictExpired() error {
 // Stats describes the size of an index.
 type Stats struct {
 	Keys            int
-	KeyBytes, Bytes int64 // key map only; total
+	KeyBytes, Bytes int64 // size of the key map, and of the whole index
 }
 
 // Stats returns the current size of the index.
@@ -273,11 +273,11 @@ type batch struct {
 	seqs    []uint64
 	end     uint64 // one past the last sequence number
 	keys    hasher
-	values  []int64 // of Compare
+	values  []int64 // comparison value of each row
 	deleted []bool  // empty without a delete column
-	was     []int64 // see Index.compare
+	was     []int64 // comparison value of each row's previous version
 	vec     column.Vector
 
-	first    uint64          // of the segment
+	first    uint64          // first sequence number of the segment
 	rejected *roaring.Bitmap // see IndexRowsExcept
 }

@@ -137,7 +137,7 @@ func (x *Index) visibleDocs(r *reader, end uint64, back bool) (*roaring.Bitmap, 
 			if err != nil {
 				return nil, err
 			}
-			if there { // else it was purged
+			if there { // a purged row has no document
 				words[doc/64] |= 1 << (doc % 64)
 			}
 		}

@@ -78,7 +78,7 @@ func TestCompact(t *testing.T) {
 	beside.Wait()
 	crashed := fs.CrashClone()
 	if bytes.Contains(onDisk(t, crashed), []byte("ann")) {
-		t.Error("forgotten blocks are in the files")
+		t.Error("dropped blocks are still on disk")
 	}
 	after := open(t, crashed)
 	defer after.Close()
@@ -86,7 +86,7 @@ func TestCompact(t *testing.T) {
 
 	s.Sweep(func() (map[string]bool, bool) { return nil, true }, time.Unix(0, 0))
 	if _, err := s.Get("bob 2"); !errors.Is(err, ErrNotFound) {
-		t.Errorf("a block that was copied is not known to be committed any more: %v", err)
+		t.Errorf("compaction lost a block's committed flag: %v", err)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestCompactThatFails(t *testing.T) {
 		for disk, s := range map[*vfs.MemFS]*Store{mem: s, crashed: open(t, crashed)} {
 			expect(t, s, "bob", "eve")
 			if err := compact(s); err != nil || bytes.Contains(onDisk(t, disk.CrashClone()), []byte("ann")) {
-				t.Errorf("after a fault at step %d she is left: %v", step, err)
+				t.Errorf("after a fault at step %d, dropped blocks are still on disk: %v", step, err)
 			}
 			expect(t, open(t, disk.CrashClone()), "bob", "eve")
 		}

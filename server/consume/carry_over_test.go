@@ -65,7 +65,7 @@ func TestCarryOverMatchesReplay(t *testing.T) {
 	}
 	left := c.carryOver(won.Position(), again.seg)
 	if left == nil {
-		t.Fatal("nothing is left")
+		t.Fatal("no rows were carried over")
 	}
 	next := consumerAt(t, end)
 	if err := left.moveTo(next.live); err != nil {
@@ -85,6 +85,6 @@ func TestCarryOverMatchesReplay(t *testing.T) {
 	}
 	again.seg.SchemaVersion = 1
 	if c.carryOver(won.Position(), again.seg) != nil {
-		t.Error("rows of another schema are taken")
+		t.Error("rows were carried over across a schema change")
 	}
 }

@@ -62,7 +62,7 @@ type Consumer struct {
 
 	commitRequest commitRequest // see hasRowsBeforeRequest
 
-	unmatched int // fields of the decoder that rt.Fields has seen
+	unmatched int // number of the decoder's unmatched fields already reported to rt.Fields
 
 	// fetchedAt is a lower bound on when the stream returned the last batch, which may have been
 	// buffered since.

@@ -18,7 +18,7 @@ import (
 func missedPartitions(table *clusterview.Table, parts []ingest.Partition) (out []ingest.Partition) {
 	type topic struct {
 		stream string
-		place  uint32 // position among the table's streams, which may lack identities
+		place  uint32 // index among the table's streams; distinguishes streams without an identity
 	}
 	of := func(stream string, id uint32) topic {
 		if table.Def == nil || len(streamOf(table.Def).Others) == 0 {

@@ -17,7 +17,7 @@ import (
 func (s *Service) acquireWithSuccessors(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
 	names, open := f.Segments, f.Consuming
 	if f.Version == 2 {
-		open = names // version 2 does not list consuming segments
+		open = names // fragments of version 2 do not list consuming segments
 	}
 	for {
 		segs, err := s.acquire(ctx, names, open)

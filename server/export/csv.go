@@ -17,7 +17,7 @@ const listDelimiter = ';'
 type csvWriter struct {
 	w      *bufio.Writer
 	fields []schema.Field
-	rows   int // written
+	rows   int // rows written so far
 	cell   []byte
 }
 

@@ -33,7 +33,7 @@ type partitionReader struct {
 	reader      streams.Reader
 	switchTimer streams.SwitchTimer
 	ended       atomic.Bool // the partition has no more records
-	unmatched   int         // fields of the decoder that the table's FieldUsage has seen
+	unmatched   int         // number of the decoder's unmatched fields already reported to FieldUsage
 }
 
 // feedPart holds the rows decoded from consecutive records of one partition.
@@ -42,11 +42,11 @@ type feedPart struct {
 	// A small part holds rows, to be coalesced with others. A large part holds encoded blocks.
 	rows     *column.Batch
 	blocks   []*encodedBlock
-	n        int // rows
+	n        int // row count
 	records  int
 	rejected writelog.RejectedRecords
 	gaps     []*pb.Gap
-	ends     bool // a marker follows the records
+	ends     bool // a commit marker follows the records
 	message  string
 	arrival  int64 // timestamp of the newest record, µs
 	behind   bool
@@ -198,7 +198,7 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 		r.unmatched = r.f.feed.Fields.Observe(r.f.table.Schema, &r.dec.out, r.unmatched, time.Now())
 		err := p.setRows(rows, n)
 		r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
-		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // rows count when they are appended
+		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // the consumer meters the rows when it appends them
 		return err
 	}
 	if to > from {

@@ -27,7 +27,7 @@ func TestTaskBackoff(t *testing.T) {
 			last = time.Since(start)
 		}
 		if last < lastRetry/2 || last > 2*lastRetry {
-			t.Errorf("the last pause was %v", last)
+			t.Errorf("the last backoff was %v", last)
 		}
 		ts.End("a", boom)
 		keep := func(string) bool { return true }
@@ -36,7 +36,7 @@ func TestTaskBackoff(t *testing.T) {
 		}
 		ts.Clear("a")
 		if !ts.Begin("a") {
-			t.Error("a forgotten task rests")
+			t.Error("a cleared task is still backing off")
 		}
 		ts.End("a", boom)
 		if ts.Failures(func(string) bool { return false }); len(ts.m) != 0 {

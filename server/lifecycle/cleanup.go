@@ -165,7 +165,7 @@ func (s *Service) sweepSegmentFiles(st *clusterview.State, first bool) {
 	for _, dir := range tables {
 		id, err := strconv.ParseUint(dir, 10, 32)
 		if err != nil {
-			continue // not ours
+			continue // not a table directory
 		}
 		folder := filepath.Join(s.env.SegmentDir(), dir)
 		names, err := s.env.FS.List(folder)
@@ -227,7 +227,7 @@ func (s *Service) sweepJournals(st *clusterview.State) {
 	for _, dir := range tables {
 		id, err := strconv.ParseUint(dir, 10, 32)
 		if err != nil {
-			continue // not ours
+			continue // not a table directory
 		}
 		names, err := s.env.FS.List(filepath.Join(s.env.ConsumingDir(), dir))
 		if err != nil {

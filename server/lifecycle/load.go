@@ -73,9 +73,10 @@ func (s *Service) openOrFetch(ctx context.Context, t *clusterview.Table, seg *pb
 		case errors.Is(err, segment.ErrCorrupt):
 			s.quarantineFile(seg, err)
 		case errors.Is(err, vfs.ErrLocked) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
-			// The object may have a later key than the file, which stays until a good copy is here.
+			// The file's encryption key is unavailable, but the deep-store copy may use a newer
+			// one. Keep the file until the download replaces it.
 		case !errors.Is(err, fs.ErrNotExist):
-			return nil, err // the file may be good, and is tried again
+			return nil, err // possibly transient: keep the file and retry later
 		}
 		if err := s.download(ctx, t, seg); err != nil {
 			return nil, err

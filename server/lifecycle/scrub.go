@@ -42,7 +42,7 @@ type scrubber struct {
 	svc      *Service
 	interval time.Duration
 	rate     int64
-	seen     map[string]*copyState // by place and segment
+	seen     map[string]*copyState // keyed by location (file or object) and segment
 }
 
 // copyState is the scrub history of one copy.
@@ -127,7 +127,7 @@ func (c *scrubTarget) urgency() int {
 	return 0
 }
 
-// files lists the local files of the segments that are served from one.
+// files lists the local segment files to scrub.
 func (b *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {

@@ -70,7 +70,7 @@ type Progress struct {
 
 // Built is a finished segment.
 type Built struct {
-	Name     string // of the segment; the file is Path
+	Name     string // segment name
 	Path     string
 	Metadata *segment.Metadata
 	CRC      uint32 // CRC32C of the file

@@ -99,7 +99,7 @@ func benchmarkLoad(b *testing.B, table *schema.Table, path string) {
 	}
 }
 
-// watchHeap sends the largest heap that it saw.
+// watchHeap samples the heap size and sends the peak.
 func watchHeap(stop <-chan struct{}, peak chan<- uint64) {
 	var top uint64
 	for {

@@ -34,7 +34,7 @@ type loader struct {
 	mu       sync.Mutex
 	progress Progress
 	summary  Summary
-	names    [][]string // by unit
+	names    [][]string // segment names of each unit
 	left     []int64    // rows of each Parquet file that are not in a segment yet
 }
 

@@ -50,7 +50,7 @@ func loadPartitioned(t *testing.T, opt Options, path string) (sum Summary, has [
 		rowSum, rejected = rowSum+got[name].Metadata.RowSum, rejected+int64(got[name].Metadata.Rejected)
 	}
 	if rejected != sum.Rejected.Rows {
-		t.Errorf("segments tell of %d rows that were left out, not %d", rejected, sum.Rejected.Rows)
+		t.Errorf("segments report %d rejected rows, want %d", rejected, sum.Rejected.Rows)
 	}
 	return sum, has, rowSum
 }

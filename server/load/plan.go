@@ -30,7 +30,7 @@ type unit struct {
 	pieces []rowGroupSlice
 	files  []int // indexes in the inputs
 	rows   int64 // 0 if unknown
-	bytes  int64 // of the inputs
+	bytes  int64 // input size
 }
 
 // unitBytes is the target input size of a unit of whole files.
@@ -70,7 +70,7 @@ type planner struct {
 	opt    *Options
 	inputs []file.Input
 	units  []unit
-	rows   []int64 // of each Parquet input
+	rows   []int64 // row count of each Parquet input
 }
 
 // plan returns the units in the order of the inputs.

@@ -194,7 +194,7 @@ func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.
 		m := pieces[i].Metadata()
 		seg.Purged, seg.RolledUp = seg.Purged+s.Purged, seg.RolledUp+s.RolledUp
 		meta.Records, meta.Rejected = meta.Records+s.Records, meta.Rejected+s.Rejected
-		if m.HasTime && s.MaxTime > m.MaxTime { // its times were rounded
+		if m.HasTime && s.MaxTime > m.MaxTime { // an earlier task rounded this input's times down
 			extendMaxTime(seg, of[i:i+1])
 		}
 		meta.SeqMarks = append(meta.SeqMarks, m.SeqMarks...)

@@ -42,7 +42,7 @@ type Partition struct {
 	// begin is the first row of the partition, as the state shows it; guarded by work.
 	begin  uint64
 	closed bool               // Set.retain has closed the index; guarded by work
-	seen   *clusterview.Table // table state at the last refresh of parts; owned by the reconcile loop
+	seen   *clusterview.Table // table state at the last refreshParts; owned by the reconcile loop
 
 	mu    sync.Mutex // guards the fields below; acquired after work and the index's own lock
 	x     *upsert.Index

@@ -15,9 +15,9 @@ import (
 type Memory struct {
 	Arena   *vfs.Arena // allocates the primary-key maps
 	Limit   atomic.Int64
-	Held    atomic.Int64 // by all segments
-	Pending atomic.Int64 // by ended segments that wait for their build
-	Keys    atomic.Int64 // by primary-key indexes
+	Held    atomic.Int64 // bytes used by all unbuilt segments
+	Pending atomic.Int64 // bytes used by ended segments that wait for their build
+	Keys    atomic.Int64 // bytes used by primary-key indexes
 
 }
 

@@ -22,7 +22,7 @@ type FieldUsage struct {
 	schema    *schema.Schema // nil until a record was decoded
 	since     time.Time
 	rows      int64
-	filled    []bool // by column
+	filled    []bool // per column: some record had a value for it
 	unmatched map[string]struct{}
 }
 

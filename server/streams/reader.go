@@ -16,7 +16,7 @@ type Reader struct {
 	src       ingest.Source
 	partition uint32
 	conn      ingest.Reader      // nil if closed
-	unread    []*ingest.RawBatch // a stack
+	unread    []*ingest.RawBatch // batches pushed back by Unread; the last is returned first
 }
 
 // Open starts reading a partition at the given position. It does nothing if r is already open.

@@ -33,7 +33,7 @@ type changeRules struct {
 	// filtersMarkers is true if the filter uses event metadata, as in __op = 'd'.
 	filtersMarkers bool
 
-	batch []ingest.Change // by record
+	batch []ingest.Change // the change event of each record in the current batch
 }
 
 func (c *compiler) changeRules() *changeRules {

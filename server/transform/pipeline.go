@@ -47,12 +47,13 @@ type value struct {
 	typ   schema.Type
 	level int
 	vec   *column.Vector
-	// inputs and own are the values that a step computes it from. For an element of an unnested
-	// array, inputs is the array.
+	// inputs are the arguments of the expression that computes this value, or the array if the
+	// value is an unnested element. own, if set, is the record's own value, which overrides the
+	// expression.
 	inputs   []*value
 	own      *value
 	unnested bool
-	metadata bool // it describes the record or change event and is not part of its row
+	metadata bool // the value is record or change-event metadata rather than row data
 	// copies double-buffers vec when rows are repeated or dropped.
 	copies [2]column.Vector
 }

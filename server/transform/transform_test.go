@@ -253,7 +253,7 @@ func TestComplexTypes(t *testing.T) {
 	wide := `{"s":"` + strings.Repeat("x", 1<<20) + `","l":[` + strings.Repeat("1,", 99) + `1]}`
 	got := inBatches(t, newDecoder(t, table(t, "s:STRING l:INT", complex(`"fieldsToUnnest":["l"]`))), []ingest.Record{{Value: []byte(wide)}, {Value: []byte(`{"l":[2,3]}`)}}, 2)
 	if !strings.HasPrefix(got[0], "refused: l: unnesting the array would exceed") || got[1] != "NULL|2; NULL|3" {
-		t.Errorf("a long text beside a long array: %.100q", got)
+		t.Errorf("a long string next to a long array: %.100q", got)
 	}
 }
 
@@ -318,7 +318,7 @@ func TestCheck(t *testing.T) {
 	tab := table(t, "__header$x:STRING", "")
 	tab.Config.Stream.Metadata = false
 	if err := Check(tab); err == nil || !strings.Contains(err.Error(), "metadata.populate") {
-		t.Errorf("a header that the stream is not asked for: %v", err)
+		t.Errorf("reading a header without metadata.populate: %v", err)
 	}
 }
 
@@ -382,7 +382,7 @@ func TestFiles(t *testing.T) {
 	rejected = func(e *file.Error) { rows = append(rows, e.Row) }
 	f("c.csv", "id,n\nx,1\n1,1e300\nx,1\nx,1\n5,1\n6,1e300\nx,1\n8,2\n", "5|2|NULL; 8|4|NULL")
 	if slices.Sort(rows); !slices.Equal(rows, []int64{1, 2, 3, 4, 6, 7}) {
-		t.Errorf("the rows %v are left out", rows)
+		t.Errorf("rejected rows: %v", rows)
 	}
 }
 

@@ -17,13 +17,14 @@ import (
 // The array is read as JSON and decoded again, so it can come from any format or from an
 // expression. Sibling arrays produce their cross product, as in Pinot.
 type level struct {
-	// fields are decoded into read, and steps compute the remaining values.
+	// fields are the record fields to decode, and read holds their values. steps compute the
+	// remaining values.
 	fields []schema.Field
 	read   []*value
 	steps  []*step
 	values []*value
 
-	// These are nil at the first level.
+	// The fields below describe the unnested array and are unset at level 0.
 	name     string
 	array    *value
 	elements ingest.Decoder
@@ -32,7 +33,7 @@ type level struct {
 	out      ingest.Decoded
 }
 
-// add reads a field at the level.
+// add registers a field to decode at this level and returns its value.
 func (l *level) add(f schema.Field) *value {
 	v := &value{name: f.Name, typ: f.Type, metadata: f.FromArrival || decode.IsChangeField(&f)}
 	if l.array != nil {

@@ -105,7 +105,7 @@ type timeCond struct {
 	col int
 }
 
-// noTime stands for any other predicate.
+// noTime is the timeCond of a predicate that is not a time condition.
 var noTime = timeCond{temporal.ProbeIndex, -1}
 
 func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCond {

@@ -104,7 +104,7 @@ func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq u
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := len(r.ids) <= len(blocks) && slices.EqualFunc(r.ids, blocks[:min(len(r.ids), len(blocks))], func(id string, b plan.PrivateBlock) bool { return id == b.ID })
-	if r.live == nil || !known { // after ROLLBACK TO
+	if r.live == nil || !known { // first use, or ROLLBACK TO discarded cached blocks
 		t := s.env.View.State().Tables[table]
 		if t == nil || t.Def == nil {
 			return nil, sqlerr.New(sqlerr.UndefinedTable, "the table is not known to this server")

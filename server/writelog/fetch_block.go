@@ -69,7 +69,7 @@ func (s *Store) Block(ctx context.Context, id string, servers []string, crc uint
 // block or was removed.
 func (s *Store) blockFrom(ctx context.Context, in *pb.Instance, id string, crc uint32) ([]byte, error) {
 	switch {
-	case in == nil: // removed
+	case in == nil: // the server was removed from the cluster
 		return nil, ErrBlockLost
 	case in.GrpcAddr == "":
 		return nil, fmt.Errorf("server %s is unavailable", in.Id)

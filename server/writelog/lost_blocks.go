@@ -33,7 +33,8 @@ func (r *writeReader) lostRange(ctx context.Context, first *pb.WriteBlock) error
 		if _, err := r.w.store.Block(ctx, b.Id, blockSources(t, b), b.Crc); !errors.Is(err, ErrBlockLost) {
 			break
 		}
-		// The lookup of first has just listed the packs.
+		// r.archive.packs is current, because the failed read of the first block just listed the
+		// archive.
 		if _, err := r.archive.packs.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
 			break
 		}

@@ -25,7 +25,7 @@ import (
 type Assembler struct {
 	root         valueCursor
 	cursors      []*leafCursor
-	limit        int // of the length of a record
+	limit        int // maximum record size in bytes
 	memory       *filemem.Reservation
 	rows         int
 	rejectReason string // why the current row is invalid

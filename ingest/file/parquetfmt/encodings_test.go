@@ -59,7 +59,7 @@ func TestLZ4Framings(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if err := lz4Any(out, packed[:len(packed)/2]); err == nil {
-			t.Fatalf("%s: cut bytes are accepted", name)
+			t.Fatalf("%s: truncated input was accepted", name)
 		}
 	}
 }

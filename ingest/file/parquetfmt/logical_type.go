@@ -38,7 +38,7 @@ type Logical struct {
 	Scale     uint8
 	Precision uint8
 	Julian    bool // INT96: a day and a time of day
-	Bits      int  // of integers
+	Bits      int  // width of an integer type
 }
 
 // physicalLogical returns the default logical type of a physical type.

@@ -101,7 +101,7 @@ type PageDecoder struct {
 	Leaf  *Leaf
 	codec compress.Compression
 	Rest  []byte // the pages that have not been read
-	left  int64  // their number of entries
+	left  int64  // number of entries in Rest
 
 	Budget               *filemem.Budget
 	dictBytes, pageBytes int // charged for the dictionary and for the current page

@@ -31,7 +31,7 @@ const MaxThriftDepth = 32
 // declares. After the first error every method returns a zero value.
 type thriftReader struct {
 	b     []byte
-	typ   byte // of the next value
+	typ   byte // type of the next value
 	depth int
 	err   error
 }

@@ -16,7 +16,7 @@ type stream struct {
 	retention time.Duration
 	shards    []*shard
 	counter   uint64
-	base      *big.Int // of the sequence numbers
+	base      *big.Int // added to all sequence numbers
 	account   string
 	onDemand  bool
 	consumers map[string]*consumer // by name

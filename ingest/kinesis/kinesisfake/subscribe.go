@@ -131,7 +131,7 @@ func (s *Server) throttleDelay(records []readRecord) time.Duration {
 	return transferTime(records)
 }
 
-// wakers are closed when there may be more for a subscription.
+// wakers holds the channels that are closed when a subscription may have a new event.
 type wakers struct{ server, shard <-chan struct{} }
 
 func await(ctx context.Context, changed wakers, most time.Duration) {

@@ -37,7 +37,7 @@ const (
 	Close
 )
 
-// Commit is commit number i+1 of a Model.
+// Commit is one commit of a Model. The entry at index i has commit number i+1.
 type Commit struct {
 	End int // number of events up to it
 	// Back is the rollback target, or 0 for an ordinary commit.
@@ -45,7 +45,7 @@ type Commit struct {
 }
 
 const (
-	// Days is the valid time in which intervals of random events begin.
+	// Days is the number of days in which random events can start.
 	Days = 12
 	// Forever is the date +infinity.
 	Forever = math.MaxInt32

@@ -53,7 +53,7 @@ func NewTable(t testing.TB, conn *pgx.Conn, name string, seed uint64, again func
 	return h
 }
 
-// Day is a day of the model as a literal of SQL.
+// Day formats a day of the model as a SQL literal.
 func Day(day int64) string {
 	if day >= Forever {
 		return "'infinity'"
@@ -61,7 +61,7 @@ func Day(day int64) string {
 	return time.Unix(day*86_400, 0).UTC().Format("DATE '2006-01-02'")
 }
 
-// keyed is a key of the model as values of SQL.
+// keyed formats a key of the model as SQL values.
 func keyed(key int) (k int, f string) { return key / 2, [...]string{"'bid'", "'ask'"}[key%2] }
 
 // hasNullPad reports whether the column pad of an event is NULL.
@@ -247,7 +247,7 @@ func (h *Table) same(t testing.TB, from string, want []Interval) {
 	}
 }
 
-// daysOf are the columns x_from and x_to as days of the model.
+// daysOf returns SQL expressions that convert the columns x_from and x_to to days of the model.
 func daysOf(x string) string {
 	return fmt.Sprintf("%[1]s_from - DATE '1970-01-01', CASE WHEN isfinite(%[1]s_to) THEN %[1]s_to - DATE '1970-01-01' ELSE %[2]d END", x, Forever)
 }

@@ -204,24 +204,24 @@ func (l *link) DurableSegment(ctx context.Context, r *pb.DurableSegmentRequest) 
 // flakyStore is a deep store with injectable outages.
 type flakyStore struct {
 	objstore.Store
-	down    atomic.Bool // nothing can be written
-	keeping atomic.Bool // nothing can be deleted
-	gone    atomic.Bool // nothing can be read
-	slow    gate        // blocks reads and writes while held
-	puts    atomic.Int32
+	down        atomic.Bool // nothing can be written
+	failDeletes atomic.Bool // nothing can be deleted
+	failReads   atomic.Bool // nothing can be read
+	slow        gate        // blocks reads and writes while held
+	puts        atomic.Int32
 }
 
 func (f *flakyStore) Get(ctx context.Context, key string) (io.ReadCloser, error) {
 	f.slow.RLock()
 	defer f.slow.RUnlock()
-	if f.gone.Load() {
+	if f.failReads.Load() {
 		return nil, errors.New("deep store is away")
 	}
 	return f.Store.Get(ctx, key)
 }
 
 func (f *flakyStore) Delete(ctx context.Context, key string) error {
-	if f.keeping.Load() {
+	if f.failDeletes.Load() {
 		return errors.New("deep store keeps what it has")
 	}
 	return f.Store.Delete(ctx, key)

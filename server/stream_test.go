@@ -168,7 +168,7 @@ func testDeletionOutlivesRestart(t *testing.T) {
 		return c.srv.heartbeat().AppliedIndex == c.srv.View().State().Index
 	})
 	before := c.srv.View().State().Index
-	c.deep.keeping.Store(true)
+	c.deep.failDeletes.Store(true)
 	c.call("DELETE", "/tables/events", nil)
 	eventually(t, "the deletion is seen", func() bool { return len(c.srv.View().State().Tables) == 0 })
 	f := func(want uint64) {
@@ -185,7 +185,7 @@ func testDeletionOutlivesRestart(t *testing.T) {
 	c.restart()
 	eventually(t, "the state is seen", func() bool { return c.srv.View().State().Synced })
 	f(0)
-	c.deep.keeping.Store(false)
+	c.deep.failDeletes.Store(false)
 	eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
 	eventually(t, "the index is reported", func() bool { return c.srv.heartbeat().AppliedIndex > before })
 }

@@ -245,14 +245,14 @@ func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailur
 
 func testRemoteFailures(t *testing.T) {
 	c := newTiered(t)
-	c.deep.gone.Store(true)
+	c.deep.failReads.Store(true)
 	time.Sleep(coldAge)
 	eventually(t, "the reason why files stay", func() bool {
 		health, ready := c.srv.Health()
 		return ready && strings.Contains(health["segments"], "keeping the local file")
 	})
 	c.awaitEvents(1000)
-	c.deep.gone.Store(false)
+	c.deep.failReads.Store(false)
 	c.awaitTier(true)
 	for _, h := range c.srv.segments.All() { // empty the cache, so that queries read the deep store
 		if r := h.RemoteForm(); r != nil {

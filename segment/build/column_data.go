@@ -25,8 +25,8 @@ type data struct {
 	dict *column.Vector // distinct values, no NULL
 	ids  []uint32
 
-	runs *encoding.RunLengths[uint32] // RLE of ids, valid if runsComputed; nil if there are too many runs
-	cut  bool
+	runs         *encoding.RunLengths[uint32] // RLE of ids, valid if runsComputed; nil if there are too many runs
+	runsComputed bool
 
 	values *column.Vector // n rows; its own Nulls are not used
 	// manyValues is true if the cardinality is already known to exceed the dictionary limit.

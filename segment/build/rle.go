@@ -14,8 +14,8 @@ func preferRLE(runs, plain int) bool { return runs < plain-plain/4 }
 func (d *data) idRuns() (runs *encoding.RunLengths[uint32], size int) {
 	w := encoding.Width(d.dict.N)
 	size = encoding.PackedBytes(d.n, w)
-	if !d.cut {
-		d.runs, d.cut = encoding.CutRuns(d.ids, d.n/2), true
+	if !d.runsComputed {
+		d.runs, d.runsComputed = encoding.CutRuns(d.ids, d.n/2), true
 	}
 	if d.runs != nil {
 		if short := d.runs.MapBytes() + encoding.PackedBytes(len(d.runs.Values), w); preferRLE(short, size) {

@@ -106,11 +106,11 @@ func (s segmentSource) loadValues(d *data, c segment.Column) error {
 // reserveData makes room in v.Data for extra more bytes. It extrapolates the final size from
 // rowsRead of totalRows rows, because append's growth policy would copy a large column about five
 // times.
-func reserveData(v *column.Vector, more, some, all int) {
-	const trusted = 256 << 20 // caps the estimate, in case the first rows are unusually long
-	if need := len(v.Data) + more; need > cap(v.Data) {
-		guess := float64(need) * (1 + 1.05*float64(all-some)/float64(some))
-		v.Data = append(make([]byte, 0, min(max(int(guess), need+len(v.Data)/4), 2*need+trusted)), v.Data...)
+func reserveData(v *column.Vector, extra, rowsRead, totalRows int) {
+	const maxSlack = 256 << 20 // caps the estimate, in case the first rows are unusually long
+	if need := len(v.Data) + extra; need > cap(v.Data) {
+		guess := float64(need) * (1 + 1.05*float64(totalRows-rowsRead)/float64(rowsRead))
+		v.Data = append(make([]byte, 0, min(max(int(guess), need+len(v.Data)/4), 2*need+maxSlack)), v.Data...)
 	}
 }
 

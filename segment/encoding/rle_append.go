@@ -21,14 +21,14 @@ func CutRuns[T uint32 | Number](v []T, limit int) *RunLengths[T] {
 		Values: make([]T, 0, runs), entries: make([]runEntry, 0, blocks(len(v))), maps: make([][blockWords]uint64, 0, maps),
 	}
 	for from := 0; from < len(v); from += BlockLen {
-		r.cut(v[from:min(len(v), from+BlockLen)])
+		r.addBlock(v[from:min(len(v), from+BlockLen)])
 	}
 	return r
 }
 
 // addBlock run-length encodes the next block of values. Its first run may continue the previous
 // block's last run.
-func (r *RunLengths[T]) cut(part []T) {
+func (r *RunLengths[T]) addBlock(part []T) {
 	if len(r.Values) == 0 || part[0] != r.Values[len(r.Values)-1] {
 		r.Values = append(r.Values, part[0])
 	}

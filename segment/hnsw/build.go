@@ -18,7 +18,7 @@ const maxHeight = 24
 
 // The index allocates a quantized vector even for a document that has none. To bound that waste, it
 // may hold at most freeElements plus maxExpansion times the number of input elements.
-const freeElements, sparsest = 32 << 20, 8
+const freeElements, maxExpansion = 32 << 20, 8
 
 // ErrSparse is returned if so few documents have vectors that the index would be many times larger
 // than the column. Scanning such a column is cheap.
@@ -28,8 +28,8 @@ var ErrSparse = errors.New("too few documents have vectors for an index")
 // the graph can be searched between calls.
 type Builder struct {
 	Graph
-	breadth int
-	given   int // total input elements
+	breadth       int
+	inputElements int // total input elements
 	// last maps a code's hash to the latest document with that hash, to detect duplicates.
 	last map[uint64]uint32
 	w    walker
@@ -52,16 +52,16 @@ func NewBuilder(c schema.VectorIndexConfig, like *column.Vector) *Builder {
 // Bytes estimates the builder's memory usage.
 func (b *Builder) Bytes() int64 {
 	const mapEntry = 24
-	return int64(4*(cap(b.rows)+cap(b.base)+cap(b.upper)+cap(b.odd)) + 2*cap(b.codes) + 8*cap(b.sketches) + mapEntry*len(b.last))
+	return int64(4*(cap(b.rows)+cap(b.base)+cap(b.upper)+cap(b.unindexed)) + 2*cap(b.codes) + 8*cap(b.sketches) + mapEntry*len(b.last))
 }
 
 // Add indexes the rows of v as the next documents. After ErrSparse the builder is unchanged. After
 // cancellation of ctx it is unusable.
 func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
-	if (int(b.Docs())+v.N)*len(b.centre) > freeElements+sparsest*(b.given+v.Elems.N) {
+	if (int(b.Docs())+v.N)*len(b.centre) > freeElements+maxExpansion*(b.inputElements+v.Elems.N) {
 		return ErrSparse
 	}
-	b.given += v.Elems.N
+	b.inputElements += v.Elems.N
 	b.rows = slices.Grow(b.rows, v.N*rowWords)
 	b.codes = slices.Grow(b.codes, v.N*b.stride())
 	b.base = slices.Grow(b.base, v.N*2*b.links)
@@ -134,7 +134,7 @@ func (b *Builder) addDocument(x []float32, null bool) bool {
 	c, ok := b.encode(x, b.codes[at:])
 	if !ok {
 		if !null {
-			row[rowSquare], b.odd = markOdd, append(b.odd, doc)
+			row[rowSquare], b.unindexed = markOdd, append(b.unindexed, doc)
 		}
 		return false
 	}

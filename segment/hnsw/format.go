@@ -83,7 +83,7 @@ func (g *Graph) openRows() error {
 	for doc := range g.Docs() {
 		r := g.row(doc)
 		if r[rowSquare] == markOdd {
-			g.odd = append(g.odd, doc)
+			g.unindexed = append(g.unindexed, doc)
 		}
 		if twin := r[rowDuplicate]; twin != none && (twin <= doc || twin >= g.Docs()) {
 			return segment.Corruptf("vector index: document %d has invalid duplicate reference %d", doc, twin)

@@ -30,7 +30,7 @@ type Graph struct {
 
 	sketches []uint64 // one-bit sketches, sketchWords per document
 
-	odd []uint32 // unindexable documents; see segment.VectorMatches
+	unindexed []uint32 // unindexable documents; see segment.VectorMatches
 }
 
 var _ segment.VectorIndex = (*Graph)(nil)
@@ -66,7 +66,7 @@ type Summary struct {
 
 // Summary describes the graph.
 func (g *Graph) Summary() Summary {
-	s := Summary{Distance: g.distance, Dimensions: len(g.centre), Links: g.links, Odd: len(g.odd)}
+	s := Summary{Distance: g.distance, Dimensions: len(g.centre), Links: g.links, Odd: len(g.unindexed)}
 	if g.entry != none {
 		s.Layers = g.height(g.entry) + 1
 	}

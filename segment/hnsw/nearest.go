@@ -44,7 +44,7 @@ func (g *Graph) Nearest(s *segment.VectorSearch) (out segment.VectorMatches, ok 
 			out.Near = w.scan(k, some, count)
 		}
 	}
-	for _, doc := range g.odd {
+	for _, doc := range g.unindexed {
 		if some.has(doc) {
 			out.Unindexed = append(out.Unindexed, doc)
 		}

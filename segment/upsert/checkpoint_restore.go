@@ -207,7 +207,7 @@ func (s *shard) fill(keys []byte) bool {
 
 // directory builds the key map from the shards, which must cover the whole hash space.
 func (s *restorer) directory() error {
-	m := &keyMap{arena: s.x.keys.arena, most: maxSlots}
+	m := &keyMap{arena: s.x.keys.arena, splitSlots: maxSlots}
 	for _, one := range s.shards {
 		m.depth = max(m.depth, one.depth)
 		m.n += one.n

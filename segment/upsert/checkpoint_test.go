@@ -45,7 +45,7 @@ func (p *partition) restored(x *Index) *Index {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	next.keys.most = 1 << 7
+	next.keys.splitSlots = 1 << 7
 	if next.Next() != at {
 		p.t.Fatalf("restored at %d, want %d", next.Next(), at)
 	}

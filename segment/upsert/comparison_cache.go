@@ -71,7 +71,7 @@ func (v *comparisonCache) of(b *batch, i int, old uint64) int64 {
 	if x, ok := v.known(old); ok {
 		return x
 	}
-	return b.was[i]
+	return b.prevValues[i]
 }
 
 func (v *comparisonCache) block(row uint64) *bounds {
@@ -118,13 +118,13 @@ type valueRead struct {
 	i   int
 }
 
-// compare fills b.was with the comparison values of the previous versions. If a block's bounds
+// compare fills b.prevValues with the comparison values of the previous versions. If a block's bounds
 // determine the outcome, it substitutes a bound for the exact value.
 func (x *Index) compare(b *batch) error {
-	b.was = slices.Grow(b.was[:0], len(b.seqs))[:len(b.seqs)]
+	b.prevValues = slices.Grow(b.prevValues[:0], len(b.seqs))[:len(b.seqs)]
 	if !x.rule.expires() && x.values.any && slices.Min(b.values) >= x.values.highest {
-		for i := range b.was { // every row of the batch is newer than all earlier rows
-			b.was[i] = nullValue
+		for i := range b.prevValues { // every row of the batch is newer than all earlier rows
+			b.prevValues[i] = nullValue
 		}
 		return nil
 	}
@@ -141,26 +141,26 @@ func (x *Index) compare(b *batch) error {
 		}
 		row := at.row()
 		if value, known := x.values.known(row); known {
-			b.was[i] = value
+			b.prevValues[i] = value
 			continue
 		}
 		known := x.values.block(row)
 		switch {
 		case known == nil || row < x.begin:
-			b.was[i] = nullValue
+			b.prevValues[i] = nullValue
 		case known.hi < x.rule.before(x.watermark.value, x.rule.ttl): // the whole block has expired
-			b.was[i] = known.hi
+			b.prevValues[i] = known.hi
 		case known.lo < x.rule.before(highest, x.rule.ttl), x.rule.deletedTTL > 0 && x.dead.has(row),
 			!x.rule.First && b.values[i] < known.hi && b.values[i] >= known.lo:
 			open = append(open, valueRead{row, i})
 		default: // unexpired, and every value in the block gives the same outcome
-			b.was[i] = known.lo
+			b.prevValues[i] = known.lo
 		}
 	}
 	return x.fetchValues(b, open)
 }
 
-// fetchValues reads the requested comparison values into b.was.
+// fetchValues reads the requested comparison values into b.prevValues.
 func (x *Index) fetchValues(b *batch, open []valueRead) error {
 	slices.SortFunc(open, func(a, b valueRead) int { return cmp.Compare(a.row, b.row) })
 	for len(open) > 0 {
@@ -187,7 +187,7 @@ func (x *Index) read(b *batch, open []valueRead) (n int, err error) {
 	}
 	docs, there := make([]uint32, 0, len(open)), make([]int, 0, len(open))
 	for ; n == 0 || n < len(open) && open[n].row < r.end; n++ {
-		b.was[open[n].i] = nullValue
+		b.prevValues[open[n].i] = nullValue
 		doc, is, err := r.locate(open[n].row)
 		if err != nil {
 			return 0, err
@@ -204,7 +204,7 @@ func (x *Index) read(b *batch, open []valueRead) (n int, err error) {
 		return 0, err
 	}
 	for k, value := range ordered(&b.vec, nil) {
-		b.was[there[k]] = value
+		b.prevValues[there[k]] = value
 	}
 	return n, nil
 }

@@ -10,18 +10,18 @@ import (
 // top bits select a shard, and shards grow or split independently. Large shards are off-heap, so
 // they do not affect GC pacing. A key costs 18 to 23 bytes, including empty slots.
 type keyMap struct {
-	dir   []*shard // a shard of lower depth occupies several adjacent entries
-	arena *vfs.Arena
-	depth uint
-	n     int
-	most  int // slot count at which a shard splits
+	dir        []*shard // a shard of lower depth occupies several adjacent entries
+	arena      *vfs.Arena
+	depth      uint
+	n          int
+	splitSlots int // slot count at which a shard splits
 	// touched keeps the compiler from eliminating the loads in prefetch.
 	touched uint64
 }
 
 func newKeyMap(arena *vfs.Arena) *keyMap {
 	s, _ := newShard(arena, 0, 0) // a heap allocation cannot fail
-	return &keyMap{dir: []*shard{s}, arena: arena, most: maxSlots}
+	return &keyMap{dir: []*shard{s}, arena: arena, splitSlots: maxSlots}
 }
 
 func (m *keyMap) index(a uint64) int { return int(a >> (64 - m.depth)) }
@@ -75,7 +75,7 @@ func (m *keyMap) put(p slotRef, h hash, row uint64) error {
 // grow enlarges or splits the shard at directory index i.
 func (m *keyMap) grow(i int) error {
 	s := m.dir[i]
-	if s.slots < m.most {
+	if s.slots < m.splitSlots {
 		return m.replace(i, nil, s.slots+s.slots/4)
 	}
 	if s.depth == m.depth {

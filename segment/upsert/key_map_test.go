@@ -17,7 +17,7 @@ func TestKeyMap(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	m, want := newKeyMap(nil), map[hash]uint64{}
 	defer m.free()
-	m.most = 1 << 10
+	m.splitSlots = 1 << 10
 	keys := make([]hash, 40_000)
 	for i := range keys {
 		keys[i] = hash{mix(uint64(i / 2)), uint16(i % 2)} // pairs of keys differ only in the tag
@@ -75,7 +75,7 @@ func TestKeysBeyondMemory(t *testing.T) {
 	const keys, limit = 200_000, 1 << 20
 	before, arena := vfs.OffHeapBytes(), &vfs.Arena{Limit: limit, Dir: t.TempDir()}
 	m := newKeyMap(arena)
-	m.most = 1 << 13
+	m.splitSlots = 1 << 13
 	for row := range uint64(keys) {
 		h := hash{a: mix(row)}
 		if err := m.put(m.find(h), h, row); err != nil {

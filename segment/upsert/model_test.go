@@ -249,7 +249,7 @@ func (p *partition) segments() (out []segment.Segment) {
 
 func (p *partition) index() *Index {
 	x := p.newIndex()
-	x.keys.most = 1 << 7 // many small shards
+	x.keys.splitSlots = 1 << 7 // many small shards
 	return x
 }
 

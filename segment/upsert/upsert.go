@@ -270,13 +270,13 @@ func (x *Index) Stats() Stats {
 
 // batch holds decoded rows for indexing.
 type batch struct {
-	seqs    []uint64
-	end     uint64 // one past the last sequence number
-	keys    hasher
-	values  []int64 // comparison value of each row
-	deleted []bool  // empty without a delete column
-	was     []int64 // comparison value of each row's previous version
-	vec     column.Vector
+	seqs       []uint64
+	end        uint64 // one past the last sequence number
+	keys       hasher
+	values     []int64 // comparison value of each row
+	deleted    []bool  // empty without a delete column
+	prevValues []int64 // comparison value of each row's previous version
+	vec        column.Vector
 
 	first    uint64          // first sequence number of the segment
 	rejected *roaring.Bitmap // see IndexRowsExcept

@@ -67,7 +67,7 @@ func testApply(t *testing.T) {
 	index := n.State().Index
 	f("", false, "none events_REALTIME, none other, none alluvium.reassign.grace", all...)
 	if n.State().Index != index {
-		t.Error("applying the same again wrote to the log")
+		t.Error("reapplying the same documents wrote to the log")
 	}
 
 	// One invalid document fails the whole request, and all errors are reported.
@@ -99,7 +99,7 @@ func testApply(t *testing.T) {
 		t.Errorf("tags %v and %v", a, b)
 	}
 
-	// Only kinds that are described are pruned.
+	// Only the object kinds that appear in the documents are pruned.
 	f("prune=true", false, "none alluvium.reassign.grace", settings)
 	f("prune=true&dryRun=true", true, "create x_REALTIME, delete events_REALTIME, delete events, delete other",
 		strings.ReplaceAll(testTable, `"tableName":"events"`, `"tableName":"x"`), strings.Replace(testSchema, `"events"`, `"x"`, 1))

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// typesOfUI is the file with the API's types that the web pages are compiled with.
+// typesOfUI is the generated TypeScript file with the API types of the web console.
 const typesOfUI = "ui/app/src/api/schema.ts"
 
 // The console compiles against generated types, so a removed route or renamed field breaks its
@@ -34,11 +34,11 @@ func testUITypes(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(typesOfUI); string(got) != want {
-		t.Errorf("%s is not what the routes say (%v): go test ./controller -run TestUITypes -rewrite", typesOfUI, err)
+		t.Errorf("%s is out of date (%v): go test ./controller -run TestUITypes -rewrite", typesOfUI, err)
 	}
 }
 
-// uiDocument is what the types need of the OpenAPI document.
+// uiDocument is the subset of the OpenAPI document that the TypeScript generator reads.
 type uiDocument struct {
 	Paths      map[string]map[string]uiOperation
 	Components struct{ Schemas map[string]map[string]any }
@@ -86,7 +86,7 @@ func (op *uiOperation) names(in string) string {
 	return strings.Join(out, " | ")
 }
 
-// ts returns the type of a document, or another one where there is no JSON.
+// ts returns the TypeScript type of the JSON content, or otherwise if there is no JSON content.
 func (c uiContent) ts(otherwise string) string {
 	if doc, ok := c["application/json"]; ok {
 		return tsType(doc.Schema, "  ")

@@ -109,7 +109,7 @@ func (s servers) Ping(ctx context.Context, st *clusterview.State, instance strin
 	return s[instance].Ping(ctx)
 }
 
-// rig is a broker's scatter over scripted servers.
+// rig is a test fixture: a Scatter connected to scripted servers.
 type rig struct {
 	t       *testing.T
 	feed    *fakeController
@@ -212,7 +212,7 @@ func TestMovedSegmentIsFollowed(t *testing.T) {
 			t.Errorf("got %q, %v", got, err)
 		}
 		if n := g.servers["a"].calls.Load(); n != 1 {
-			t.Errorf("a was asked %d times", n)
+			t.Errorf("server a received %d requests, want 1", n)
 		}
 	})
 }

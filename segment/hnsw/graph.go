@@ -23,14 +23,14 @@ type Graph struct {
 	links int    // M: maximum neighbors in upper layers; 2M in layer 0
 	entry uint32 // entry point in the top layer, or none
 
-	rows  []uint32 // rowWords for each document
-	codes []int16  // stride for each document
+	rows  []uint32 // per-document metadata, rowWords each
+	codes []int16  // quantized vectors, stride elements per document
 	base  []uint32 // layer 0 neighbor list of each document
 	upper []uint32 // per upper-layer node: its height, then one list per layer
 
-	sketches []uint64 // sketchWords for each document
+	sketches []uint64 // one-bit sketches, sketchWords per document
 
-	odd []uint32 // unindexable documents; see segment.VectorMatches
+	unindexed []uint32 // unindexable documents; see segment.VectorMatches
 }
 
 var _ segment.VectorIndex = (*Graph)(nil)
@@ -66,7 +66,7 @@ type Summary struct {
 
 // Summary describes the graph.
 func (g *Graph) Summary() Summary {
-	s := Summary{Distance: g.distance, Dimensions: len(g.centre), Links: g.links, Odd: len(g.odd)}
+	s := Summary{Distance: g.distance, Dimensions: len(g.centre), Links: g.links, Odd: len(g.unindexed)}
 	if g.entry != none {
 		s.Layers = g.height(g.entry) + 1
 	}

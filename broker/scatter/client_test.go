@@ -60,7 +60,7 @@ func oneRow(text string) []byte {
 	return raw
 }
 
-// dial starts w and returns it as a broker reaches it.
+// dial serves w over gRPC and returns the broker's client for it.
 func dial(t *testing.T, w *fakeQueryService) Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -167,7 +167,7 @@ func TestRemoteErrors(t *testing.T) {
 		return out.Send(&pb.QueryChunk{Batch: []byte("xx")})
 	})
 	if damaged == nil {
-		t.Error("a damaged batch was taken")
+		t.Error("a corrupt batch was accepted")
 	}
 	var se *sqlerr.Error
 	err := f(func(out grpc.ServerStreamingServer[pb.QueryChunk]) error {

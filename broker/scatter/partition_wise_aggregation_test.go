@@ -129,7 +129,7 @@ func TestOutOfMemoryFallsBackToPartialAggregation(t *testing.T) {
 		g.seal("s2", "b", 50_001, 90_000)
 		g.servers["b"].execute = func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 			if f.Pushdown != nil {
-				time.Sleep(time.Millisecond) // a has answered
+				time.Sleep(time.Millisecond) // let server a respond first
 				return stats.Leaf{}, sqlerr.New(sqlerr.OutOfMemory, "out of memory")
 			}
 			return answer(f, emit)
@@ -145,7 +145,7 @@ func TestOutOfMemoryFallsBackToPartialAggregation(t *testing.T) {
 			t.Errorf("%v, %v", got, err)
 		}
 		if a, b := g.servers["a"].calls.Load(), g.servers["b"].calls.Load(); a != 1 || b != 2 {
-			t.Errorf("a was asked %d times, b %d times", a, b)
+			t.Errorf("server a received %d requests, server b %d", a, b)
 		}
 	})
 }

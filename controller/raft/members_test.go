@@ -75,7 +75,7 @@ func testGrowFromOne(t *testing.T) {
 		t.Fatalf("voters %v", first.Voters())
 	}
 
-	// The node comes back with an empty disk: it gets its vote again when it has the log.
+	// The node restarts with an empty disk, and may vote again once it has replicated the log.
 	first.Close()
 	delete(nodes, "a")
 	leader := waitLeader(t, nodes)
@@ -85,7 +85,7 @@ func testGrowFromOne(t *testing.T) {
 	}
 	join(leader, open(t, Config{ID: "a", Dir: t.TempDir(), Timeout: timeout, Join: true}))
 	if nodes["a"].State().Schema("without a") == nil {
-		t.Error("the state is not whole")
+		t.Error("the state is incomplete")
 	}
 	leader = waitLeader(t, nodes)
 	for id := range nodes {

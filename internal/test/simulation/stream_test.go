@@ -64,13 +64,13 @@ func (s remoteSource) Open(ctx context.Context, partition uint32, at ingest.Posi
 const fetchMaxWait = 500 * time.Millisecond
 
 // remoteReader long-polls a partition. Like the readers of real streams, it implements
-// ingest.Listener. Otherwise a server would mistake a cut link for the end of the stream.
+// ingest.LivenessReporter. Otherwise a server would mistake a cut link for the end of the stream.
 type remoteReader struct {
 	ingest.Reader
 	client *process
 	// inFlight has left the stream but has not arrived. It survives a canceled Fetch.
 	inFlight *fetchResponse
-	latest   atomic.Pointer[fetchResponse] // that has arrived
+	latest   atomic.Pointer[fetchResponse] // the last response received
 }
 
 type fetchResponse struct {

@@ -39,7 +39,7 @@ func TestTypesRoundTrip(t *testing.T) {
 			}
 		}
 		if oneValue(t, pc, sql, nil, formatText, formatBinary) != nil || oneValue(t, pc, sql, nil, formatBinary, formatText) != nil {
-			t.Errorf("%s: NULL came back as something", typ)
+			t.Errorf("%s: NULL came back as a non-NULL value", typ)
 		}
 	}
 	f("bool", "t", "f")
@@ -124,7 +124,8 @@ func TestValuesOfATable(t *testing.T) {
 	}
 }
 
-// TestParametersOfOtherTypes binds what drivers send in place of a column's type.
+// TestParametersOfOtherTypes binds parameters whose declared type differs from the column's type,
+// as drivers do.
 func TestParametersOfOtherTypes(t *testing.T) {
 	pc := mustDial(t, serve(t, newServer(t, nil))).PgConn()
 	f := func(where string, oid uint32, value, want string) {

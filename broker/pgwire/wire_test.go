@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// oneUser knows the user admin with the password secret.
+// oneUser is an account store with only the user "admin", whose password is "secret".
 type oneUser struct{ verifier string }
 
 func (u oneUser) Account(name string) (auth.Account, bool) {
@@ -352,7 +352,7 @@ func TestMalformedMessagesAreFatal(t *testing.T) {
 			t.Errorf("%s: answer %q", name, body)
 		}
 		if readUntil(t, nc, 'Z') != nil {
-			t.Errorf("%s: the connection goes on", name)
+			t.Errorf("%s: the connection was not closed", name)
 		}
 	}
 	f("unknown kind", []byte{'!', 0, 0, 0, 4})

@@ -72,11 +72,11 @@ func TestPartitionsAreReadWhole(t *testing.T) {
 	f(silent("a"), moving, "0:a", "1:b") // completeness outranks health
 	st := colocatedState(servers, 20, func(i int) []string { return servers[i/2%2 : i/2%2+1] })
 	if r := route(t, &Router{}, st, leafOf(nil)); len(r.Parts) != 0 || len(r.Unserved) != 20 {
-		t.Errorf("partitions without a whole copy are read: %s", show(r))
+		t.Errorf("partitions without a complete replica were routed: %s", show(r))
 	}
 }
 
-// A part that failed goes to servers that have all of its partitions.
+// A failed part is reassigned only to servers that have every segment of a partition.
 func TestPlaceColocated(t *testing.T) {
 	st := colocatedState([]string{"a", "b", "c"}, 20, func(i int) []string {
 		if i == 6 {

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/load"
 )
 
 // buildFile lists the input files of a controller's load and has a server build their segments. It
@@ -58,7 +59,7 @@ func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused 
 // removes the files of builds that a crash interrupted.
 func (n *Node) newBuildService() (*remotebuild.Service, error) {
 	s := &remotebuild.Service{
-		Run: n.builder.Run, Dir: filepath.Join(n.cfg.DataDir, "builds"), FS: n.temp,
+		Run: load.NewJobRunner(n.memory).Run, Dir: filepath.Join(n.cfg.DataDir, "segment-builds"), FS: n.temp,
 		DialOptions: api.DialOptions(n.cfg.Secret, api.WithDialer(n.dialer())),
 	}
 	return s, os.RemoveAll(s.Dir)
@@ -81,13 +82,15 @@ func (n *Node) inputsOf(ctx context.Context, l *loads.FileLoad, opt *file.Option
 		return file.Find(ctx, []string{l.Path}, *opt)
 	}
 	for _, f := range l.Files {
-		place, err := n.sourceLocation(f.Source)
-		if err != nil {
-			return nil, err
+		in := file.Input{Path: f.Path, Format: file.Format(f.Format), Bytes: f.Bytes, Version: f.Version}
+		if f.Source.URI != "" { // a pushed segment has no source
+			place, err := n.sourceLocation(f.Source)
+			if err != nil {
+				return nil, err
+			}
+			in.Partitions = file.PartitionsBelow(place, f.Path)
 		}
-		inputs = append(inputs, file.Input{
-			Path: f.Path, Format: file.Format(f.Format), Bytes: f.Bytes, Version: f.Version, Partitions: file.PartitionsBelow(place, f.Path),
-		})
+		inputs = append(inputs, in)
 	}
 	s := l.Files[0].Source // all sources of a table use the same CSV dialect
 	if opt.Null = s.Null; s.Delimiter != "" {

@@ -147,14 +147,14 @@ func onTenant(s *source, toks []token, i int) (int, error) {
 		s.is(toks, i+1, "to") || s.is(toks, i+1, "from") || i+1 < len(toks) && (toks[i+1].kind == ',' || toks[i+1].kind == '.') { // a table or schema named "tenant"
 		return 0, nil
 	}
-	s.extend(toks[first].start, Extension{Kind: ExtTenants, Start: toks[first].start, End: toks[first].start})
+	s.extend(toks[first].start, extension{Kind: extTenants, Start: toks[first].start, End: toks[first].start})
 	copy(s.parse[toks[i].start:], "schema")
 	return 1, nil
 }
 
 // OnTenants reports whether the schema names of a GRANT or REVOKE refer to tenants.
 func (s *Statement) OnTenants() bool {
-	_, ok := s.within(ExtTenants)
+	_, ok := s.within(extTenants)
 	return ok
 }
 

@@ -20,7 +20,7 @@ func (s *source) enclosingAsOfJoin(toks []token, i int) int {
 			depth = max(depth-1, 0)
 		case t.kind != tokWord || depth > 0:
 		case isWord(s.text, t, "join"):
-			if e := s.exts[t.start]; e.Kind == ExtJoin && e.Text == "asof" {
+			if e := s.exts[t.start]; e.Kind == extJoin && e.Text == "asof" {
 				return i
 			}
 			return -1

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -19,7 +21,7 @@ func asOfSnapshot(s *source, toks []token, i int) (int, error) {
 			WithHint("Use SHOW last_snapshot to get the snapshot of the most recent query.")
 	}
 	name := toks[i+3]
-	e := Extension{Kind: ExtSnapshot, Start: toks[i].start, End: name.end, Text: strings.ReplaceAll(s.text[name.start+1:name.end-1], "''", "'")}
+	e := extension{Kind: extSnapshot, Start: toks[i].start, End: name.end, Text: strings.ReplaceAll(s.text[name.start+1:name.end-1], "''", "'")}
 	key := e.Start
 	if t := s.tableBefore(toks, i); t >= 0 && (!s.ends(toks, i+4) || s.afterSetOperator(toks, i)) {
 		key = toks[t].start
@@ -47,17 +49,22 @@ func (s *source) afterSetOperator(toks []token, i int) bool {
 	return false
 }
 
-// SnapshotOf returns the snapshot name given for the table at a byte offset, or "" if there is
-// none. Offset -1 returns the statement-wide default.
-func (s *Statement) SnapshotOf(offset int) string {
-	if offset >= 0 {
-		if e := s.Extensions[offset]; e.Kind == ExtSnapshot && e.Start != offset {
-			return e.Text
-		}
-		return ""
+// SnapshotOf returns the name in a table's own AS OF SNAPSHOT clause, or "".
+func (s *Statement) SnapshotOf(r *pg.RangeVar) string {
+	at := int(r.Location)
+	if at < 0 { // a generated table reference has no clause of its own
+		return s.DefaultSnapshot()
 	}
-	for at, e := range s.Extensions {
-		if e.Kind == ExtSnapshot && e.Start == at && at >= s.Offset && at < s.End {
+	if e := s.extensions[at]; e.Kind == extSnapshot && e.Start != at {
+		return e.Text
+	}
+	return ""
+}
+
+// DefaultSnapshot returns the name in the statement-wide AS OF SNAPSHOT clause, or "".
+func (s *Statement) DefaultSnapshot() string {
+	for at, e := range s.extensions {
+		if e.Kind == extSnapshot && e.Start == at && at >= s.Offset && at < s.End {
 			return e.Text
 		}
 	}

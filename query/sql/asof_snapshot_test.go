@@ -1,6 +1,10 @@
 package sql
 
-import "testing"
+import (
+	"testing"
+
+	pg "github.com/sqlc-dev/oliphant"
+)
 
 func TestAsOfSnapshot(t *testing.T) {
 	f := func(text string, tables map[int]string, all string) {
@@ -11,11 +15,11 @@ func TestAsOfSnapshot(t *testing.T) {
 		}
 		st := &stmts[0]
 		for at, want := range tables {
-			if got := st.SnapshotOf(at); got != want {
+			if got := st.SnapshotOf(&pg.RangeVar{Location: int32(at)}); got != want {
 				t.Errorf("%s: the table at %d is read as of %q, not %q", text, at, got, want)
 			}
 		}
-		if got := st.SnapshotOf(-1); got != all {
+		if got := st.DefaultSnapshot(); got != all {
 			t.Errorf("%s: all tables are read as of %q, not %q", text, got, all)
 		}
 	}

@@ -21,7 +21,7 @@ type Builder struct {
 	aliases int
 	// source holds the texts given to Expression, each at the offset that its nodes refer to.
 	source     string
-	extensions map[int]Extension
+	extensions map[int]extension
 }
 
 const (
@@ -57,7 +57,7 @@ func (b *Builder) Expression(text string) (*pg.Node, error) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a single expression: %s", text)
 	}
 	b.source += own
-	b.extend(list[0].Extensions)
+	b.extend(list[0].extensions)
 	return list[0].Node.GetSelectStmt().TargetList[0].GetResTarget().Val, nil
 }
 
@@ -66,11 +66,11 @@ func (b *Builder) Expression(text string) (*pg.Node, error) {
 func (b *Builder) WithTimes(table *pg.RangeVar, times Times) *pg.RangeVar {
 	key := firstKey - len(b.extensions)
 	times.At = noLocation
-	b.extend(map[int]Extension{key: {Kind: ExtTimes, Start: key, End: key, Times: &times}})
+	b.extend(map[int]extension{key: {Kind: extTimes, Start: key, End: key, Times: &times}})
 	return &pg.RangeVar{Schemaname: table.Schemaname, Relname: table.Relname, Alias: table.Alias, Inh: true, Location: int32(key)}
 }
 
-func (b *Builder) extend(extensions map[int]Extension) {
+func (b *Builder) extend(extensions map[int]extension) {
 	if b.extensions == nil {
 		b.extensions = maps.Clone(extensions)
 		return
@@ -80,7 +80,7 @@ func (b *Builder) extend(extensions map[int]Extension) {
 
 // Statement returns the statement whose tree is root. Its Text is empty.
 func (b *Builder) Statement(root *pg.Node) *Statement {
-	return &Statement{Node: root, Extensions: b.extensions, Built: true, located: b.source}
+	return &Statement{Node: root, extensions: b.extensions, Built: true, located: b.source}
 }
 
 // PrintedStatement is Statement for a statement whose text is logged. The text omits extension

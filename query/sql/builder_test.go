@@ -33,7 +33,7 @@ func TestBuilderKeepsExpressionsApart(t *testing.T) {
 		}
 	}
 	for table, want := range map[*pg.RangeVar]TimeKind{old: TimeAsOf, all: TimeAll} {
-		if got := stmt.TimesOf(int(table.Location)).System.Kind; got != want {
+		if got := stmt.TimesOf(table).System.Kind; got != want {
 			t.Errorf("%s has time clause %v, want %v", table.Alias.Aliasname, got, want)
 		}
 	}

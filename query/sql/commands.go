@@ -19,7 +19,7 @@ type CommitClause struct {
 
 // CommitClause returns the options of a COMMIT statement, or nil.
 func (s *Statement) CommitClause() *CommitClause {
-	e, _ := s.within(ExtCommit)
+	e, _ := s.within(extCommit)
 	return e.Commit
 }
 
@@ -51,7 +51,7 @@ func commitClause(s *source, toks []token, i int) (int, error) {
 		case k == start:
 			return 0, nil
 		default:
-			s.extend(toks[i].start, Extension{Kind: ExtCommit, Start: toks[i].start, End: toks[i].start, Commit: c})
+			s.extend(toks[i].start, extension{Kind: extCommit, Start: toks[i].start, End: toks[i].start, Commit: c})
 			s.blank(toks[start].start, toks[k-1].end)
 			return k - i, nil
 		}
@@ -137,7 +137,7 @@ func command(name string, words []string, read func(s *source, toks []token, i i
 		if !s.ends(toks, end) {
 			return 0, sqlerr.New(sqlerr.SyntaxError, "syntax error at or near %q", s.text[toks[end].start:toks[end].end]).At(toks[end].start)
 		}
-		s.extend(toks[i].start, Extension{Kind: ExtCommand, Start: toks[i].start, End: toks[end-1].end, Command: c})
+		s.extend(toks[i].start, extension{Kind: extCommand, Start: toks[i].start, End: toks[end-1].end, Command: c})
 		copy(s.parse[toks[i].start:], "show a") // a placeholder statement that Parse replaces
 		return end - i, nil
 	}
@@ -248,7 +248,7 @@ func setTime(s *source, toks []token, i int) (int, error) {
 	for !s.ends(toks, end) {
 		end++
 	}
-	s.extend(toks[i].start, Extension{Kind: ExtSetTime, Start: toks[i].start, End: toks[i].start, Text: s.text[toks[first].start:toks[end-1].end]})
+	s.extend(toks[i].start, extension{Kind: extSetTime, Start: toks[i].start, End: toks[i].start, Text: s.text[toks[first].start:toks[end-1].end]})
 	s.blank(toks[first+1].start, toks[end-1].end)
 	return end - i, nil
 }
@@ -256,7 +256,7 @@ func setTime(s *source, toks []token, i int) (int, error) {
 // TimeSetting returns the multi-token value of SET SYSTEM_TIME or SET VALID_TIME, or "" if the tree
 // holds the whole value.
 func (s *Statement) TimeSetting() string {
-	e, _ := s.within(ExtSetTime)
+	e, _ := s.within(extSetTime)
 	return e.Text
 }
 
@@ -269,7 +269,7 @@ func skipUnchanged(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	for k := i - 1; k >= 0 && toks[k].kind != ';'; k-- {
-		if e := s.exts[toks[k].start]; e.Kind == ExtPut && e.Start == toks[k].start {
+		if e := s.exts[toks[k].start]; e.Kind == extPut && e.Start == toks[k].start {
 			e.Text = "skip unchanged"
 			s.exts[e.Start] = e
 			s.blank(toks[i].start, toks[i+1].end)
@@ -281,6 +281,6 @@ func skipUnchanged(s *source, toks []token, i int) (int, error) {
 
 // SkipsUnchanged reports whether a PUT INTO has the SKIP UNCHANGED option.
 func (s *Statement) SkipsUnchanged() bool {
-	e, _ := s.within(ExtPut)
+	e, _ := s.within(extPut)
 	return e.Text != ""
 }

@@ -7,7 +7,7 @@ import (
 
 // Generated SQL can contain very long predicates such as a = 1 OR a = 2 OR … or a <> 1 AND a <> 2
 // AND …. To keep the tree small, the parser sees only the first comparison for each operand and
-// operator, and the constants go to the side table (ExtComparisons). Other comparisons are
+// operator, and the constants go to the side table (extComparisons). Other comparisons are
 // deduplicated by their text.
 
 // comparison is a condition "operand operator constant": text[start:end].
@@ -253,7 +253,7 @@ func (s *source) blankRun(run comparisonRun) {
 	}
 	for i, c := range constants {
 		if len(c.Integers)+len(c.Texts) > 1 {
-			s.extend(at[i], Extension{Kind: ExtComparisons, Constants: c})
+			s.extend(at[i], extension{Kind: extComparisons, Constants: c})
 		}
 	}
 }

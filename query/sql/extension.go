@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -10,63 +11,83 @@ import (
 // consumed, or 0 if the rule does not match.
 type rule func(s *source, toks []token, i int) (int, error)
 
-// rules lists the rules by the keyword at which they begin.
-var rules = map[string][]rule{
-	"for":        {forTime, forPortion},
-	"as":         {asOfSnapshot, pinotTextAlias},
-	"and":        {pinotJunction},
-	"count":      {pinotCount},
-	"or":         {pinotJunction},
-	"user":       {pinotUser},
-	"minus":      {pinotMinus},
-	"asof":       {joinKind},
-	"sequenced":  {joinKind},
-	"semi":       {joinKind},
-	"anti":       {joinKind},
-	"put":        {put},
-	"erase":      {command("ERASE", []string{"from"}, readErase)},
-	"expire":     {command("EXPIRE", nil, readExpire)},
-	"alter":      {alterTemporal},
-	"repeat":     {command("REPEAT AUDIT", []string{"audit"}, readRepeat)},
-	"verify":     {command("VERIFY", nil, readVerify)},
-	"commit":     {commitClause},
-	"rollback":   {command("ROLLBACK TABLE", []string{"table"}, readRollback)},
-	"create":     {versioning, command("CREATE TAG", []string{"tag"}, readCreateTag), command("CREATE HOLD", []string{"hold"}, readCreateHold), command("CREATE MASK", []string{"mask"}, readCreateMask)},
-	"drop":       {command("DROP TAG", []string{"tag"}, readDropTag), command("DROP HOLD", []string{"hold"}, readDropHold), command("DROP MASK", []string{"mask"}, readDropMask)},
-	"tenant":     {onTenant},
-	"set":        {setTime},
-	"diff":       {diffArgs},
-	"with":       {shadowed},
-	"within":     {within},
-	"tolerance":  {tolerance},
-	"skip":       {skipUnchanged},
-	"show":       {command("SHOW SNAPSHOT", []string{"snapshot"}, readNothing), command("SHOW TABLES", []string{"tables"}, readNothing), command("SHOW CREATE TABLE", []string{"create", "table"}, (*source).tableName)},
-	"describe":   {command("DESCRIBE", nil, (*source).tableName)},
-	"every":      {every},
-	"valid_time": {period},
-	"period":     {period},
-	"limit":      {pinotLimit},
-	"option":     {pinotOption},
-	"explain":    {pinotExplain},
-	"ignore":     {nullTreatment},
-	"qualify":    {qualify},
-	"respect":    {nullTreatment},
-
-	"match_condition": {matchCondition},
+// syntaxRules lists the syntax extensions. Rules with the same keyword are tried in order.
+var syntaxRules = []struct {
+	keyword string // the word at which the rule begins
+	// triggers are space-separated words that suggest the extension. A text without any trigger skips
+	// all rules, so prefer rare words. None may be longer than longestKeyword.
+	triggers string
+	parse    rule
+}{
+	{"for", "system_time valid_time", forTime},
+	{"for", "portion", forPortion},
+	{"as", "snapshot", asOfSnapshot},
+	{"asof", "asof", joinKind},
+	{"sequenced", "sequenced", joinKind},
+	{"semi", "semi", joinKind},
+	{"anti", "anti", joinKind},
+	{"put", "put", put},
+	{"erase", "erase", command("ERASE", []string{"from"}, readErase)},
+	{"expire", "expire", command("EXPIRE", nil, readExpire)},
+	{"alter", "alter", alterTemporal},
+	{"repeat", "repeat", command("REPEAT AUDIT", []string{"audit"}, readRepeat)},
+	{"verify", "verify", command("VERIFY", nil, readVerify)},
+	{"commit", "commit", commitClause},
+	{"rollback", "rollback", command("ROLLBACK TABLE", []string{"table"}, readRollback)},
+	{"create", "versioning valid_time", versioning},
+	{"create", "tag", command("CREATE TAG", []string{"tag"}, readCreateTag)},
+	{"create", "hold", command("CREATE HOLD", []string{"hold"}, readCreateHold)},
+	{"create", "mask", command("CREATE MASK", []string{"mask"}, readCreateMask)},
+	{"drop", "tag", command("DROP TAG", []string{"tag"}, readDropTag)},
+	{"drop", "hold", command("DROP HOLD", []string{"hold"}, readDropHold)},
+	{"drop", "mask", command("DROP MASK", []string{"mask"}, readDropMask)},
+	{"tenant", "grant revoke", onTenant},
+	{"set", "system_time valid_time", setTime},
+	{"diff", "diff", diffArgs},
+	{"with", "shadowed", shadowed},
+	{"within", "valid_time", within},
+	{"tolerance", "asof", tolerance},
+	{"skip", "put", skipUnchanged},
+	{"show", "show", command("SHOW SNAPSHOT", []string{"snapshot"}, readNothing)},
+	{"show", "show", command("SHOW TABLES", []string{"tables"}, readNothing)},
+	{"show", "show", command("SHOW CREATE TABLE", []string{"create", "table"}, (*source).tableName)},
+	{"describe", "describe", command("DESCRIBE", nil, (*source).tableName)},
+	{"every", "every", every},
+	{"valid_time", "valid_time", period},
+	{"period", "valid_time", period},
+	{"limit", "limit", pinotLimit},
+	{"option", "option", pinotOption},
+	{"explain", "plan", pinotExplain},
+	{"ignore", "ignore", nullTreatment},
+	{"qualify", "qualify", qualify},
+	{"respect", "respect", nullTreatment},
+	{"match_condition", "asof", matchCondition},
+	// mayBePinotSyntax triggers the remaining rules.
+	{"as", "", pinotTextAlias},
+	{"and", "", pinotJunction},
+	{"count", "", pinotCount},
+	{"or", "", pinotJunction},
+	{"user", "", pinotUser},
+	{"minus", "", pinotMinus},
 }
 
-// isExtensionWord reports whether a lower-case word suggests a syntax extension. Common keywords
-// such as AS, FOR, CREATE, DROP and SET are omitted, because their extensions also contain a rarer
-// keyword.
-func isExtensionWord(w string) bool {
-	switch w {
-	case "system_time", "valid_time", "portion", "tag", "snapshot", "asof", "sequenced", "semi", "anti",
-		"put", "repeat", "shadowed", "erase", "expire", "verify", "commit", "rollback", "hold", "alter", "versioning", "diff", "every", "limit", "option", "plan", "ignore", "respect", "qualify",
-		"mask", "grant", "revoke", "show", "describe":
-		return true
+// rules indexes syntaxRules by keyword. triggerWords indexes the triggers by their first byte, which
+// avoids hashing every word of every statement.
+var rules, triggerWords = func() (byKeyword map[string][]rule, words [256][]string) {
+	byKeyword = map[string][]rule{}
+	for _, r := range syntaxRules {
+		byKeyword[r.keyword] = append(byKeyword[r.keyword], r.parse)
+		for _, w := range strings.Fields(r.triggers) {
+			if !slices.Contains(words[w[0]], w) {
+				words[w[0]] = append(words[w[0]], w)
+			}
+		}
 	}
-	return false
-}
+	return byKeyword, words
+}()
+
+// isExtensionWord reports whether a lower-case word is the trigger of a rule.
+func isExtensionWord(w string) bool { return w != "" && slices.Contains(triggerWords[w[0]], w) }
 
 // blankExtensions finds extensions, keeps them in the side table and blanks
 // them out of the text to be parsed.
@@ -116,9 +137,9 @@ func (s *source) blank(start, end int) {
 	}
 }
 
-func (s *source) extend(key int, e Extension) {
+func (s *source) extend(key int, e extension) {
 	if s.exts == nil {
-		s.exts = map[int]Extension{}
+		s.exts = map[int]extension{}
 	}
 	s.exts[key] = e
 	s.blank(e.Start, e.End)
@@ -150,7 +171,7 @@ func joinKind(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	word := toks[i]
-	s.extend(toks[join].start, Extension{Kind: ExtJoin, Start: word.start, End: word.end, Text: strings.ToLower(s.text[word.start:word.end])})
+	s.extend(toks[join].start, extension{Kind: extJoin, Start: word.start, End: word.end, Text: strings.ToLower(s.text[word.start:word.end])})
 	return join - i + 1, nil
 }
 
@@ -160,7 +181,7 @@ func pinotLimit(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	a, comma, b := toks[i+1], toks[i+2], toks[i+3]
-	s.extend(b.start, Extension{Kind: ExtLimitOffset, Start: a.start, End: comma.end, Text: s.text[a.start:a.end]})
+	s.extend(b.start, extension{Kind: extLimitOffset, Start: a.start, End: comma.end, Text: s.text[a.start:a.end]})
 	return 4, nil
 }
 
@@ -197,7 +218,7 @@ func nullTreatment(s *source, toks []token, i int) (int, error) {
 		s.blank(start, end)
 		return 2, nil
 	}
-	s.extend(toks[over+1].start, Extension{Kind: ExtIgnoreNulls, Start: start, End: end})
+	s.extend(toks[over+1].start, extension{Kind: extIgnoreNulls, Start: start, End: end})
 	return 2, nil
 }
 

@@ -1,6 +1,8 @@
 package sql
 
 import (
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -19,12 +21,14 @@ type Diff struct {
 	Keys               string // a condition on columns of the key, "" for none
 }
 
-// DiffOf returns the arguments of the DIFF at a byte offset, or nil if it names only a table.
-func (s *Statement) DiffOf(offset int) *Diff { return s.Extensions[offset].Diff }
+// DiffOf returns the arguments of a DIFF call, or nil if it names only a table.
+func (s *Statement) DiffOf(f *pg.FuncCall) *Diff { return s.extensions[int(f.Location)].Diff }
 
-// Shadowed reports whether the HISTORY at a byte offset has WITH SHADOWED, which includes events
+// Shadowed reports whether a HISTORY call has WITH SHADOWED, which includes events
 // superseded within their own commit.
-func (s *Statement) Shadowed(offset int) bool { return s.Extensions[offset].Kind == ExtShadowed }
+func (s *Statement) Shadowed(f *pg.FuncCall) bool {
+	return s.extensions[int(f.Location)].Kind == extShadowed
+}
 
 // diffArgs parses the arguments of DIFF after the table name.
 func diffArgs(s *source, toks []token, i int) (int, error) {
@@ -48,7 +52,7 @@ func diffArgs(s *source, toks []token, i int) (int, error) {
 		return 0, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)").At(toks[min(next, end)].start).
 			WithHint("The arguments can be followed by VALID_TIME FROM a TO b, and by KEYS WHERE with a condition on the key.")
 	}
-	s.extend(toks[i].start, Extension{Kind: ExtDiff, Start: toks[first].start, End: toks[end-1].end, Diff: d})
+	s.extend(toks[i].start, extension{Kind: extDiff, Start: toks[first].start, End: toks[end-1].end, Diff: d})
 	return end - i, nil
 }
 
@@ -101,7 +105,7 @@ func shadowed(s *source, toks []token, i int) (int, error) {
 	}
 	for k := i - 1; k >= 0 && toks[k].kind != ';'; k-- {
 		if s.is(toks, k, "history") && toks[k+1].kind == '(' {
-			s.extend(toks[k].start, Extension{Kind: ExtShadowed, Start: toks[i].start, End: toks[i+1].end})
+			s.extend(toks[k].start, extension{Kind: extShadowed, Start: toks[i].start, End: toks[i+1].end})
 			return 2, nil
 		}
 	}

@@ -3,11 +3,13 @@ package sql
 import (
 	"strconv"
 	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
 )
 
 // Generated SQL can contain very long integer lists such as IN (1, 2, 3, …). A tree node costs
 // about a hundred times as much as an integer, so the parser sees only the first element and the
-// list goes to the side table (ExtIntegers).
+// list goes to the side table (extIntegers).
 
 // minIntegers is the minimum length of a list that moves to the side table.
 const minIntegers = 64
@@ -79,22 +81,30 @@ func (s *source) blankConstants(sum *summary) {
 		s.parse = []byte(s.text)
 	}
 	for _, l := range sum.lists {
-		s.extend(l.start, Extension{Kind: ExtIntegers, Start: l.first, End: l.end, Text: s.text[l.start:l.end]})
+		s.extend(l.start, extension{Kind: extIntegers, Start: l.first, End: l.end, Text: s.text[l.start:l.end]})
 	}
 	for _, r := range sum.runs {
 		s.blankRun(r)
 	}
 }
 
-// Integers returns the numbers of an ExtIntegers.
-func (e *Extension) Integers() []int64 {
-	out := make([]int64, 0, strings.Count(e.Text, ",")+1)
-	s := scanner{text: e.Text}
-	for t := s.next(); t.kind != tokEnd; t = s.next() {
+// IntegersOf returns the values of a long IN list that the parser collapsed into its first element,
+// or nil. loc is the location to report for the values.
+func (s *Statement) IntegersOf(list []*pg.Node) (out []int64, loc int) {
+	if len(list) != 1 {
+		return nil, -1
+	}
+	e, ok := s.extensionOf(list[0], extIntegers)
+	if !ok {
+		return nil, -1
+	}
+	out = make([]int64, 0, strings.Count(e.Text, ",")+1)
+	sc := scanner{text: e.Text}
+	for t := sc.next(); t.kind != tokEnd; t = sc.next() {
 		if t.kind == tokNumber {
 			x, _ := strconv.ParseInt(e.Text[t.start:t.end], 10, 64) // checked by isPlainInteger
 			out = append(out, x)
 		}
 	}
-	return out
+	return out, e.Start
 }

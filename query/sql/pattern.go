@@ -199,7 +199,7 @@ func readConstant(text string, t token) (c Constant, ok bool) {
 // Statement.With to reuse the tree for other queries.
 func ParsePattern(text string, pinot bool, p *Pattern) (st Statement, ok bool) {
 	stmts, err := Parse(text, pinot)
-	if err != nil || len(stmts) != 1 || stmts[0].Options != nil || stmts[0].Extensions != nil {
+	if err != nil || len(stmts) != 1 || stmts[0].Options != nil || stmts[0].extensions != nil {
 		return st, false
 	}
 	st = stmts[0]

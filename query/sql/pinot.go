@@ -2,7 +2,6 @@ package sql
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -172,20 +171,6 @@ func (s *source) expandMinuses(m protoreflect.Message) {
 	if slices.ContainsFunc(s.minuses, func(at int) bool { return after < at && at < before }) {
 		sel.Op = pg.SetOperation_SETOP_EXCEPT
 	}
-}
-
-// locationRange returns the first and the last location in a syntax tree.
-func locationRange(m protoreflect.Message) (first, last int) {
-	first = math.MaxInt
-	if fd := m.Descriptor().Fields().ByName("location"); fd != nil && m.Get(fd).Int() > 0 {
-		first = int(m.Get(fd).Int())
-		last = first
-	}
-	eachChild(m, func(child protoreflect.Message) {
-		a, b := locationRange(child)
-		first, last = min(first, a), max(last, b)
-	})
-	return first, last
 }
 
 // WithTrailingOptions turns the SET statements after the last query into options of that query. It

@@ -123,7 +123,7 @@ func (s *source) parseQualifies() error {
 		if err := checkDepth(tree); err != nil {
 			return err
 		}
-		s.extend(q.target, Extension{Kind: ExtQualify, Start: q.at, End: q.end, Condition: tree.Stmts[0].Stmt.GetSelectStmt().WhereClause})
+		s.extend(q.target, extension{Kind: extQualify, Start: q.at, End: q.end, Condition: tree.Stmts[0].Stmt.GetSelectStmt().WhereClause})
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ type Reference struct {
 func (s *Statement) References() []Reference {
 	w := referenceFinder{s: s}
 	w.visit(s.Node.ProtoReflect(), nil)
-	for _, e := range s.Extensions {
+	for _, e := range s.extensions {
 		if e.Condition != nil {
 			w.visit(e.Condition.ProtoReflect(), nil)
 		}

@@ -37,9 +37,9 @@ type Statement struct {
 	// Options holds Pinot query options from preceding SET statements and the OPTION(…) suffix,
 	// or is nil.
 	Options map[string]string
-	// Extensions holds the blanked-out syntax, keyed by the byte offset that
+	// extensions holds the blanked-out syntax, keyed by the byte offset that
 	// each extension's kind defines; nil when there is none.
-	Extensions map[int]Extension
+	extensions map[int]extension
 	// Command is set for a statement outside PostgreSQL's grammar. Node is then a placeholder.
 	Command *Command
 	// Pattern is set for an auto-parameterized statement. The tree is then shared by all statements
@@ -71,72 +71,6 @@ func (s *Statement) source() string {
 	return s.Text
 }
 
-// ExtensionKind names a construct that the grammar lacks.
-type ExtensionKind uint8
-
-// The extensions.
-const (
-	// ExtLimitOffset is the offset a of Pinot's LIMIT a, b, keyed by the
-	// offset of b.
-	ExtLimitOffset ExtensionKind = iota + 1
-	// ExtIntegers is a long integer list, keyed by the offset of its first element, which alone is
-	// in the tree.
-	ExtIntegers
-	// ExtComparisons holds the constants of a comparison run, keyed by the offset of the first
-	// constant.
-	ExtComparisons
-	// ExtIgnoreNulls is IGNORE NULLS of a window function, keyed by the offset of what
-	// follows OVER.
-	ExtIgnoreNulls
-	// ExtJoin is the word ASOF, SEQUENCED, SEMI or ANTI before a JOIN, in lower case, keyed by the
-	// offset of JOIN. The tree has the join without that word.
-	ExtJoin
-	// ExtQualify is QUALIFY of a SELECT, keyed by the offset of its first target.
-	ExtQualify
-	// ExtSnapshot is AS OF SNAPSHOT, keyed by the offset of its table, or by its own offset if it
-	// applies to the whole statement. See Statement.SnapshotOf.
-	ExtSnapshot
-	// ExtTimes holds a table's temporal clauses, keyed by the offset of the table name. See
-	// Statement.TimesOf.
-	ExtTimes
-	// ExtPut is the target of PUT INTO, ExtCommit the options of COMMIT, ExtCommand a whole
-	// Command, ExtSetTime a time setting, and ExtVersioning the temporal clauses of CREATE TABLE.
-	// Each is keyed by its statement's offset.
-	ExtPut
-	ExtCommit
-	ExtCommand
-	ExtSetTime
-	ExtVersioning
-	// ExtTenants marks GRANT or REVOKE … ON TENANT, keyed by the statement's offset.
-	ExtTenants
-	// ExtDiff holds the arguments of DIFF, and ExtShadowed marks HISTORY … WITH SHADOWED. Both
-	// are keyed by the function's offset.
-	ExtDiff
-	ExtShadowed
-)
-
-// Extension is one piece of blanked-out syntax.
-type Extension struct {
-	Kind       ExtensionKind
-	Start, End int    // the blanked bytes
-	Text       string // kind-specific payload
-	// Constants is set for ExtComparisons.
-	Constants *Constants
-	// Condition is set for ExtQualify.
-	Condition *pg.Node
-	// Payloads of the correspondingly named kinds. Insert is set for ExtPut.
-	Times      *Times
-	Commit     *CommitClause
-	Command    *Command
-	Versioning *Versioning
-	Insert     *pg.InsertStmt
-	Diff       *Diff
-	// Tolerance is the TOLERANCE of an ASOF JOIN, or nil.
-	Tolerance *TimePoint
-	// Match is the MATCH_CONDITION of an ASOF JOIN, nil without one.
-	Match *TimePoint
-}
-
 // Parse parses the statements in text. If pinot is true, it also accepts Pinot syntax such as a
 // leading SET key = value, a trailing OPTION(k=v), LIMIT a, b, AND(a, b), AS 'name' and COUNT("*").
 // Empty input returns no statements.
@@ -146,7 +80,7 @@ type Extension struct {
 func Parse(text string, pinot bool) ([]Statement, error) { return parseText(text, pinot, true) }
 
 // parseText implements Parse. With compact set, long lists of constants are kept outside the tree
-// (ExtIntegers, ExtComparisons).
+// (extIntegers, extComparisons).
 func parseText(text string, pinot, compact bool) ([]Statement, error) {
 	if len(text) > MaxTextBytes {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is larger than %d bytes", MaxTextBytes)
@@ -202,7 +136,7 @@ type source struct {
 	text  string
 	parse []byte // text with the extensions blanked out
 	pinot bool
-	exts  map[int]Extension
+	exts  map[int]extension
 	opts  []optionClause
 	// junctions are Pinot's AND(…) and OR(…), by offset.
 	junctions map[int]pg.BoolExprType
@@ -253,15 +187,15 @@ func (s *source) statement(raw *pg.RawStmt) Statement {
 		end = start + int(raw.StmtLen)
 	}
 	start = skipSpace(s.text, start)
-	st := Statement{Node: raw.Stmt, Text: s.text, Offset: min(start, end), Extensions: s.exts}
+	st := Statement{Node: raw.Stmt, Text: s.text, Offset: min(start, end), extensions: s.exts}
 	for _, e := range s.exts {
 		switch {
-		case e.Kind == ExtPut && skipSpace(s.text, e.End) == start: // the parsed statement starts after the blanked prefix
+		case e.Kind == extPut && skipSpace(s.text, e.End) == start: // the parsed statement starts after the blanked prefix
 			st.Node, st.Offset = wrapPut(raw.Stmt, e.Insert), e.Start
 		case e.Start < st.Offset || e.Start >= end:
-		case e.Kind == ExtPut:
+		case e.Kind == extPut:
 			st.Node = wrapPut(raw.Stmt, e.Insert)
-		case e.Kind == ExtCommand:
+		case e.Kind == extCommand:
 			st.Node, st.Command = &pg.Node{Node: &pg.Node_CallStmt{CallStmt: &pg.CallStmt{}}}, e.Command
 		}
 	}

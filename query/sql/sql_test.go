@@ -71,7 +71,7 @@ func TestParsePinotLimit(t *testing.T) {
 	if text[loc:] != "10" {
 		t.Fatalf("limit at %d", loc)
 	}
-	if e := stmts[0].Extensions[loc]; e.Kind != ExtLimitOffset || e.Text != "20" {
+	if e := stmts[0].extensions[loc]; e.Kind != extLimitOffset || e.Text != "20" {
 		t.Fatalf("extension %+v", e)
 	}
 	if _, err := Parse(text, false); sqlerr.Code(err) != sqlerr.SyntaxError {
@@ -87,11 +87,11 @@ func TestParseNullTreatment(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if n := len(stmts[0].Extensions); n != len(ignored) {
+		if n := len(stmts[0].extensions); n != len(ignored) {
 			t.Errorf("%s: %d extensions", text, n)
 		}
 		for _, at := range ignored {
-			if e := stmts[0].Extensions[strings.Index(text, at)]; e.Kind != ExtIgnoreNulls {
+			if e := stmts[0].extensions[strings.Index(text, at)]; e.Kind != extIgnoreNulls {
 				t.Errorf("%s: nothing at %q", text, at)
 			}
 		}
@@ -108,9 +108,9 @@ func TestParseJoinWords(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v", text, err)
 		}
-		e := stmts[0].Extensions[strings.Index(text, join)]
-		if word == "" && len(stmts[0].Extensions) > 0 || e.Text != word {
-			t.Errorf("%q: extensions %+v", text, stmts[0].Extensions)
+		e := stmts[0].extensions[strings.Index(text, join)]
+		if word == "" && len(stmts[0].extensions) > 0 || e.Text != word {
+			t.Errorf("%q: extensions %+v", text, stmts[0].extensions)
 		}
 	}
 	f("select * from t asof join p on true", "join", "asof")
@@ -129,13 +129,13 @@ func TestParseQualify(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		e := stmts[0].Extensions[strings.Index(text, target)]
+		e := stmts[0].extensions[strings.Index(text, target)]
 		switch {
 		case condition == "":
-			if len(stmts[0].Extensions) > 0 {
+			if len(stmts[0].extensions) > 0 {
 				t.Errorf("%s: an extension", text)
 			}
-		case e.Kind != ExtQualify || int(e.Condition.GetAExpr().Lexpr.GetColumnRef().GetLocation()) != strings.Index(text, condition):
+		case e.Kind != extQualify || int(e.Condition.GetAExpr().Lexpr.GetColumnRef().GetLocation()) != strings.Index(text, condition):
 			t.Errorf("%s: %+v", text, e)
 		}
 	}
@@ -269,7 +269,7 @@ func TestParseComparisonRuns(t *testing.T) {
 			return
 		}
 		var got []int
-		for _, e := range stmts[0].Extensions {
+		for _, e := range stmts[0].extensions {
 			got = append(got, len(e.Constants.Integers)+len(e.Constants.Texts))
 		}
 		slices.Sort(got)

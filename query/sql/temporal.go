@@ -65,17 +65,17 @@ const (
 	PointTag                      // TAG 'name'
 )
 
-// TimesOf returns the temporal clauses of the table at a byte offset, or nil.
-func (s *Statement) TimesOf(offset int) *Times { return s.Extensions[offset].Times }
+// TimesOf returns the temporal clauses of a table, or nil.
+func (s *Statement) TimesOf(r *pg.RangeVar) *Times { return s.extensions[int(r.Location)].Times }
 
 // within returns the extension of a kind that begins in the statement.
-func (s *Statement) within(kind ExtensionKind) (Extension, bool) {
-	for _, e := range s.Extensions {
+func (s *Statement) within(kind extensionKind) (extension, bool) {
+	for _, e := range s.extensions {
 		if e.Kind == kind && e.Start >= s.Offset && e.Start < max(s.End, s.Offset+1) {
 			return e, true
 		}
 	}
-	return Extension{}, false
+	return extension{}, false
 }
 
 // pointText is an expression of a clause that is still to be parsed.
@@ -157,7 +157,7 @@ func (s *source) addTimes(key, end int, t *Times) error {
 	s.blank(t.At, end)
 	e, ok := s.exts[key]
 	switch {
-	case ok && e.Kind != ExtTimes:
+	case ok && e.Kind != extTimes:
 		return sqlerr.Unsupported("combining AS OF SNAPSHOT with FOR SYSTEM_TIME or FOR VALID_TIME").At(t.At)
 	case ok && (e.Times.System != nil && t.System != nil || e.Times.Valid != nil && t.Valid != nil):
 		return sqlerr.New(sqlerr.SyntaxError, "FOR SYSTEM_TIME or FOR VALID_TIME specified more than once for a table").At(t.At)
@@ -171,9 +171,9 @@ func (s *source) addTimes(key, end int, t *Times) error {
 		t.Portion, t.At = t.Portion || e.Times.Portion, e.Times.At
 	}
 	if s.exts == nil {
-		s.exts = map[int]Extension{}
+		s.exts = map[int]extension{}
 	}
-	s.exts[key] = Extension{Kind: ExtTimes, Start: t.At, End: end, Times: t}
+	s.exts[key] = extension{Kind: extTimes, Start: t.At, End: end, Times: t}
 	return nil
 }
 
@@ -402,7 +402,7 @@ func put(s *source, toks []token, i int) (int, error) {
 		}
 		next++
 	}
-	s.extend(toks[i].start, Extension{Kind: ExtPut, Start: toks[i].start, End: toks[min(next, len(toks))-1].end, Insert: ins})
+	s.extend(toks[i].start, extension{Kind: extPut, Start: toks[i].start, End: toks[min(next, len(toks))-1].end, Insert: ins})
 	return next - i, nil
 }
 
@@ -446,6 +446,6 @@ func wrapPut(n *pg.Node, ins *pg.InsertStmt) *pg.Node {
 
 // IsPut reports whether the statement, an INSERT by its tree, is PUT INTO.
 func (s *Statement) IsPut() bool {
-	_, ok := s.within(ExtPut)
+	_, ok := s.within(extPut)
 	return ok
 }

@@ -55,7 +55,7 @@ func TestParseTimes(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 			return
 		}
-		if got := showTimes(list[0].TimesOf(strings.Index(text, table))); got != want {
+		if got := showTimes(list[0].TimesOf(&pg.RangeVar{Location: int32(strings.Index(text, table))})); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}
@@ -243,11 +243,11 @@ func TestParseAsOfJoin(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 			return
 		}
-		if got := showTimes(list[0].TimesOf(strings.Index(text, table))); got != times {
+		if got := showTimes(list[0].TimesOf(&pg.RangeVar{Location: int32(strings.Index(text, table))})); got != times {
 			t.Errorf("%s: %s, want %s", text, got, times)
 		}
 		at := -1
-		if e := list[0].Extensions[strings.Index(text, "join")]; e.Tolerance != nil {
+		if e := list[0].extensions[strings.Index(text, "join")]; e.Tolerance != nil {
 			at = int(e.Tolerance.Node.GetAConst().GetLocation())
 		}
 		if at != tolerance {

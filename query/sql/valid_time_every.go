@@ -129,7 +129,7 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 	var starts, ends, conds []string
 	for _, t := range tables {
 		var valid *TimeClause
-		if ext := s.exts[t.at]; ext.Kind == ExtTimes && ext.Times != nil {
+		if ext := s.exts[t.at]; ext.Kind == extTimes && ext.Times != nil {
 			valid = ext.Times.Valid
 		}
 		if valid != nil && valid.Kind == TimeAsOf {

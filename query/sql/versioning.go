@@ -23,7 +23,7 @@ type PartitionTerm struct {
 
 // Versioning returns the temporal clauses of a CREATE TABLE, or nil.
 func (s *Statement) Versioning() *Versioning {
-	e, _ := s.within(ExtVersioning)
+	e, _ := s.within(extVersioning)
 	return e.Versioning
 }
 
@@ -73,7 +73,7 @@ func versioning(s *source, toks []token, i int) (int, error) {
 	case len(v.Key) == 0:
 		return 0, sqlerr.New(sqlerr.SyntaxError, "a temporal table requires KEY (columns)").At(v.At)
 	}
-	s.extend(toks[i].start, Extension{Kind: ExtVersioning, Start: toks[i].start, End: toks[i].start, Versioning: v})
+	s.extend(toks[i].start, extension{Kind: extVersioning, Start: toks[i].start, End: toks[i].start, Versioning: v})
 	return end - i, nil
 }
 

@@ -42,8 +42,8 @@ func PrepareCopyFrom(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg
 	case c.IsProgram:
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY from a program is not allowed").
 			WithHint("Use COPY … FROM STDIN to send rows from the client.")
-	case c.Relation != nil && p.Parsed.TimesOf(int(c.Relation.Location)) != nil:
-		return sqlerr.New(sqlerr.SyntaxError, "COPY FROM does not accept a FOR SYSTEM_TIME or FOR VALID_TIME clause").At(p.Parsed.TimesOf(int(c.Relation.Location)).At)
+	case c.Relation != nil && p.Parsed.TimesOf(c.Relation) != nil:
+		return sqlerr.New(sqlerr.SyntaxError, "COPY FROM does not accept a FOR SYSTEM_TIME or FOR VALID_TIME clause").At(p.Parsed.TimesOf(c.Relation).At)
 	}
 	k := &copyFromPlan{address: c.Filename}
 	if k.opt, err = copyOptions(c); err != nil {

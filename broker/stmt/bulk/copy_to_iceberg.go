@@ -126,7 +126,7 @@ func copiedCommit(env *stmt.Env, parsed *sql.Statement, r *pg.RangeVar) (sql.Tim
 		return sql.TimePoint{}, sqlerr.New(sqlerr.ObjectNotInState, "cannot copy a temporal table to Iceberg while system_time or valid_time is set").
 			WithHint("Reset both settings. Use COPY %s FOR SYSTEM_TIME AS OF … to choose a commit.", r.Relname)
 	}
-	t := parsed.TimesOf(int(r.Location))
+	t := parsed.TimesOf(r)
 	switch {
 	case t == nil:
 		return sql.TimePoint{}, nil

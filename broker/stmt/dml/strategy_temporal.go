@@ -22,7 +22,7 @@ func (s temporalStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
 }
 
 func (temporalStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) error {
-	if times := parsed.TimesOf(int(u.target.Location)); times != nil && (!times.Portion || times.System != nil) {
+	if times := parsed.TimesOf(u.target); times != nil && (!times.Portion || times.System != nil) {
 		return sqlerr.New(sqlerr.SyntaxError, "the only time clause allowed in %s is FOR PORTION OF VALID_TIME", u.verb).At(times.At).WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
 	}
 	return nil

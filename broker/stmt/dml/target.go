@@ -61,7 +61,7 @@ func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.R
 
 // rejectSnapshotTarget rejects AS OF SNAPSHOT on the target table.
 func rejectSnapshotTarget(parsed *sql.Statement, r *pg.RangeVar, verb string) error {
-	if parsed.SnapshotOf(int(r.Location)) == "" && parsed.SnapshotOf(-1) == "" {
+	if parsed.SnapshotOf(r) == "" && parsed.DefaultSnapshot() == "" {
 		return nil
 	}
 	return sqlerr.Unsupported(verb + " on a table AS OF SNAPSHOT").WithHint("AS OF SNAPSHOT can be used in subqueries of the statement.")

@@ -88,7 +88,7 @@ func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepare
 	name, written := syntax.AliasOrName(u.target), u.target
 	var portion *sql.Times
 	if x.table.Model() == schema.ModelTemporal {
-		if portion = p.Parsed.TimesOf(int(u.target.Location)); portion != nil {
+		if portion = p.Parsed.TimesOf(u.target); portion != nil {
 			x.clip(portion.Valid, name, values)
 		}
 		written = sql.Table(u.target.Schemaname, u.target.Relname, u.target.Alias.GetAliasname()) // without FOR PORTION OF

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // constArgs binds the direct arguments of an aggregate, which are the same for all rows. Arguments
@@ -32,10 +33,10 @@ func (x *exprBinder) constArgs(nodes []*pg.Node, name string) ([]plan.Expr, erro
 			continue
 		}
 		if !constantAtBind(e) {
-			return nil, sqlerr.Unsupported("a non-constant direct argument of " + name).At(sqltree.NodeLoc(n))
+			return nil, sqlerr.Unsupported("a non-constant direct argument of " + name).At(sql.NodeLoc(n))
 		}
 		if e.Type().ID == schema.TypeUnknown {
-			if e, err = x.Coerce(e, agg.ParamType(name, i), true, sqltree.NodeLoc(n)); err != nil {
+			if e, err = x.Coerce(e, agg.ParamType(name, i), true, sql.NodeLoc(n)); err != nil {
 				return nil, err
 			}
 		}
@@ -227,7 +228,7 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 		}
 		if f.AggDistinct && slices.ContainsFunc(keys, func(k plan.SortKey) bool { return !isArgument(args, k.Expr) }) {
 			return nil, schema.Type{}, sqlerr.New(sqlerr.InvalidColumnReference,
-				"in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list").At(sqltree.NodeLoc(n.GetSortBy().Node))
+				"in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list").At(sql.NodeLoc(n.GetSortBy().Node))
 		}
 		if !f.AggDistinct {
 			keys = in.OrderedKeys(keys)

@@ -19,7 +19,7 @@ import (
 // array binds ARRAY[…]. t is the type of an enclosing cast, if any. Nested arrays add a
 // dimension.
 func (x *exprBinder) array(a *pg.A_ArrayExpr, t schema.Type) (plan.Expr, error) {
-	locs := func(i int) int { return sqltree.NodeLoc(a.Elements[i]) }
+	locs := func(i int) int { return sql.NodeLoc(a.Elements[i]) }
 	elems := make([]plan.Expr, len(a.Elements))
 	for i, n := range a.Elements {
 		var err error
@@ -58,7 +58,7 @@ func (x *exprBinder) indirection(a *pg.A_Indirection) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	loc := sqltree.NodeLoc(a.Arg)
+	loc := sql.NodeLoc(a.Arg)
 	for i := 0; i < len(a.Indirection); i++ {
 		switch s := a.Indirection[i].Node.(type) {
 		case *pg.Node_String_:
@@ -147,9 +147,9 @@ func (x *exprBinder) arrayIndex(n *pg.Node, which int) (plan.Expr, error) {
 		return i, nil
 	}
 	if t := i.Type(); t.ID != schema.TypeUnknown && !t.IsInteger() {
-		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "array subscript must have type integer").At(sqltree.NodeLoc(n))
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "array subscript must have type integer").At(sql.NodeLoc(n))
 	}
-	return x.Coerce(i, schema.Int32, true, sqltree.NodeLoc(n))
+	return x.Coerce(i, schema.Int32, true, sql.NodeLoc(n))
 }
 
 func (x *exprBinder) row(r *pg.RowExpr) (plan.Expr, error) {

@@ -102,7 +102,7 @@ func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result,
 		opt.Pinot.Multistage, opt.DefaultLimit = true, 0
 	}
 	b := newBinder(ctx, stmt, opt)
-	b.asOf = stmt.SnapshotOf(-1)
+	b.asOf = stmt.DefaultSnapshot()
 	q, err := b.query(sel, nil)
 	if err != nil {
 		return nil, err

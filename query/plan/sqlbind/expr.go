@@ -241,7 +241,7 @@ func (x *exprBinder) condition(n *pg.Node, clause string) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x.CoerceBool(e, clause, sqltree.NodeLoc(n))
+	return x.CoerceBool(e, clause, sql.NodeLoc(n))
 }
 
 func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
@@ -258,7 +258,7 @@ func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
 		}
 		return plan.FoldLogic(args, false), nil
 	}
-	a, err = x.ResolveUnknown(a, sqltree.NodeLoc(t.Arg))
+	a, err = x.ResolveUnknown(a, sql.NodeLoc(t.Arg))
 	return &plan.IsNull{Arg: x.asStored(a), Negated: negated}, err
 }
 
@@ -311,13 +311,13 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (plan.Expr, error) {
 		return x.array(a, t)
 	}
 	if s := c.Arg.GetAConst().GetSval(); s != nil && t == schema.Interval {
-		return x.ParseLiteral(&plan.Const{Value: column.BytesValue(schema.Unknown, []byte(s.Sval))}, t, sqltree.NodeLoc(c.Arg))
+		return x.ParseLiteral(&plan.Const{Value: column.BytesValue(schema.Unknown, []byte(s.Sval))}, t, sql.NodeLoc(c.Arg))
 	}
 	a, err := x.expr(c.Arg)
 	if err != nil {
 		return nil, err
 	}
-	if l := sqltree.NodeLoc(c.Arg); a.Type().ID == schema.TypeUnknown && l >= 0 {
+	if l := sql.NodeLoc(c.Arg); a.Type().ID == schema.TypeUnknown && l >= 0 {
 		loc = l
 	}
 	if x.Pinot() {
@@ -335,7 +335,7 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {
 			return nil, err
 		}
 		arg = operands.Share(arg)
-		if err := x.CheckRepeat(arg, len(c.Args), sqltree.NodeLoc(c.Arg)); err != nil {
+		if err := x.CheckRepeat(arg, len(c.Args), sql.NodeLoc(c.Arg)); err != nil {
 			return nil, err
 		}
 	}
@@ -351,14 +351,14 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		conds, results, locs = append(conds, cond), append(results, then), append(locs, sqltree.NodeLoc(w.Result))
+		conds, results, locs = append(conds, cond), append(results, then), append(locs, sql.NodeLoc(w.Result))
 	}
 	if c.Defresult != nil {
 		e, err := x.expr(c.Defresult)
 		if err != nil {
 			return nil, err
 		}
-		results, locs = append(results, e), append(locs, sqltree.NodeLoc(c.Defresult))
+		results, locs = append(results, e), append(locs, sql.NodeLoc(c.Defresult))
 	}
 	results, t, err := x.CommonType(results, "CASE", func(i int) int { return locs[i] })
 	if err != nil {
@@ -385,9 +385,9 @@ func (x *exprBinder) when(arg plan.Expr, w *pg.CaseWhen) (plan.Expr, error) {
 		return nil, err
 	}
 	if x.Pinot() {
-		return x.Binary("=", arg, v, sqltree.NodeLoc(w.Expr))
+		return x.Binary("=", arg, v, sql.NodeLoc(w.Expr))
 	}
-	return x.Call("=", []plan.Expr{arg, v}, sqltree.NodeLoc(w.Expr))
+	return x.Call("=", []plan.Expr{arg, v}, sql.NodeLoc(w.Expr))
 }
 
 func (x *exprBinder) coalesce(c *pg.CoalesceExpr) (plan.Expr, error) {
@@ -398,12 +398,12 @@ func (x *exprBinder) coalesce(c *pg.CoalesceExpr) (plan.Expr, error) {
 	for i := range len(args) - 1 {
 		args[i] = x.asStored(args[i])
 	}
-	args, t, err := x.CommonType(args, "COALESCE", func(i int) int { return sqltree.NodeLoc(c.Args[i]) })
+	args, t, err := x.CommonType(args, "COALESCE", func(i int) int { return sql.NodeLoc(c.Args[i]) })
 	if err != nil {
 		return nil, err
 	}
 	for i, a := range args {
-		if err := x.CheckRepeat(a, 2, sqltree.NodeLoc(c.Args[i])); err != nil {
+		if err := x.CheckRepeat(a, 2, sql.NodeLoc(c.Args[i])); err != nil {
 			return nil, err
 		}
 	}
@@ -419,7 +419,7 @@ func (x *exprBinder) minMax(m *pg.MinMaxExpr) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	args, _, err = x.CommonType(args, strings.ToUpper(name), func(i int) int { return sqltree.NodeLoc(m.Args[i]) })
+	args, _, err = x.CommonType(args, strings.ToUpper(name), func(i int) int { return sql.NodeLoc(m.Args[i]) })
 	if err != nil {
 		return nil, err
 	}

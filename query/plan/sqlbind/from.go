@@ -47,10 +47,10 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, 
 	loc := int(r.Location)
 	if r.Schemaname == "" && r != b.stmt.Target {
 		if c := sc.LookupCTE(r.Relname); c != nil {
-			if b.stmt.SnapshotOf(loc) != "" {
+			if b.stmt.SnapshotOf(r) != "" {
 				return nil, nil, sqlerr.Unsupported("AS OF SNAPSHOT on a common table expression").At(loc).WithHint("Put the clause after the table names inside the expression, or at the end of the statement.")
 			}
-			if t := b.stmt.TimesOf(loc); t != nil {
+			if t := b.stmt.TimesOf(r); t != nil {
 				return nil, nil, sqlerr.Unsupported("FOR SYSTEM_TIME or FOR VALID_TIME on a common table expression").At(t.At).WithHint("Put the clause after the table names inside the expression.")
 			}
 			return b.cteItem(c, r)
@@ -79,7 +79,7 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, 
 	if found.ReadErr != nil {
 		return nil, nil, typecheck.ErrorAt(found.ReadErr, loc)
 	}
-	rel, err := b.withTimes(found, loc, sc, func() (*logical.Relation, error) { return b.relationAt(found, loc) })
+	rel, err := b.withTimes(found, r, sc, func() (*logical.Relation, error) { return b.relationAt(found, r) })
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}
@@ -105,11 +105,11 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, 
 }
 
 // relationAt builds the range table entry for a catalog relation, and applies the AS OF SNAPSHOT
-// clause at loc.
-func (b *binder) relationAt(found *plan.Relation, loc int) (*logical.Relation, error) {
+// clause of r.
+func (b *binder) relationAt(found *plan.Relation, r *pg.RangeVar) (*logical.Relation, error) {
 	outer := b.asOf
 	defer func() { b.asOf = outer }()
-	own := b.stmt.SnapshotOf(loc)
+	own := b.stmt.SnapshotOf(r)
 	b.asOf = cmp.Or(own, outer)
 	if found.View != nil {
 		return b.view(found.View)
@@ -328,7 +328,7 @@ func (x *exprBinder) tableFunction(n *pg.Node) (*plan.Call, string, error) {
 func (x *exprBinder) recordSet(n *pg.Node, defs []*pg.Node) (*plan.Call, string, error) {
 	f := n.GetFuncCall()
 	if f == nil {
-		return nil, "", sqlerr.Unsupported("a column definition list for an expression").At(sqltree.NodeLoc(n))
+		return nil, "", sqlerr.Unsupported("a column definition list for an expression").At(sql.NodeLoc(n))
 	}
 	name, err := x.funcName(f)
 	if err != nil {
@@ -365,7 +365,7 @@ func (x *exprBinder) tableExpr(n *pg.Node) (*plan.Call, string, error) {
 	}
 	c, ok := e.(*plan.Call)
 	if !ok {
-		return nil, "", sqlerr.Unsupported("an expression in FROM").At(sqltree.NodeLoc(n))
+		return nil, "", sqlerr.Unsupported("an expression in FROM").At(sql.NodeLoc(n))
 	}
 	name, _ := x.source().FigureName(n)
 	return c, name, nil

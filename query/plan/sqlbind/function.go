@@ -175,7 +175,7 @@ func (x *exprBinder) callArgs(f *pg.FuncCall, name string) ([]plan.Expr, error) 
 			at, value = slices.Index(names, named.Name), named.Arg
 		}
 		if at < 0 || at >= len(names) || out[at] != nil {
-			return nil, sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist with these argument names", name).At(sqltree.NodeLoc(n))
+			return nil, sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist with these argument names", name).At(sql.NodeLoc(n))
 		}
 		e, err := x.expr(value)
 		if err != nil {
@@ -201,7 +201,7 @@ func (x *exprBinder) rowsFrom(functions []*pg.Node) (*plan.Call, string, error) 
 	for _, n := range functions {
 		items := n.GetList().GetItems()
 		if len(items) > 1 && len(items[1].GetList().GetItems()) > 0 {
-			return nil, "", sqlerr.Unsupported("a column definition list in ROWS FROM").At(sqltree.NodeLoc(items[0]))
+			return nil, "", sqlerr.Unsupported("a column definition list in ROWS FROM").At(sql.NodeLoc(items[0]))
 		}
 		c, _, err := x.tableFunction(items[0])
 		if err != nil {

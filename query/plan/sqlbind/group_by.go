@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // maxGroupingSets bounds what CUBE expands to.
@@ -182,7 +183,7 @@ func (sb *selectBinder) groupExprs(n *pg.Node) ([]int, error) {
 			return nil, err
 		}
 		for _, f := range logical.RecordFields(e) {
-			i, err := sb.targetGroupColumn(f, sqltree.NodeLoc(n))
+			i, err := sb.targetGroupColumn(f, sql.NodeLoc(n))
 			if err != nil {
 				return nil, err
 			}
@@ -226,7 +227,7 @@ func (sb *selectBinder) groupExpr(n *pg.Node) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e, sb.checkGroupTarget(e, sqltree.NodeLoc(n))
+	return e, sb.checkGroupTarget(e, sql.NodeLoc(n))
 }
 
 // checkGroupTarget rejects a group key that contains an aggregate or a window function.

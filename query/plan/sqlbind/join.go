@@ -18,8 +18,8 @@ import (
 // extendJoin applies the ASOF, SEQUENCED, SEMI or ANTI keyword, which the parser records outside
 // the syntax tree.
 func (b *binder) extendJoin(item *logical.JoinItem, j *pg.JoinExpr) error {
-	e := b.source().JoinExtension(j)
-	word := e.Text
+	e := b.stmt.JoinOf(j)
+	word := e.Keyword
 	if word == "" {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 		}
 		item.On = plan.Conjuncts(cond)
 	}
-	if n := b.source().JoinExtension(j).Match; n != nil {
+	if n := b.stmt.JoinOf(j).Match; n != nil {
 		x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: all, Pending: sc.Items}, clause: "JOIN conditions"}
 		cond, err := x.condition(n.Node, "MATCH_CONDITION")
 		if err != nil {

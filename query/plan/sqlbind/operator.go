@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // operator binds an operator expression of any kind.
@@ -54,7 +55,7 @@ func (x *exprBinder) operator(e *pg.A_Expr) (plan.Expr, error) {
 		out, err := x.NullIf(operands.Share(left), right, loc)
 		return operands.Bind(out), err
 	}
-	if c := x.source().ConstantsAt(e.Rexpr); c != nil {
+	if c := x.stmt.ConstantsOf(e); c != nil {
 		return x.Comparisons(name, left, c, loc)
 	}
 	return x.Binary(name, left, right, loc)
@@ -68,11 +69,11 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
 		return nil, err
 	}
 	nodes := e.Rexpr.GetList().GetItems()
-	if ext := x.source().IntegersAt(nodes); ext != nil {
-		if in := typecheck.NewIntegerIn(left, ext.Integers(), name == "<>"); in != nil {
+	if values, at := x.stmt.IntegersOf(nodes); values != nil {
+		if in := typecheck.NewIntegerIn(left, values, name == "<>"); in != nil {
 			return in, nil
 		}
-		nodes = sqltree.IntegerNodes(ext)
+		nodes = sqltree.IntegerNodes(values, at)
 	}
 	list, err := x.exprs(nodes)
 	if err == nil {
@@ -94,11 +95,11 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
 			return nil, err
 		}
 	}
-	if err := x.CheckRepeat(left, len(list), sqltree.NodeLoc(e.Lexpr)); err != nil {
+	if err := x.CheckRepeat(left, len(list), sql.NodeLoc(e.Lexpr)); err != nil {
 		return nil, err
 	}
 	for i, v := range list {
-		p, err := x.Binary(name, left, v, sqltree.NodeLoc(nodes[i]))
+		p, err := x.Binary(name, left, v, sql.NodeLoc(nodes[i]))
 		if err != nil {
 			return nil, err
 		}

@@ -190,7 +190,7 @@ func (x *exprBinder) mode(f *pg.FuncCall) (plan.Expr, error) {
 		case "MAX":
 			order.SortbyDir = pg.SortByDir_SORTBY_DESC
 		default:
-			return nil, sqlerr.Unsupported("mode with a second argument other than 'MIN' or 'MAX'").At(sqltree.NodeLoc(f.Args[1]))
+			return nil, sqlerr.Unsupported("mode with a second argument other than 'MIN' or 'MAX'").At(sql.NodeLoc(f.Args[1]))
 		}
 	}
 	c := sqltree.CallOf(f, "mode")
@@ -208,7 +208,7 @@ func distinctArg(f *pg.FuncCall) (bool, error) {
 			return text == "true" || f.AggDistinct, nil
 		}
 	}
-	return false, sqlerr.New(sqlerr.InvalidParameter, "the third argument must be true or false").At(sqltree.NodeLoc(f.Args[2]))
+	return false, sqlerr.New(sqlerr.InvalidParameter, "the third argument must be true or false").At(sql.NodeLoc(f.Args[2]))
 }
 
 // listAgg is LISTAGG(x, separator [, distinct]), also WITHIN GROUP.
@@ -230,7 +230,7 @@ func (x *exprBinder) listAgg(f *pg.FuncCall) (plan.Expr, error) {
 func (x *exprBinder) arrayAgg(f *pg.FuncCall) (plan.Expr, error) {
 	t, ok := pinotfn.TypeByName(f.Args[1].GetAConst().GetSval().GetSval())
 	if !ok || t.List {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "the second argument of arrayAgg must name a type, such as 'LONG'").At(sqltree.NodeLoc(f.Args[1]))
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "the second argument of arrayAgg must name a type, such as 'LONG'").At(sql.NodeLoc(f.Args[1]))
 	}
 	distinct, err := distinctArg(f)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 var windowFunnels = []string{"funnelmaxstep", "funnelmatchstep", "funnelcompletecount", "funnelstepdurationstats", "funneleventsfunctioneval"}
@@ -41,7 +42,7 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (plan.Expr, error
 	for _, m := range modes {
 		text := m.GetAConst().GetSval()
 		if text == nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "the mode arguments of %s, which follow its %d step predicates, must be string constants", name, n).At(sqltree.NodeLoc(m))
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "the mode arguments of %s, which follow its %d step predicates, must be string constants", name, n).At(sql.NodeLoc(m))
 		}
 		all = all || strings.Contains(strings.ToUpper(text.Sval), "KEEP_ALL")
 	}

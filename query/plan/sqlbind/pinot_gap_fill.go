@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 const millisFormat = "1:MILLISECONDS:EPOCH"
@@ -86,7 +86,7 @@ func (x *exprBinder) gapColumns(g *logical.PinotGaps, args []*pg.Node) error {
 	for _, n := range args {
 		f := n.GetFuncCall()
 		if f == nil {
-			return sqlerr.Unsupported("GAPFILL with a post-aggregation granularity").At(sqltree.NodeLoc(n))
+			return sqlerr.Unsupported("GAPFILL with a post-aggregation granularity").At(sql.NodeLoc(n))
 		}
 		name, err := x.funcName(f)
 		if err != nil {
@@ -109,7 +109,7 @@ func (x *exprBinder) gapColumns(g *logical.PinotGaps, args []*pg.Node) error {
 				fills = append(fills, e)
 			}
 		default:
-			return sqlerr.New(sqlerr.InvalidParameter, "GAPFILL accepts FILL and TIMESERIESON, not %s", name).At(sqltree.NodeLoc(n))
+			return sqlerr.New(sqlerr.InvalidParameter, "GAPFILL accepts FILL and TIMESERIESON, not %s", name).At(sql.NodeLoc(n))
 		}
 	}
 	if g.Series == 0 {

@@ -18,10 +18,10 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (plan.Expr, 
 	text := arg.GetAConst().GetSval().GetSval()
 	stmts, err := sql.Parse("SELECT "+text, true)
 	if err != nil || len(stmts) != 1 || len(stmts[0].Node.GetSelectStmt().GetTargetList()) != 1 || stmts[0].Node.GetSelectStmt().FromClause != nil {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "the argument must be a string constant that contains an expression").At(sqltree.NodeLoc(arg))
+		return nil, sqlerr.New(sqlerr.SyntaxError, "the argument must be a string constant that contains an expression").At(sql.NodeLoc(arg))
 	}
 	if !sqltree.ReadsOnly("SELECT " + text) { // the statement's read-only check saw only a string
-		return nil, sqlerr.Unsupported("an expression with side effects in a string argument").At(sqltree.NodeLoc(arg))
+		return nil, sqlerr.Unsupported("an expression with side effects in a string argument").At(sql.NodeLoc(arg))
 	}
 	rules := x.PinotRules
 	err = x.within(&stmts[0], x.opt.Catalog, "'"+text+"'", func(sel *pg.SelectStmt) (err error) {
@@ -29,7 +29,7 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (plan.Expr, 
 		e, err = bind(sel.TargetList[0].GetResTarget().Val)
 		return err
 	})
-	return e, typecheck.ErrorAt(err, sqltree.NodeLoc(arg))
+	return e, typecheck.ErrorAt(err, sql.NodeLoc(arg))
 }
 
 // thetaOfSets binds DISTINCTCOUNTTHETASKETCH(x, 'parameters', 'condition 1', …, 'SET_INTERSECT($1, $2)') and

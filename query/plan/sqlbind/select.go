@@ -91,8 +91,8 @@ func (b *binder) limits(q *logical.Query, s *pg.SelectStmt, sc *scoping.Scope) e
 		if q.Limit, err = x.rowCount(s.LimitCount); err != nil {
 			return err
 		}
-		if e, ok := b.stmt.Extensions[sqltree.NodeLoc(s.LimitCount)]; ok && e.Kind == sql.ExtLimitOffset {
-			if q.Offset, err = x.limitOffset(e); err != nil {
+		if text, loc, ok := b.stmt.LimitOffsetOf(s); ok {
+			if q.Offset, err = x.limitOffset(text, loc); err != nil {
 				return err
 			}
 		}
@@ -113,28 +113,28 @@ func (x *exprBinder) rowCount(n *pg.Node) (plan.Expr, error) {
 		return nil, err
 	}
 	if plan.Contains(e, func(e plan.Expr) bool { _, ok := e.(*logical.ColumnVar); return ok }) {
-		return nil, sqlerr.Unsupported("a reference to a column of an outer query in " + x.clause).At(sqltree.NodeLoc(n))
+		return nil, sqlerr.Unsupported("a reference to a column of an outer query in " + x.clause).At(sql.NodeLoc(n))
 	}
 	if e.Type() == schema.Int64 {
 		return e, nil
 	}
-	return x.Coerce(e, schema.Int64, true, sqltree.NodeLoc(n))
+	return x.Coerce(e, schema.Int64, true, sql.NodeLoc(n))
 }
 
 // limitOffset reads the offset of LIMIT a, b.
-func (x *exprBinder) limitOffset(e sql.Extension) (plan.Expr, error) {
+func (x *exprBinder) limitOffset(text string, loc int) (plan.Expr, error) {
 	var n int64
-	if _, err := fmt.Sscanf(e.Text, "%d", &n); err == nil {
+	if _, err := fmt.Sscanf(text, "%d", &n); err == nil {
 		return &plan.Const{Value: column.IntValue(schema.Int64, n)}, nil
 	}
-	if _, err := fmt.Sscanf(e.Text, "$%d", &n); err != nil {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "argument of LIMIT must be an integer").At(e.Start)
+	if _, err := fmt.Sscanf(text, "$%d", &n); err != nil {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "argument of LIMIT must be an integer").At(loc)
 	}
-	p, err := x.param(int(n), e.Start)
+	p, err := x.param(int(n), loc)
 	if err != nil {
 		return nil, err
 	}
-	return x.Coerce(p, schema.Int64, true, e.Start)
+	return x.Coerce(p, schema.Int64, true, loc)
 }
 
 // selectBinder binds one SELECT.
@@ -288,7 +288,7 @@ func (sb *selectBinder) expandStar(n *pg.Node) ([]scoping.Column, error) {
 	}
 	r, ok := e.(*logical.RecordExpr)
 	if !ok {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "type %s is not composite", e.Type()).At(sqltree.NodeLoc(n))
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "type %s is not composite", e.Type()).At(sql.NodeLoc(n))
 	}
 	out := make([]scoping.Column, len(r.Fields))
 	for i := range out {
@@ -358,7 +358,7 @@ func (sb *selectBinder) order() error {
 		}
 		for _, k := range keys {
 			if sb.body.Distinct && !sb.isTarget(k.Expr) {
-				return sqlerr.New(sqlerr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(sqltree.NodeLoc(s.Node))
+				return sqlerr.New(sqlerr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(sql.NodeLoc(s.Node))
 			}
 		}
 		if !sb.body.Distinct && len(sb.body.DistinctOn) == 0 {
@@ -374,7 +374,7 @@ func (sb *selectBinder) checkDistinctOn() error {
 	for i, k := range sb.body.Order {
 		if i < len(sb.body.DistinctOn) && !slices.ContainsFunc(sb.body.DistinctOn, func(e plan.Expr) bool { return plan.SameExpr(e, k.Expr) }) {
 			return sqlerr.New(sqlerr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
-				At(sqltree.NodeLoc(sb.stmt.SortClause[i].GetSortBy().Node))
+				At(sql.NodeLoc(sb.stmt.SortClause[i].GetSortBy().Node))
 		}
 	}
 	return nil
@@ -391,7 +391,7 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (plan.Expr, error)
 		return e, err
 	}
 	if c := n.GetColumnRef(); c != nil && len(c.Fields) == 1 && c.Fields[0].GetAStar() == nil {
-		e, err := sb.targetNamed(sb.source().Idents(c)[0], sqltree.NodeLoc(n), clause)
+		e, err := sb.targetNamed(sb.source().Idents(c)[0], sql.NodeLoc(n), clause)
 		if e != nil || err != nil {
 			return e, err
 		}
@@ -507,11 +507,11 @@ func (x *exprBinder) sortKey(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error
 	if err != nil {
 		return plan.SortKey{}, err
 	}
-	if e, err = x.ResolveUnknown(e, sqltree.NodeLoc(s.Node)); err != nil {
+	if e, err = x.ResolveUnknown(e, sql.NodeLoc(s.Node)); err != nil {
 		return plan.SortKey{}, err
 	}
 	if _, ok := e.(*logical.RecordExpr); ok {
-		return plan.SortKey{}, sqlerr.Unsupported("ORDER BY a row value").At(sqltree.NodeLoc(s.Node))
+		return plan.SortKey{}, sqlerr.Unsupported("ORDER BY a row value").At(sql.NodeLoc(s.Node))
 	}
 	return plan.SortKey{Expr: e, Desc: sqltree.IsDesc(s), NullsFirst: sqltree.NullsFirst(s)}, nil
 }
@@ -533,7 +533,7 @@ func (x *exprBinder) sortKeys(s *pg.SortBy, find func(*pg.Node) (plan.Expr, erro
 	}
 	var keys []plan.SortKey
 	for _, f := range logical.RecordFields(row) {
-		if f, err = x.ResolveUnknown(f, sqltree.NodeLoc(s.Node)); err != nil {
+		if f, err = x.ResolveUnknown(f, sql.NodeLoc(s.Node)); err != nil {
 			return nil, err
 		}
 		keys = append(keys, plan.SortKey{Expr: f, Desc: k.Desc, NullsFirst: k.Desc})

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 var setKinds = map[pg.SetOperation]plan.SetOpKind{
@@ -101,22 +102,22 @@ func (b *binder) setColumn(q *logical.Query, n *pg.Node) (int, error) {
 	if c := n.GetAConst().GetIval(); c != nil || n.GetAConst() != nil && n.GetAConst().Val != nil {
 		i := int(c.GetIval())
 		if i < 1 || i > len(q.Cols) {
-			return 0, sqlerr.New(sqlerr.InvalidColumnReference, "ORDER BY position %d is not in select list", i).At(sqltree.NodeLoc(n))
+			return 0, sqlerr.New(sqlerr.InvalidColumnReference, "ORDER BY position %d is not in select list", i).At(sql.NodeLoc(n))
 		}
 		return i - 1, nil
 	}
 	c := n.GetColumnRef()
 	if c == nil || len(c.Fields) != 1 || c.Fields[0].GetAStar() != nil {
-		return 0, sqlerr.Unsupported("an expression in ORDER BY of a set operation or VALUES").At(sqltree.NodeLoc(n)).
+		return 0, sqlerr.Unsupported("an expression in ORDER BY of a set operation or VALUES").At(sql.NodeLoc(n)).
 			WithHint("Use the name or position of an output column, or move the query into a FROM clause.")
 	}
 	id := b.source().Idents(c)[0]
 	i, m := logical.FindName(len(q.Cols), func(i int) (string, bool) { return q.Cols[i].Name, true }, id)
 	switch m {
 	case logical.NoMatch:
-		return 0, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", id.Name).At(sqltree.NodeLoc(n))
+		return 0, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", id.Name).At(sql.NodeLoc(n))
 	case logical.AmbiguousMatch:
-		return 0, sqlerr.New(sqlerr.AmbiguousColumn, "ORDER BY %q is ambiguous", id.Name).At(sqltree.NodeLoc(n))
+		return 0, sqlerr.New(sqlerr.AmbiguousColumn, "ORDER BY %q is ambiguous", id.Name).At(sql.NodeLoc(n))
 	}
 	return i, nil
 }
@@ -128,7 +129,7 @@ func (b *binder) values(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, er
 	for _, n := range s.ValuesLists {
 		nodes := n.GetList().GetItems()
 		if len(body.Rows) > 0 && len(nodes) != len(body.Rows[0]) {
-			return nil, sqlerr.New(sqlerr.SyntaxError, "VALUES lists must all be the same length").At(sqltree.NodeLoc(nodes[0]))
+			return nil, sqlerr.New(sqlerr.SyntaxError, "VALUES lists must all be the same length").At(sql.NodeLoc(nodes[0]))
 		}
 		row, err := x.exprs(nodes)
 		if err != nil {
@@ -159,7 +160,7 @@ func (x *exprBinder) valuesColumn(body *logical.ValuesBody, s *pg.SelectStmt, i 
 	if untyped {
 		return schema.Unknown, nil
 	}
-	locs := func(k int) int { return sqltree.NodeLoc(s.ValuesLists[k].GetList().Items[i]) }
+	locs := func(k int) int { return sql.NodeLoc(s.ValuesLists[k].GetList().Items[i]) }
 	col, t, err := x.CommonType(col, "VALUES", locs)
 	for k := range col {
 		body.Rows[k][i] = col[k]

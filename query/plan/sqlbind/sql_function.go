@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -73,7 +74,7 @@ func (x *exprBinder) namedArgs(list []*pg.Node) (args []plan.Expr, names []strin
 		if named := n.GetNamedArgExpr(); named != nil {
 			name, n = named.Name, named.Arg
 		} else if i > 0 && names[i-1] != "" {
-			return nil, nil, sqlerr.New(sqlerr.SyntaxError, "positional argument cannot follow named argument").At(sqltree.NodeLoc(n))
+			return nil, nil, sqlerr.New(sqlerr.SyntaxError, "positional argument cannot follow named argument").At(sql.NodeLoc(n))
 		}
 		a, err := x.expr(n)
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // SQLSTATEs of TABLESAMPLE's arguments.
@@ -47,7 +47,7 @@ func (b *binder) tableSample(r *pg.RangeTableSample, sc *scoping.Scope) (logical
 		return nil, nil, err
 	}
 	if !(percent >= 0 && percent <= 100) {
-		return nil, nil, sqlerr.New(invalidSample, "sample percentage must be between 0 and 100").At(sqltree.NodeLoc(r.Args[0]))
+		return nil, nil, sqlerr.New(invalidSample, "sample percentage must be between 0 and 100").At(sql.NodeLoc(r.Args[0]))
 	}
 	s.Share = percent / 100
 	if r.Repeatable != nil {
@@ -66,7 +66,7 @@ func (b *binder) sampleNumber(n *pg.Node, sc *scoping.Scope, code, null string) 
 	x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs}, clause: "TABLESAMPLE"}
 	e, err := x.expr(n)
 	if err == nil {
-		e, err = x.Coerce(e, schema.Float64, true, sqltree.NodeLoc(n))
+		e, err = x.Coerce(e, schema.Float64, true, sql.NodeLoc(n))
 	}
 	if err != nil {
 		return 0, err
@@ -74,9 +74,9 @@ func (b *binder) sampleNumber(n *pg.Node, sc *scoping.Scope, code, null string) 
 	c, ok := norm.Fold(b.Ctx, e, false).(*plan.Const)
 	switch {
 	case !ok:
-		return 0, sqlerr.Unsupported("a non-constant TABLESAMPLE argument").At(sqltree.NodeLoc(n))
+		return 0, sqlerr.Unsupported("a non-constant TABLESAMPLE argument").At(sql.NodeLoc(n))
 	case c.Value.Null:
-		return 0, sqlerr.New(code, "%s", null).At(sqltree.NodeLoc(n))
+		return 0, sqlerr.New(code, "%s", null).At(sql.NodeLoc(n))
 	}
 	return c.Value.F, nil
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -26,8 +25,8 @@ type timeDefaults struct {
 
 // withTimes binds a relation under the FOR SYSTEM_TIME and FOR VALID_TIME clauses after its name.
 // sc holds the left side of the enclosing join.
-func (b *binder) withTimes(found *plan.Relation, loc int, sc *scoping.Scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
-	own := b.stmt.TimesOf(loc)
+func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, sc *scoping.Scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
+	own := b.stmt.TimesOf(r)
 	if own == nil {
 		return bind()
 	}
@@ -99,7 +98,7 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*p
 			continue
 		}
 		x := exprBinder{binder: b, sc: &scoping.Scope{}, clause: what}
-		loc := sqltree.NodeLoc(p.from.Node)
+		loc := sql.NodeLoc(p.from.Node)
 		e, err := x.expr(p.from.Node)
 		if err == nil {
 			want := map[sql.PointKind]schema.Type{sql.PointTime: typ, sql.PointVersion: schema.Int64, sql.PointTag: schema.Text}[p.from.Kind]

@@ -69,11 +69,11 @@ func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCal
 	if len(f.Args) != 1 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY requires a table name")
 	}
-	return desugar.History(t, space, name, b.stmt.Shadowed(int(f.Location))), nil
+	return desugar.History(t, space, name, b.stmt.Shadowed(f)), nil
 }
 
 func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
-	d := b.stmt.DiffOf(int(f.Location))
+	d := b.stmt.DiffOf(f)
 	if d == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
 	}

@@ -17,7 +17,7 @@ import (
 // versions, and join predicates select the version that was current at that time.
 func (b *binder) bindPerRowTime(rel *logical.Relation, p sql.TimePoint, sc *scoping.Scope) error {
 	if p.Kind == sql.PointTag {
-		return sqlerr.Unsupported("a tag name that varies by row").At(sqltree.NodeLoc(p.Node))
+		return sqlerr.Unsupported("a tag name that varies by row").At(sql.NodeLoc(p.Node))
 	}
 	from, to := "_sys_from", "_sys_to"
 	if p.Kind == sql.PointTime {
@@ -28,7 +28,7 @@ func (b *binder) bindPerRowTime(rel *logical.Relation, p sql.TimePoint, sc *scop
 	x := exprBinder{binder: b, sc: sc, clause: "FOR SYSTEM_TIME"}
 	at, err := x.expr(p.Node)
 	if err == nil {
-		at, err = b.Coerce(at, rel.Cols[f].Typ, false, sqltree.NodeLoc(p.Node))
+		at, err = b.Coerce(at, rel.Cols[f].Typ, false, sql.NodeLoc(p.Node))
 	}
 	if err == nil {
 		err = b.checkHorizon(rel, at)
@@ -121,7 +121,7 @@ func (b *binder) toleranceOf(item *logical.JoinItem, right plan.Expr) (plan.Expr
 		return nil, nil
 	}
 	x := exprBinder{binder: b, sc: &scoping.Scope{}, clause: "TOLERANCE"}
-	loc := sqltree.NodeLoc(item.Tolerance.Node)
+	loc := sql.NodeLoc(item.Tolerance.Node)
 	far, err := x.expr(item.Tolerance.Node)
 	if err == nil && right.Type().IsTime() && far.Type().ID == schema.TypeUnknown {
 		far, err = b.Coerce(far, schema.Interval, false, loc)

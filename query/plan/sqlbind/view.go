@@ -25,7 +25,7 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 	defer func() { b.stmt, b.opt, b.args, b.asOf, b.nested = old, opt, args, asOf, b.nested-1 }()
 	dialect, rules := b.Dialect, b.PinotRules
 	defer func() { b.Dialect, b.PinotRules = dialect, rules }()
-	b.asOf = cmp.Or(stmt.SnapshotOf(-1), b.asOf)
+	b.asOf = cmp.Or(stmt.DefaultSnapshot(), b.asOf)
 	b.stmt, b.opt.Catalog, b.opt.SearchPath, b.args = stmt, c, nil, nil
 	b.PinotRules.Multistage = true // definitions assume PostgreSQL's arithmetic
 	err := bind(stmt.Node.GetSelectStmt())

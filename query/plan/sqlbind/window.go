@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
@@ -90,19 +89,16 @@ func (sb *selectBinder) newWindow(d *pg.WindowDef) (*windowDef, error) {
 // qualify binds QUALIFY, a condition on the results of window functions. It may name
 // outputs.
 func (sb *selectBinder) qualify() error {
-	if len(sb.stmt.TargetList) == 0 {
-		return nil
-	}
-	ext := sb.binder.stmt.Extensions[int(sb.stmt.TargetList[0].GetResTarget().Location)]
-	if ext.Kind != sql.ExtQualify {
+	cond, loc := sb.binder.stmt.QualifyOf(sb.stmt)
+	if cond == nil {
 		return nil
 	}
 	if sb.body.GroupingSets != nil {
-		return sqlerr.Unsupported("QUALIFY with grouping sets").At(ext.Start)
+		return sqlerr.Unsupported("QUALIFY with grouping sets").At(loc)
 	}
 	x := sb.exprs("QUALIFY")
 	x.aggs, x.windows, x.outputs = true, true, true
-	e, err := x.condition(ext.Condition, "QUALIFY")
+	e, err := x.condition(cond, "QUALIFY")
 	sb.body.Qualify = e
 	return err
 }
@@ -117,7 +113,7 @@ func (x *exprBinder) windowCall(f *pg.FuncCall, name string) (plan.Expr, error) 
 	in.inWindow, in.windows, in.sets, in.outputs = true, false, false, false
 	in.clause = "a window function"
 	w := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: name}}
-	w.IgnoreNulls = x.stmt.Extensions[int(f.Over.Location)].Kind == sql.ExtIgnoreNulls
+	w.IgnoreNulls = x.stmt.IgnoresNulls(f)
 	bind := in.windowFunc
 	switch {
 	case agg.Exists(name) || x.Pinot() && agg.ResolvePinotName(name) == name:
@@ -297,9 +293,9 @@ func (x *exprBinder) frame(order []plan.SortKey, d *pg.WindowDef) (plan.WindowFr
 			return f, err
 		}
 		if f.Mode != window.Range {
-			b.bound.Offset, err = x.CountOffset(e, clause, sqltree.NodeLoc(b.node))
+			b.bound.Offset, err = x.CountOffset(e, clause, sql.NodeLoc(b.node))
 		} else {
-			err = x.RangeOffset(&f, b.bound, order[0], e, sqltree.NodeLoc(b.node))
+			err = x.RangeOffset(&f, b.bound, order[0], e, sql.NodeLoc(b.node))
 		}
 		if err != nil {
 			return f, err
@@ -333,7 +329,7 @@ func (x *exprBinder) frameOffset(n *pg.Node, clause string) (plan.Expr, error) {
 	own := map[*logical.Relation]bool{}
 	logical.EachRelation(x.sel.body.From, func(r *logical.Relation) { own[r] = true })
 	if plan.Contains(e, func(e plan.Expr) bool { v, ok := e.(*logical.ColumnVar); return ok && own[v.Rel] }) {
-		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "argument of %s must not contain variables", clause).At(sqltree.NodeLoc(n))
+		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "argument of %s must not contain variables", clause).At(sql.NodeLoc(n))
 	}
 	return e, nil
 }

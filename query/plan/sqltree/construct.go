@@ -6,16 +6,13 @@ import (
 	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
-
-	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // IntegerNodes expands a collapsed integer list to the nodes that the grammar would have produced.
-func IntegerNodes(ext *sql.Extension) []*pg.Node {
-	values := ext.Integers()
+func IntegerNodes(values []int64, loc int) []*pg.Node {
 	out := make([]*pg.Node, len(values))
 	for i, v := range values {
-		c := &pg.A_Const{Location: int32(ext.Start)}
+		c := &pg.A_Const{Location: int32(loc)}
 		if v <= math.MaxInt32 {
 			c.Val = &pg.A_Const_Ival{Ival: &pg.Integer{Ival: int32(v)}}
 		} else {

@@ -4,13 +4,12 @@ import (
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Source is a parsed statement and its dialect. It recovers what the syntax tree alone does not
-// record: the spelling of identifiers, the parser's extensions, and default column names.
+// record: the spelling of identifiers and default column names.
 type Source struct {
 	Stmt        *sql.Statement
 	Pinot       bool // Pinot's dialect
@@ -58,78 +57,18 @@ func (src Source) TableIdents(r *pg.RangeVar) []sql.Ident {
 	return ids
 }
 
-// JoinExtension returns the parser extension of a join. JoinExpr has no position, so the extension
-// is identified by being between the two inputs.
-func (src Source) JoinExtension(j *pg.JoinExpr) sql.Extension {
-	for at, e := range src.Stmt.Extensions {
-		if e.Kind != sql.ExtJoin {
-			continue
-		}
-		_, end := extent(j.Larg)
-		start, _ := extent(j.Rarg)
-		if end < at && at < start {
-			return e
-		}
-	}
-	return sql.Extension{}
-}
-
-// IntegersAt returns the long integer IN list that the parser collapsed into its first element, or
-// nil.
-func (src Source) IntegersAt(nodes []*pg.Node) *sql.Extension {
-	if len(src.Stmt.Extensions) == 0 || len(nodes) != 1 {
-		return nil
-	}
-	ext, ok := src.Stmt.Extensions[NodeLoc(nodes[0])]
-	if !ok || ext.Kind != sql.ExtIntegers {
-		return nil
-	}
-	return &ext
-}
-
-// ConstantsAt returns the constants of a long chain of comparisons that the parser collapsed into
-// its first comparison, or nil.
-func (src Source) ConstantsAt(constant *pg.Node) *sql.Constants {
-	if len(src.Stmt.Extensions) == 0 {
-		return nil
-	}
-	return src.Stmt.Extensions[NodeLoc(constant)].Constants
-}
-
 // ComparableSyntax returns the syntax tree by which repetitions of a subquery are recognized, or
 // nil if the tree is incomplete.
 func (src Source) ComparableSyntax(s *pg.SubLink) *pg.SubLink {
-	if !src.isComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
+	if !src.Stmt.IsComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
 		return nil
 	}
 	return s
 }
 
-// isComplete reports whether a syntax tree fully describes its part of the statement. It may not if
-// the parser recorded extensions outside the tree. Only QUALIFY can be attributed to a subtree: it
-// is recorded at the first output of its SELECT.
-func (src Source) isComplete(n *pg.Node) bool {
-	if len(src.Stmt.Extensions) == 0 {
-		return true
-	}
-	for _, e := range src.Stmt.Extensions {
-		if e.Kind != sql.ExtQualify {
-			return false
-		}
-	}
-	complete := true
-	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
-		if output, ok := m.Interface().(*pg.ResTarget); ok {
-			_, qualified := src.Stmt.Extensions[int(output.Location)]
-			complete = complete && !qualified
-		}
-	})
-	return complete
-}
-
 // SameExpr reports whether two expressions have the same syntax.
 func (src Source) SameExpr(x, y *pg.Node) bool {
-	return x == y || SameSyntax(x, y) && src.isComplete(x) && src.isComplete(y)
+	return x == y || SameSyntax(x, y) && src.Stmt.IsComplete(x) && src.Stmt.IsComplete(y)
 }
 
 // Idents recovers the original case and quoting of a column reference from the query text.

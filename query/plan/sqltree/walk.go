@@ -5,7 +5,6 @@ package sqltree
 
 import (
 	"bytes"
-	"math"
 	"strconv"
 	"strings"
 
@@ -132,22 +131,4 @@ func HasColumnRef(n *pg.Node) (found bool) {
 		found = found || isRef
 	})
 	return found
-}
-
-// extent returns the first and the last position in a part of a syntax tree.
-func extent(n *pg.Node) (first, last int) {
-	first = math.MaxInt
-	if n == nil {
-		return first, last
-	}
-	Walk(n.ProtoReflect(), func(m protoreflect.Message) {
-		fd := m.Descriptor().Fields().ByName("location")
-		if fd == nil || !m.Has(fd) {
-			return
-		}
-		if at := int(m.Get(fd).Int()); at > 0 {
-			first, last = min(first, at), max(last, at)
-		}
-	})
-	return first, last
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -39,7 +38,7 @@ func (tc *Checker) InArray(left plan.Expr, list []plan.Expr, nodes []*pg.Node, n
 	}
 	array := &plan.Array{Typ: t.AsList()}
 	for i, e := range values {
-		c, err := tc.Coerce(e, t, false, sqltree.NodeLoc(nodes[at[i]]))
+		c, err := tc.Coerce(e, t, false, sql.NodeLoc(nodes[at[i]]))
 		if err != nil {
 			return nil, nil, nil, err
 		}
@@ -49,7 +48,7 @@ func (tc *Checker) InArray(left plan.Expr, list []plan.Expr, nodes []*pg.Node, n
 	if negated {
 		prefix, op = plan.AllPrefix, "<>"
 	}
-	e, err := tc.Quantified(prefix, op, left, norm.FoldOne(tc.Ctx, array, false), sqltree.NodeLoc(nodes[at[0]]))
+	e, err := tc.Quantified(prefix, op, left, norm.FoldOne(tc.Ctx, array, false), sql.NodeLoc(nodes[at[0]]))
 	return rest, restNodes, []plan.Expr{e}, err
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -224,7 +224,7 @@ func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, 
 func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) error {
 	filters, err := g.az.TokenFilters(g.ctx, o)
 	for _, text := range filters {
-		rule, simple, err := sqlbind.ReadRule(text, t)
+		rule, simple, err := rls.ReadRule(text, t)
 		if err == nil && !simple {
 			err = sqlerr.Unsupported("a subquery")
 		}

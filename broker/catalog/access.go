@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
@@ -218,7 +218,7 @@ func (c *Catalog) Rule(p *access.Policy, text string, t *schema.Table) (*plan.Ro
 	if rule, ok := o.rules.Load(text); ok {
 		return rule.(*plan.RowRule), nil
 	}
-	rule, _, err := sqlbind.ReadRule(text, t)
+	rule, _, err := rls.ReadRule(text, t)
 	if err != nil {
 		return nil, err
 	}

@@ -13,12 +13,6 @@ const (
 	maxMethods      = 120
 )
 
-// oversizedPackages holds the limits of the packages that exceed maxPackageLines. Split a package
-// instead of raising its limit.
-var oversizedPackages = map[string]int{
-	"query/plan/sqlbind": 6800,
-}
-
 // oversizedTypes holds the limits of the types that exceed maxMethods.
 var oversizedTypes = map[string]int{
 	"controller/state.tx": 164, // see controller/state/DESIGN.md
@@ -39,8 +33,8 @@ func TestPackageAndTypeSizes(t *testing.T) {
 				}
 			}
 		}
-		if limit := max(maxPackageLines, oversizedPackages[dir]); lines > limit {
-			t.Errorf("package %s has %d lines; the limit is %d", dir, lines, limit)
+		if lines > maxPackageLines {
+			t.Errorf("package %s has %d lines; the limit is %d", dir, lines, maxPackageLines)
 		}
 		for name, n := range methods {
 			if limit := max(maxMethods, oversizedTypes[name]); n > limit {

@@ -21,8 +21,8 @@ import (
 const (
 	// invalidByteSequence is the SQLSTATE of text that is not UTF-8.
 	invalidByteSequence = "22021"
-	// windowingError is the SQLSTATE of invalid window frame bounds.
-	windowingError = "42P20"
+	// WindowingError is the SQLSTATE of an invalid window definition or window function call.
+	WindowingError = "42P20"
 )
 
 // Statement is one parsed SQL statement. It is read-only after Parse and safe to share between
@@ -263,7 +263,7 @@ func syntaxError(text string, err error) error {
 	at := byteOffset(text, pe.Cursorpos-1)
 	code := sqlerr.SyntaxError
 	if strings.HasPrefix(pe.Message, "frame ") {
-		code = windowingError
+		code = WindowingError
 	}
 	e := sqlerr.New(code, "%s", pe.Message).At(at)
 	if word, ok := didYouMean(text, at); ok {

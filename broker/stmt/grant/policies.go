@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
 // policyTable is a table whose policies are changed.
@@ -148,7 +148,7 @@ func putPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, t policyTa
 
 // validateRule plans an expression of a policy, and notes the columns that it reads.
 func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access.Policy, text string, names plan.Catalog) error {
-	rule, simple, err := sqlbind.ReadRule(text, t)
+	rule, simple, err := rls.ReadRule(text, t)
 	if err != nil {
 		return err
 	}

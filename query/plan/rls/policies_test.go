@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
-	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
 // policyGuard applies one row policy to the table events.
@@ -19,7 +19,7 @@ func (g policyGuard) Relation(r *plan.Relation, _ plan.Use) (*plan.Restriction, 
 	if r.Table.Name != "events" {
 		return nil, nil
 	}
-	rule, _, err := sqlbind.ReadRule(g.policy, r.Table)
+	rule, _, err := rls.ReadRule(g.policy, r.Table)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package scoping
 
 import (
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -56,8 +58,8 @@ func VisibleColumns(items []*Item) []Column {
 	return out
 }
 
-// UsingColumn finds a column of USING in one side of a join, and returns its declared name too.
-func UsingColumn(items []*Item, id sql.Ident, side string) (plan.Expr, string, error) {
+// usingColumn finds a column of USING in one side of a join, and returns its declared name too.
+func usingColumn(items []*Item, id sql.Ident, side string) (plan.Expr, string, error) {
 	e, m := (&Scope{Items: items}).Column(id, -1)
 	switch m {
 	case logical.NoMatch:
@@ -70,4 +72,60 @@ func UsingColumn(items []*Item, id sql.Ident, side string) (plan.Expr, string, e
 		return e, cols[i].Name, nil
 	}
 	return e, id.Name, nil // a hidden column
+}
+
+// JoinUsing adds the equalities of USING and builds the join's output columns: the merged columns
+// first, then the remaining columns of both sides.
+func JoinUsing(check *typecheck.Checker, item *logical.JoinItem, using []string, left, right []*Item, j *pg.JoinExpr) ([]*Item, error) {
+	merged := &Item{ColsVisible: true}
+	var leftUsed, rightUsed []string
+	for i, written := range using {
+		// The tree does not say whether the name was quoted, but only a quoted one has capitals.
+		id := sql.Ident{Name: written, Quoted: !check.Pinot() && written != strings.ToLower(written)}
+		if j.IsNatural {
+			id.Quoted = true
+		}
+		l, name, err := usingColumn(left, id, "left")
+		if err != nil {
+			return nil, err
+		}
+		r, rightName, err := usingColumn(right, id, "right")
+		if err != nil {
+			return nil, err
+		}
+		leftUsed, rightUsed = append(leftUsed, name), append(rightUsed, rightName)
+		op := "="
+		if item.Asof && i == len(using)-1 {
+			op = ">="
+		}
+		cond, err := check.Call(op, []plan.Expr{l, r}, -1)
+		if err != nil {
+			return nil, err
+		}
+		item.On = append(item.On, cond)
+		e, err := check.MergedColumn(item.Kind, l, r)
+		if err != nil {
+			return nil, err
+		}
+		merged.Cols = append(merged.Cols, Column{Name: name, Expr: e})
+	}
+	all := append(slices.Clone(left), right...)
+	if j.JoinUsingAlias != nil { // it names only the merged columns
+		all = append(all, &Item{Name: j.JoinUsingAlias.Aliasname, RelVisible: true, Cols: slices.Clone(merged.Cols)})
+	}
+	addRest := func(items []*Item, used []string) {
+		for _, c := range VisibleColumns(items) {
+			if !slices.Contains(used, c.Name) {
+				merged.Cols = append(merged.Cols, c)
+			}
+		}
+	}
+	addRest(left, leftUsed)
+	addRest(right, rightUsed)
+	for i, it := range all {
+		hidden := *it
+		hidden.ColsVisible = false
+		all[i] = &hidden
+	}
+	return append(all, merged), nil
 }

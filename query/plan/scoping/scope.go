@@ -248,3 +248,14 @@ func perRowSystemTime(r *logical.Relation, col, loc int) plan.Expr {
 	}
 	return r.Ref(col, loc)
 }
+
+// ArgScope returns the scope that resolves parameter names to arguments.
+func ArgScope(f *plan.Function, args []plan.Expr) *Scope {
+	it := &Item{Name: f.Name, RelVisible: true, ColsVisible: true}
+	for i, a := range f.Args {
+		if a.Name != "" {
+			it.Cols = append(it.Cols, Column{Name: a.Name, Expr: args[i]})
+		}
+	}
+	return &Scope{Items: []*Item{it}}
+}

@@ -222,7 +222,7 @@ func (x *exprBinder) aggCall(f *pg.FuncCall, name string) (*plan.AggCall, schema
 		}
 	}
 	for _, n := range orderNodes {
-		keys, err := in.sortKeys(n.GetSortBy(), in.expr)
+		keys, err := in.SortKeys(n.GetSortBy(), in.expr)
 		if err != nil {
 			return nil, schema.Type{}, err
 		}

@@ -21,11 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// SQLSTATEs of the binder.
-const (
-	codeWindowing        = "42P20"
-	codeInvalidRecursion = "42P19"
-)
+const codeInvalidRecursion = "42P19"
 
 // binder resolves the names in one statement and builds its logical query.
 type binder struct {

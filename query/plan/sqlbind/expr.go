@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -101,7 +100,7 @@ func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
 	case *pg.Node_RowExpr:
 		return x.row(v.RowExpr)
 	case *pg.Node_SqlvalueFunction:
-		return x.valueFunction(v.SqlvalueFunction)
+		return x.ValueFunction(v.SqlvalueFunction)
 	case *pg.Node_GroupingFunc:
 		return x.grouping(v.GroupingFunc)
 	case *pg.Node_NamedArgExpr:
@@ -259,7 +258,7 @@ func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
 		return plan.FoldLogic(args, false), nil
 	}
 	a, err = x.ResolveUnknown(a, sql.NodeLoc(t.Arg))
-	return &plan.IsNull{Arg: x.asStored(a), Negated: negated}, err
+	return &plan.IsNull{Arg: logical.AsStored(a), Negated: negated}, err
 }
 
 func (x *exprBinder) booleanTest(t *pg.BooleanTest) (plan.Expr, error) {
@@ -396,7 +395,7 @@ func (x *exprBinder) coalesce(c *pg.CoalesceExpr) (plan.Expr, error) {
 		return nil, err
 	}
 	for i := range len(args) - 1 {
-		args[i] = x.asStored(args[i])
+		args[i] = logical.AsStored(args[i])
 	}
 	args, t, err := x.CommonType(args, "COALESCE", func(i int) int { return sql.NodeLoc(c.Args[i]) })
 	if err != nil {
@@ -442,23 +441,6 @@ func (x *exprBinder) collate(c *pg.CollateClause) (plan.Expr, error) {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "collations are not supported by type %s", t).At(int(c.Location))
 	}
 	return e, nil
-}
-
-func (x *exprBinder) valueFunction(f *pg.SQLValueFunction) (plan.Expr, error) {
-	loc := int(f.Location)
-	v, ok := sqltree.ValueFunctions[f.Op]
-	if !ok {
-		return nil, sqlerr.Unsupported("using this keyword as a function").At(loc)
-	}
-	e, err := x.Call(v.Call, nil, loc)
-	if err != nil || v.Cast == "" {
-		return e, err
-	}
-	t, _ := pgtype.ParseTypeName(v.Cast)
-	if e, err = x.Coerce(e, t, true, loc); err != nil || f.Typmod < 0 {
-		return e, err
-	}
-	return x.Call(v.Cast, []plan.Expr{e, &plan.Const{Value: column.IntValue(schema.Int32, int64(f.Typmod))}}, loc)
 }
 
 // qualifiedInterval binds a cast to an interval type with fields or a precision.

@@ -10,13 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
-	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -74,7 +72,7 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (plan.Expr, error) {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "window function %s requires an OVER clause", name).At(loc)
 	}
 	if f.AggStar || f.AggDistinct || f.AggFilter != nil || len(f.AggOrder) > 0 {
-		return nil, x.notAggregate(f, name)
+		return nil, x.NotAggregate(f, name)
 	}
 	args, err := x.callArgs(f, name)
 	switch {
@@ -112,32 +110,6 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (plan.Expr, error) {
 	return e, nil
 }
 
-// notAggregate returns the error for a scalar function that is called with aggregate syntax.
-func (x *exprBinder) notAggregate(f *pg.FuncCall, name string) error {
-	what := "DISTINCT specified"
-	switch {
-	case f.AggStar:
-		what = name + "(*) specified"
-	case f.AggWithinGroup:
-		what = "WITHIN GROUP specified"
-	case f.AggFilter != nil:
-		what = "FILTER specified"
-	case len(f.AggOrder) > 0:
-		what = "ORDER BY specified"
-	}
-	if !builtins.Exists(name, x.Dialect) {
-		if err := builtins.UnsupportedName(name); err != nil {
-			return typecheck.ErrorAt(err, int(f.Location))
-		}
-		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist", name).At(int(f.Location))
-		if near, ok := sqlerr.Nearest(name, agg.Names()); ok {
-			return e.WithHint("Did you mean %q?", near)
-		}
-		return e
-	}
-	return sqlerr.New(sqlerr.WrongObjectType, "%s, but %s is not an aggregate function", what, name).At(int(f.Location))
-}
-
 // setCall binds a set-returning function in an expression. A function with several result columns
 // becomes a FROM item.
 func (x *exprBinder) setCall(c *plan.Call, loc int) (plan.Expr, error) {
@@ -145,10 +117,10 @@ func (x *exprBinder) setCall(c *plan.Call, loc int) (plan.Expr, error) {
 		return nil, sqlerr.Unsupported("a set-returning function in " + x.clause).At(loc)
 	}
 	if len(c.Fn.SetCols) <= 1 {
-		x.sel.hasSets = true
+		x.sel.setFuncs.HasCalls = true
 		return c, nil
 	}
-	rel := x.sel.setRelation(c)
+	rel := x.sel.setFuncs.Relation(c)
 	rec := &logical.RecordExpr{}
 	for i := range rel.Cols {
 		rec.Names = append(rec.Names, rel.Cols[i].Name)
@@ -209,17 +181,5 @@ func (x *exprBinder) rowsFrom(functions []*pg.Node) (*plan.Call, string, error) 
 		}
 		calls = append(calls, c)
 	}
-	return lockstep(calls), calls[0].Fn.Name, nil
-}
-
-// lockstep returns a call that yields the rows of several calls side by side.
-func lockstep(calls []*plan.Call) *plan.Call {
-	var fns []*fn.Func
-	var types [][]schema.Type
-	var args []plan.Expr
-	for _, c := range calls {
-		fns, types, args = append(fns, c.Fn), append(types, plan.ExprTypes(c.Args)), append(args, c.Args...)
-	}
-	f := builtins.RowsFrom(fns, types)
-	return &plan.Call{Fn: f, Args: args, Typ: f.Ret}
+	return logical.Lockstep(calls), calls[0].Fn.Name, nil
 }

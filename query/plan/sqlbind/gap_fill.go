@@ -10,6 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -113,7 +115,7 @@ type fillCall struct {
 func (x *exprBinder) fill(f *pg.FuncCall, name string) (plan.Expr, error) {
 	loc := int(f.Location)
 	if !x.windows || x.inWindow || x.sel == nil {
-		return nil, sqlerr.New(codeWindowing, "%s is not allowed in %s", name, x.clause).At(loc)
+		return nil, sqlerr.New(sql.WindowingError, "%s is not allowed in %s", name, x.clause).At(loc)
 	}
 	in := *x
 	in.inWindow, in.windows, in.sets = true, false, false
@@ -122,7 +124,7 @@ func (x *exprBinder) fill(f *pg.FuncCall, name string) (plan.Expr, error) {
 		return nil, err
 	}
 	if len(args) != 1 {
-		return nil, undefinedWindowFunc(name, args).At(loc)
+		return nil, typecheck.UndefinedWindowFunc(name, args).At(loc)
 	}
 	w := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: "last_value", IgnoreNulls: true}}
 	w.Frame = plan.WindowFrame{Mode: window.RowsMode, End: plan.FrameBound{Kind: window.CurrentRow}}

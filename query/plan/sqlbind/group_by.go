@@ -17,9 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// maxGroupingSets bounds what CUBE expands to.
-const maxGroupingSets = 4096
-
 // group binds GROUP BY.
 func (sb *selectBinder) group() error {
 	if len(sb.stmt.GroupClause) == 0 {
@@ -37,7 +34,7 @@ func (sb *selectBinder) group() error {
 			return err
 		}
 		plain = plain && simple
-		if sets, err = crossSets(sets, s); err != nil {
+		if sets, err = logical.CrossSets(sets, s); err != nil {
 			return err
 		}
 	}
@@ -85,26 +82,6 @@ func (sb *selectBinder) targetGroupColumn(e plan.Expr, loc int) (int, error) {
 	return i, err
 }
 
-// crossSets combines the grouping sets of two items.
-func crossSets(a, b [][]int) ([][]int, error) {
-	if len(a)*len(b) > maxGroupingSets {
-		return nil, sqlerr.New(sqlerr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
-	}
-	var out [][]int
-	for _, x := range a {
-		for _, y := range b {
-			set := slices.Clone(x)
-			for _, i := range y {
-				if !slices.Contains(set, i) {
-					set = append(set, i)
-				}
-			}
-			out = append(out, set)
-		}
-	}
-	return out, nil
-}
-
 // groupItem binds one GROUP BY item and returns its grouping sets. simple is true for a plain
 // expression.
 func (sb *selectBinder) groupItem(n *pg.Node) (sets [][]int, simple bool, err error) {
@@ -136,37 +113,12 @@ func (sb *selectBinder) groupItem(n *pg.Node) (sets [][]int, simple bool, err er
 	}
 	switch g.Kind {
 	case pg.GroupingSetKind_GROUPING_SET_ROLLUP:
-		return rollup(parts), false, nil
+		return logical.Rollup(parts), false, nil
 	case pg.GroupingSetKind_GROUPING_SET_CUBE:
-		sets, err := cube(parts)
+		sets, err := logical.Cube(parts)
 		return sets, false, err
 	}
 	return nil, false, sqlerr.Unsupported("this form of GROUP BY").At(int(g.Location))
-}
-
-func rollup(parts [][]int) [][]int {
-	var out [][]int
-	for n := len(parts); n >= 0; n-- {
-		out = append(out, slices.Concat(parts[:n]...))
-	}
-	return out
-}
-
-func cube(parts [][]int) ([][]int, error) {
-	if len(parts) > 12 {
-		return nil, sqlerr.New(sqlerr.StatementTooComplex, "CUBE is limited to 12 elements")
-	}
-	var out [][]int
-	for mask := 1<<len(parts) - 1; mask >= 0; mask-- {
-		set := []int{}
-		for i, p := range parts {
-			if mask>>(len(parts)-1-i)&1 != 0 {
-				set = append(set, p...)
-			}
-		}
-		out = append(out, set)
-	}
-	return out, nil
 }
 
 // groupExprs binds an expression, or the expressions of (a, b), and returns
@@ -238,7 +190,7 @@ func (sb *selectBinder) checkGroupTarget(e plan.Expr, loc int) error {
 		case *logical.AggExpr:
 			bad = sqlerr.New(sqlerr.GroupingError, "aggregate functions are not allowed in GROUP BY").At(loc)
 		case *logical.WindowExpr:
-			bad = sqlerr.New(codeWindowing, "window functions are not allowed in GROUP BY").At(loc)
+			bad = sqlerr.New(sql.WindowingError, "window functions are not allowed in GROUP BY").At(loc)
 		}
 		return bad == nil
 	})

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
-	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // extendJoin applies the ASOF, SEQUENCED, SEMI or ANTI keyword, which the parser records outside
@@ -87,7 +86,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 	}
 	switch {
 	case len(using) > 0 || j.IsNatural:
-		if all, err = b.joinUsing(item, using, leftNames, rightNames, j); err != nil {
+		if all, err = scoping.JoinUsing(b.Checker, item, using, leftNames, rightNames, j); err != nil {
 			return nil, nil, err
 		}
 	case j.Quals != nil:
@@ -125,60 +124,4 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 		all, err = scoping.AliasJoin(j.Alias, all)
 	}
 	return demanded.apply(item), all, err
-}
-
-// joinUsing adds the equalities of USING and builds the join's output columns: the merged columns
-// first, then the remaining columns of both sides.
-func (b *binder) joinUsing(item *logical.JoinItem, using []string, left, right []*scoping.Item, j *pg.JoinExpr) ([]*scoping.Item, error) {
-	merged := &scoping.Item{ColsVisible: true}
-	var leftUsed, rightUsed []string
-	for i, written := range using {
-		// The tree does not say whether the name was quoted, but only a quoted one has capitals.
-		id := sql.Ident{Name: written, Quoted: !b.Pinot() && written != strings.ToLower(written)}
-		if j.IsNatural {
-			id.Quoted = true
-		}
-		l, name, err := scoping.UsingColumn(left, id, "left")
-		if err != nil {
-			return nil, err
-		}
-		r, rightName, err := scoping.UsingColumn(right, id, "right")
-		if err != nil {
-			return nil, err
-		}
-		leftUsed, rightUsed = append(leftUsed, name), append(rightUsed, rightName)
-		op := "="
-		if item.Asof && i == len(using)-1 {
-			op = ">="
-		}
-		cond, err := b.Call(op, []plan.Expr{l, r}, -1)
-		if err != nil {
-			return nil, err
-		}
-		item.On = append(item.On, cond)
-		e, err := b.MergedColumn(item.Kind, l, r)
-		if err != nil {
-			return nil, err
-		}
-		merged.Cols = append(merged.Cols, scoping.Column{Name: name, Expr: e})
-	}
-	all := append(slices.Clone(left), right...)
-	if j.JoinUsingAlias != nil { // it names only the merged columns
-		all = append(all, &scoping.Item{Name: j.JoinUsingAlias.Aliasname, RelVisible: true, Cols: slices.Clone(merged.Cols)})
-	}
-	addRest := func(items []*scoping.Item, used []string) {
-		for _, c := range scoping.VisibleColumns(items) {
-			if !slices.Contains(used, c.Name) {
-				merged.Cols = append(merged.Cols, c)
-			}
-		}
-	}
-	addRest(left, leftUsed)
-	addRest(right, rightUsed)
-	for i, it := range all {
-		hidden := *it
-		hidden.ColsVisible = false
-		all[i] = &hidden
-	}
-	return append(all, merged), nil
 }

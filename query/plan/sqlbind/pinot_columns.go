@@ -5,7 +5,6 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -52,25 +51,3 @@ func (x *exprBinder) pinotAlias(id sql.Ident, loc int) plan.Expr {
 }
 
 func isAggregate(e plan.Expr) bool { _, ok := e.(*logical.AggExpr); return ok }
-
-// asStored returns a column without its default, for IS NULL and COALESCE. If the table config
-// enables null vectors, Pinot uses them regardless of the query options.
-func (x *exprBinder) asStored(e plan.Expr) plan.Expr {
-	v, ok := e.(*logical.ColumnVar)
-	if !ok || !v.Rel.Defaulted || v.Rel.Cols[v.Col].Pseudo != "" || !keepsNulls(v.Rel.Table.Table) {
-		return e
-	}
-	r := v.Rel
-	twin := r.Cols[v.Col]
-	twin.Stored, twin.Hidden = true, true
-	at := slices.Index(r.Cols, twin)
-	if at < 0 {
-		at, r.Cols = len(r.Cols), append(r.Cols, twin)
-	}
-	return r.Ref(at, v.Loc)
-}
-
-func keepsNulls(t *schema.Table) bool {
-	c := t.Config
-	return t.Schema.ColumnNulls || c != nil && (c.Indexing.KeepNulls || c.Stream != nil && c.Stream.Writable)
-}

@@ -52,7 +52,7 @@ func (sb *selectBinder) groupByElements() error {
 	switch {
 	case sb.elements == nil:
 		return nil
-	case sb.body.GroupingSets != nil || sb.hasSets || sb.body.PinotGaps != nil || sb.body.AggOwner != nil:
+	case sb.body.GroupingSets != nil || sb.setFuncs.HasCalls || sb.body.PinotGaps != nil || sb.body.AggOwner != nil:
 		return sqlerr.Unsupported("grouping by a multi-value column together with grouping sets, GAPFILL or set-returning functions")
 	}
 	sb.body.Targets, sb.cols, sb.nodes, sb.body.GroupBy, sb.groups = nil, nil, nil, nil, logical.ExprIndex{}

@@ -29,7 +29,7 @@ func (b *binder) query(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, 
 		}
 		ctes = sc.CTEs
 	}
-	if err := rejectClauses(s); err != nil {
+	if err := sqltree.RejectClauses(s); err != nil {
 		return nil, err
 	}
 	if len(s.LockingClause) > 0 && (b.nested > 0 || s != b.stmt.Node.GetSelectStmt()) {
@@ -41,36 +41,6 @@ func (b *binder) query(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, 
 	}
 	q.CTEs = ctes
 	return q, b.limits(q, s, sc)
-}
-
-func rejectClauses(s *pg.SelectStmt) error {
-	switch {
-	case s.IntoClause != nil:
-		return sqlerr.Unsupported("SELECT INTO").At(int(s.IntoClause.GetRel().GetLocation()))
-	case len(s.LockingClause) > 0 && lockingConflict(s) != "":
-		return sqlerr.New(sqlerr.FeatureNotSupported, "FOR UPDATE and FOR SHARE are not allowed with %s", lockingConflict(s))
-	case s.GroupDistinct:
-		return sqlerr.Unsupported("GROUP BY DISTINCT")
-	}
-	return nil
-}
-
-// lockingConflict names the clause that rules out FOR UPDATE and FOR SHARE, or returns "". The
-// session implements locking clauses; they do not affect the plan.
-func lockingConflict(s *pg.SelectStmt) string {
-	switch {
-	case s.Op != pg.SetOperation_SETOP_NONE && s.Op != pg.SetOperation_SET_OPERATION_UNDEFINED:
-		return "UNION/INTERSECT/EXCEPT"
-	case len(s.ValuesLists) > 0:
-		return "VALUES"
-	case len(s.DistinctClause) > 0:
-		return "DISTINCT clause"
-	case len(s.GroupClause) > 0:
-		return "GROUP BY clause"
-	case s.HavingClause != nil:
-		return "HAVING clause"
-	}
-	return ""
 }
 
 func (b *binder) queryBody(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, error) {
@@ -102,7 +72,7 @@ func (b *binder) limits(q *logical.Query, s *pg.SelectStmt, sc *scoping.Scope) e
 		q.Offset, err = x.rowCount(s.LimitOffset)
 	}
 	if err == nil && s.LimitOption == pg.LimitOption_LIMIT_OPTION_WITH_TIES {
-		err = b.withTies(q)
+		err = b.WithTies(q)
 	}
 	return err
 }
@@ -140,14 +110,14 @@ func (x *exprBinder) limitOffset(text string, loc int) (plan.Expr, error) {
 // selectBinder binds one SELECT.
 type selectBinder struct {
 	*binder
-	sc      *scoping.Scope
-	stmt    *pg.SelectStmt
-	body    *logical.SelectBody
-	cols    []logical.OutputColumn
-	nodes   []*pg.Node // syntax of each target; nil if it was expanded from *
-	windows map[string]*windowDef
-	setRels []*logical.Relation // set-returning functions of the select list
-	groups  logical.ExprIndex   // index over body.GroupBy
+	sc       *scoping.Scope
+	stmt     *pg.SelectStmt
+	body     *logical.SelectBody
+	cols     []logical.OutputColumn
+	nodes    []*pg.Node // syntax of each target; nil if it was expanded from *
+	windows  scoping.Windows
+	setFuncs logical.SetFunctions
+	groups   logical.ExprIndex // index over body.GroupBy
 	// groupTargets maps a position in body.GroupBy to the output column that GROUP BY named there.
 	// It is nil unless the query has grouping sets.
 	groupTargets map[int]int
@@ -160,14 +130,15 @@ type selectBinder struct {
 	// arguments of ARRAYTOMV.
 	elements, multiValues []plan.Expr
 
-	hasAggs, hasWindows, hasSets, hasGrouping bool
+	hasAggs, hasWindows, hasGrouping bool
 }
 
 func (b *binder) selectQuery(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, error) {
 	sb := &selectBinder{
 		binder: b, sc: &scoping.Scope{Parent: outer}, stmt: s,
-		body: &logical.SelectBody{From: &logical.FromGroup{}}, windows: map[string]*windowDef{},
+		body: &logical.SelectBody{From: &logical.FromGroup{}}, windows: scoping.Windows{},
 	}
+	sb.setFuncs.Body = sb.body
 	sb.sc.Owner = sb
 	sb.findSharedKeys(s.GroupClause)
 	for _, step := range []func() error{
@@ -352,7 +323,7 @@ func (sb *selectBinder) distinct() error {
 func (sb *selectBinder) order() error {
 	for _, n := range sb.stmt.SortClause {
 		s := n.GetSortBy()
-		keys, err := sb.exprs("ORDER BY").sortKeys(s, func(n *pg.Node) (plan.Expr, error) { return sb.outputExpr(n, "ORDER BY") })
+		keys, err := sb.exprs("ORDER BY").SortKeys(s, func(n *pg.Node) (plan.Expr, error) { return sb.outputExpr(n, "ORDER BY") })
 		if err != nil {
 			return err
 		}
@@ -458,85 +429,6 @@ func (sb *selectBinder) targetNamed(id sql.Ident, loc int, clause string) (plan.
 	return sb.typedTarget(found)
 }
 
-// withTies rewrites FETCH FIRST n ROWS WITH TIES to QUALIFY rank() <= n + offset, over the query's
-// sort order.
-func (b *binder) withTies(q *logical.Query) error {
-	body, isSelect := q.Body.(*logical.SelectBody)
-	switch {
-	case isSelect && len(body.Order) == 0, !isSelect && len(q.Order) == 0:
-		return sqlerr.New(sqlerr.SyntaxError, "WITH TIES cannot be specified without ORDER BY clause")
-	case !isSelect || body.Distinct || body.DistinctOn != nil || body.GroupingSets != nil:
-		return sqlerr.Unsupported("WITH TIES with DISTINCT, grouping sets, VALUES or set operations").WithHint("Move the query into a subquery in FROM.")
-	case q.Limit == nil:
-		return nil
-	case body.Qualify != nil || body.Clauses()&logical.ClauseSetFunction != 0 || slices.ContainsFunc(body.Order, sortsByWindow):
-		// The rank must be computed after these constructs, but the rewrite would compute it before
-		// them.
-		return sqlerr.Unsupported("WITH TIES together with QUALIFY, several set-returning functions or a window function in ORDER BY").
-			WithHint("Move the query into a subquery in FROM.")
-	case logical.HasVolatile(q.Limit) || logical.HasVolatile(q.Offset):
-		return sqlerr.Unsupported("WITH TIES with a volatile row count")
-	}
-	last := q.Limit
-	if q.Offset != nil {
-		var err error
-		if last, err = b.Call("+", []plan.Expr{last, logical.CoalesceOf([]plan.Expr{q.Offset, &plan.Const{Value: column.IntValue(schema.Int64, 0)}}, schema.Int64)}, -1); err != nil {
-			return err
-		}
-	}
-	rank := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: "rank", Typ: schema.Int64, OrderBy: slices.Clone(body.Order), Frame: plan.DefaultFrame}}
-	within, err := b.Call("<=", []plan.Expr{rank, last}, -1)
-	if err != nil {
-		return err
-	}
-	body.Qualify, q.Limit = within, nil
-	return nil
-}
-
-func sortsByWindow(k plan.SortKey) bool {
-	return plan.Contains(k.Expr, func(e plan.Expr) bool { _, ok := e.(*logical.WindowExpr); return ok })
-}
-
-// sortKey binds an ORDER BY item, using find to bind its expression.
-func (x *exprBinder) sortKey(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error)) (plan.SortKey, error) {
-	if op := sqltree.UsedOperator(s); op != "" && op != "<" && op != ">" {
-		return plan.SortKey{}, sqlerr.New(sqlerr.WrongObjectType, "operator %s is not a valid ordering operator", op).At(int(s.Location)).
-			WithHint(`Ordering operators must be "<" or ">" members of btree operator families.`)
-	}
-	e, err := find(s.Node)
-	if err != nil {
-		return plan.SortKey{}, err
-	}
-	if e, err = x.ResolveUnknown(e, sql.NodeLoc(s.Node)); err != nil {
-		return plan.SortKey{}, err
-	}
-	if _, ok := e.(*logical.RecordExpr); ok {
-		return plan.SortKey{}, sqlerr.Unsupported("ORDER BY a row value").At(sql.NodeLoc(s.Node))
-	}
-	return plan.SortKey{Expr: e, Desc: sqltree.IsDesc(s), NullsFirst: sqltree.NullsFirst(s)}, nil
-}
-
-// sortKeys is like sortKey, but expands a row into one key per field. NULL fields sort as the
-// largest values.
-func (x *exprBinder) sortKeys(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error)) ([]plan.SortKey, error) {
-	var row *logical.RecordExpr
-	k, err := x.sortKey(s, func(n *pg.Node) (plan.Expr, error) {
-		e, err := find(n)
-		if r, ok := e.(*logical.RecordExpr); ok && len(r.Fields) > 0 {
-			row = r
-			return plan.BoolConst(true), err
-		}
-		return e, err
-	})
-	if err != nil || row == nil {
-		return []plan.SortKey{k}, err
-	}
-	var keys []plan.SortKey
-	for _, f := range logical.RecordFields(row) {
-		if f, err = x.ResolveUnknown(f, sql.NodeLoc(s.Node)); err != nil {
-			return nil, err
-		}
-		keys = append(keys, plan.SortKey{Expr: f, Desc: k.Desc, NullsFirst: k.Desc})
-	}
-	return keys, nil
+func (sb *selectBinder) placeSetFunctions() error {
+	return sb.setFuncs.Place(sb.hasAggs || sb.hasWindows)
 }

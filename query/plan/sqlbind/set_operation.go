@@ -1,7 +1,6 @@
 package sqlbind
 
 import (
-	"slices"
 	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -54,7 +53,7 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Que
 		types[i] = t
 		cols[i] = logical.OutputColumn{Name: l[i].Name, Typ: t}
 	}
-	for _, step := range castSteps(types) {
+	for _, step := range typecheck.CastSteps(types) {
 		if err := b.CastColumns(body.Left, step, -1); err != nil {
 			return nil, err
 		}
@@ -64,22 +63,6 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Que
 	}
 	q := &logical.Query{Body: body, Cols: cols}
 	return q, b.setOrder(q, s)
-}
-
-// castSteps returns the casts that bring the inputs of a set operation to its column types. Rows
-// are matched by their bytes, so char(n) values of different lengths must lose their padding, which
-// the cast from character to text removes.
-func castSteps(types []schema.Type) [][]schema.Type {
-	unpadded := slices.Clone(types)
-	for i, t := range types {
-		if t == (schema.Type{ID: schema.TypeChar}) {
-			unpadded[i] = schema.Text
-		}
-	}
-	if slices.Equal(unpadded, types) {
-		return [][]schema.Type{types}
-	}
-	return [][]schema.Type{types, unpadded, types}
 }
 
 // setOrder binds ORDER BY over output columns: names or numbers.
@@ -139,31 +122,11 @@ func (b *binder) values(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, er
 	}
 	q := &logical.Query{Body: body}
 	for i := range body.Rows[0] {
-		t, err := x.valuesColumn(body, s, i)
+		t, err := x.ValuesColumn(body, s, i)
 		if err != nil {
 			return nil, err
 		}
 		q.Cols = append(q.Cols, logical.OutputColumn{Name: "column" + strconv.Itoa(i+1), Typ: t})
 	}
 	return q, b.setOrder(q, s)
-}
-
-// valuesColumn converts column i of VALUES to a common type. The column stays untyped if all its
-// values are.
-func (x *exprBinder) valuesColumn(body *logical.ValuesBody, s *pg.SelectStmt, i int) (schema.Type, error) {
-	col := make([]plan.Expr, len(body.Rows))
-	untyped := true
-	for k, r := range body.Rows {
-		col[k] = logical.AsValue(r[i])
-		untyped = untyped && r[i].Type().ID == schema.TypeUnknown
-	}
-	if untyped {
-		return schema.Unknown, nil
-	}
-	locs := func(k int) int { return sql.NodeLoc(s.ValuesLists[k].GetList().Items[i]) }
-	col, t, err := x.CommonType(col, "VALUES", locs)
-	for k := range col {
-		body.Rows[k][i] = col[k]
-	}
-	return t, err
 }

@@ -95,17 +95,6 @@ func (x *exprBinder) defaultArg(f *plan.Function, i int) (out plan.Expr, err err
 	return out, err
 }
 
-// argScope returns the scope that resolves parameter names to arguments.
-func argScope(f *plan.Function, args []plan.Expr) *scoping.Scope {
-	it := &scoping.Item{Name: f.Name, RelVisible: true, ColsVisible: true}
-	for i, a := range f.Args {
-		if a.Name != "" {
-			it.Cols = append(it.Cols, scoping.Column{Name: a.Name, Expr: args[i]})
-		}
-	}
-	return &scoping.Scope{Items: []*scoping.Item{it}}
-}
-
 // inline expands a call of a scalar SQL function.
 func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr, error) {
 	f, args, err := x.functionArgs(list, call)
@@ -118,7 +107,7 @@ func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr
 	var out plan.Expr
 	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) error {
 		x.binder.args = args
-		sc := argScope(f, args)
+		sc := scoping.ArgScope(f, args)
 		if e := sqltree.LoneExpr(sel); e != nil {
 			body := exprBinder{binder: x.binder, sc: sc, clause: "a function"}
 			if out, err = body.expr(e); err != nil {
@@ -151,7 +140,7 @@ func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*lo
 	var q *logical.Query
 	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) (err error) {
 		x.binder.args = args
-		if q, err = x.binder.query(sel, argScope(f, args)); err == nil {
+		if q, err = x.binder.query(sel, scoping.ArgScope(f, args)); err == nil {
 			err = x.ResolveUnknownColumns(q, -1)
 		}
 		return err

@@ -5,41 +5,20 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// windowDef is a window definition, including the clauses inherited from a named window.
-type windowDef struct {
-	partition, order []*pg.Node
-	frame            *pg.WindowDef
-	used             bool
-}
-
-// namedWindows resolves the WINDOW clause. A window may refer to those before it.
-func (sb *selectBinder) namedWindows() error {
-	for _, n := range sb.stmt.WindowClause {
-		d := n.GetWindowDef()
-		if sb.windows[d.Name] != nil {
-			return sqlerr.New(codeWindowing, "window %q is already defined", d.Name).At(int(d.Location))
-		}
-		def, err := sb.newWindow(d)
-		if err != nil {
-			return err
-		}
-		sb.windows[d.Name] = def
-	}
-	return nil
-}
+func (sb *selectBinder) namedWindows() error { return sb.windows.Define(sb.stmt.WindowClause) }
 
 // unusedWindows validates the named windows that no function uses.
 func (sb *selectBinder) unusedWindows() error {
 	for _, n := range sb.stmt.WindowClause {
-		if def := sb.windows[n.GetWindowDef().Name]; !def.used {
+		if def := sb.windows[n.GetWindowDef().Name]; !def.Used {
 			x := sb.exprs("a window definition")
 			x.aggs, x.inWindow = true, true
 			if err := x.over(&plan.WindowCall{}, def); err != nil {
@@ -48,42 +27,6 @@ func (sb *selectBinder) unusedWindows() error {
 		}
 	}
 	return nil
-}
-
-func (sb *selectBinder) windowNamed(name string, loc int) (*windowDef, error) {
-	if def := sb.windows[name]; def != nil {
-		return def, nil
-	}
-	return nil, sqlerr.New(sqlerr.UndefinedObject, "window %q does not exist", name).At(loc)
-}
-
-// newWindow merges a window definition with the named window that it references.
-func (sb *selectBinder) newWindow(d *pg.WindowDef) (*windowDef, error) {
-	def := &windowDef{partition: d.PartitionClause, order: d.OrderClause, frame: d}
-	if d.Refname == "" {
-		return def, nil
-	}
-	loc := int(d.Location)
-	base, err := sb.windowNamed(d.Refname, loc)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(d.PartitionClause) > 0:
-		return nil, sqlerr.New(codeWindowing, "cannot override PARTITION BY clause of window %q", d.Refname).At(loc)
-	case len(d.OrderClause) > 0 && len(base.order) > 0:
-		return nil, sqlerr.New(codeWindowing, "cannot override ORDER BY clause of window %q", d.Refname).At(loc)
-	case base.frame.FrameOptions&frameNonDefault != 0:
-		e := sqlerr.New(codeWindowing, "cannot copy window %q because it has a frame clause", d.Refname).At(loc)
-		if len(d.OrderClause) == 0 && d.FrameOptions&frameNonDefault == 0 {
-			return nil, e.WithHint("Omit the parentheses in this OVER clause.")
-		}
-		return nil, e
-	}
-	def.partition = base.partition
-	if len(def.order) == 0 {
-		def.order = base.order
-	}
-	return def, nil
 }
 
 // qualify binds QUALIFY, a condition on the results of window functions. It may name
@@ -107,7 +50,7 @@ func (sb *selectBinder) qualify() error {
 func (x *exprBinder) windowCall(f *pg.FuncCall, name string) (plan.Expr, error) {
 	loc := int(f.Location)
 	if !x.windows || x.inWindow {
-		return nil, sqlerr.New(codeWindowing, "window functions are not allowed in %s", x.clause).At(loc)
+		return nil, sqlerr.New(sql.WindowingError, "window functions are not allowed in %s", x.clause).At(loc)
 	}
 	in := *x
 	in.inWindow, in.windows, in.sets, in.outputs = true, false, false, false
@@ -119,16 +62,16 @@ func (x *exprBinder) windowCall(f *pg.FuncCall, name string) (plan.Expr, error) 
 	case agg.Exists(name) || x.Pinot() && agg.ResolvePinotName(name) == name:
 		bind = in.windowAgg
 	case !window.Exists(name):
-		return nil, x.noWindowFunc(f, name)
+		return nil, x.NotWindowFunc(f, name)
 	}
 	if err := bind(&w.WindowCall, f); err != nil {
 		return nil, err
 	}
-	def, err := x.sel.overClause(f.Over)
+	def, err := x.sel.windows.Over(f.Over)
 	if err != nil {
 		return nil, err
 	}
-	def.used = true
+	def.Used = true
 	if err := in.over(&w.WindowCall, def); err != nil {
 		return nil, err
 	}
@@ -137,22 +80,6 @@ func (x *exprBinder) windowCall(f *pg.FuncCall, name string) (plan.Expr, error) 
 	}
 	x.sel.hasWindows = true
 	return w, nil
-}
-
-// overClause is the window of OVER name or OVER (…).
-func (sb *selectBinder) overClause(d *pg.WindowDef) (*windowDef, error) {
-	if d.Name != "" {
-		return sb.windowNamed(d.Name, int(d.Location))
-	}
-	return sb.newWindow(d)
-}
-
-// noWindowFunc returns the error for OVER on a scalar or unknown function.
-func (x *exprBinder) noWindowFunc(f *pg.FuncCall, name string) error {
-	if !builtins.Exists(name, x.Dialect) {
-		return x.notAggregate(f, name)
-	}
-	return sqlerr.New(sqlerr.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", name).At(int(f.Location))
 }
 
 // windowAgg binds an aggregation over a window.
@@ -192,7 +119,7 @@ func (x *exprBinder) windowFunc(w *plan.WindowCall, f *pg.FuncCall) error {
 	}
 	castTo, t, ok := window.Resolve(w.Func, plan.ExprTypes(args))
 	if !ok {
-		return undefinedWindowFunc(w.Func, args).At(loc)
+		return typecheck.UndefinedWindowFunc(w.Func, args).At(loc)
 	}
 	for i := range args {
 		if args[i], err = x.ConvertArg(args[i], castTo[i], loc); err != nil {
@@ -203,42 +130,29 @@ func (x *exprBinder) windowFunc(w *plan.WindowCall, f *pg.FuncCall) error {
 	return nil
 }
 
-func undefinedWindowFunc(name string, args []plan.Expr) *sqlerr.Error {
-	list := ""
-	for i, a := range args {
-		if i > 0 {
-			list += ", "
-		}
-		list += typecheck.PlainType(a.Type()).String()
-	}
-	return sqlerr.New(sqlerr.UndefinedFunction, "function %s(%s) does not exist", name, list).
-		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
-}
-
 // over binds a window definition.
-func (x *exprBinder) over(w *plan.WindowCall, d *windowDef) error {
-	parts, err := x.exprs(d.partition)
+func (x *exprBinder) over(w *plan.WindowCall, d *scoping.Window) error {
+	parts, err := x.exprs(d.Partition)
 	if err != nil {
 		return err
 	}
 	for _, e := range parts {
 		w.PartitionBy = append(w.PartitionBy, logical.RecordFields(e)...)
 	}
-	for _, n := range d.order {
-		keys, err := x.sortKeys(n.GetSortBy(), x.expr)
+	for _, n := range d.Order {
+		keys, err := x.SortKeys(n.GetSortBy(), x.expr)
 		if err != nil {
 			return err
 		}
 		w.OrderBy = append(w.OrderBy, x.OrderedKeys(keys)...)
 	}
-	w.Frame, err = x.frame(w.OrderBy, d.frame)
+	w.Frame, err = x.frame(w.OrderBy, d.Frame)
 	return err
 }
 
 // Bits of WindowDef.FrameOptions. The bit for a frame end is the bit for the same frame start,
 // shifted left by one.
 const (
-	frameNonDefault         = 0x00001
 	frameRows               = 0x00004
 	frameGroups             = 0x00008
 	frameUnboundedPreceding = 0x00020
@@ -253,7 +167,7 @@ const (
 
 // frame binds a frame clause.
 func (x *exprBinder) frame(order []plan.SortKey, d *pg.WindowDef) (plan.WindowFrame, error) {
-	if d.FrameOptions&frameNonDefault == 0 {
+	if d.FrameOptions&scoping.FrameNonDefault == 0 {
 		return plan.DefaultFrame, nil
 	}
 	f := plan.WindowFrame{Start: plan.FrameBound{Kind: frameBound(d.FrameOptions)}, End: plan.FrameBound{Kind: frameBound(d.FrameOptions >> 1)}}
@@ -272,14 +186,14 @@ func (x *exprBinder) frame(order []plan.SortKey, d *pg.WindowDef) (plan.WindowFr
 	case d.FrameOptions&frameGroups != 0:
 		f.Mode, clause = window.Groups, "GROUPS"
 		if len(order) == 0 {
-			return f, sqlerr.New(codeWindowing, "GROUPS mode requires an ORDER BY clause").At(int(d.Location))
+			return f, sqlerr.New(sql.WindowingError, "GROUPS mode requires an ORDER BY clause").At(int(d.Location))
 		}
 	}
 	if d.StartOffset == nil && d.EndOffset == nil {
 		return f, nil
 	}
 	if f.Mode == window.Range && len(order) != 1 {
-		return f, sqlerr.New(codeWindowing, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column").At(int(d.Location))
+		return f, sqlerr.New(sql.WindowingError, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column").At(int(d.Location))
 	}
 	for _, b := range []struct {
 		bound *plan.FrameBound

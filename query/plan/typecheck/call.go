@@ -3,12 +3,17 @@ package typecheck
 import (
 	"slices"
 
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
 // Call resolves a function or operator and converts its arguments.
@@ -103,4 +108,69 @@ func (tc *Checker) Overlaps(args []plan.Expr, loc int) (plan.Expr, error) {
 		args[i] = sum
 	}
 	return tc.Call("overlaps", args, loc)
+}
+
+// NotAggregate returns the error for a scalar function that is called with aggregate syntax.
+func (tc *Checker) NotAggregate(f *pg.FuncCall, name string) error {
+	what := "DISTINCT specified"
+	switch {
+	case f.AggStar:
+		what = name + "(*) specified"
+	case f.AggWithinGroup:
+		what = "WITHIN GROUP specified"
+	case f.AggFilter != nil:
+		what = "FILTER specified"
+	case len(f.AggOrder) > 0:
+		what = "ORDER BY specified"
+	}
+	if !builtins.Exists(name, tc.Dialect) {
+		if err := builtins.UnsupportedName(name); err != nil {
+			return ErrorAt(err, int(f.Location))
+		}
+		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist", name).At(int(f.Location))
+		if near, ok := sqlerr.Nearest(name, agg.Names()); ok {
+			return e.WithHint("Did you mean %q?", near)
+		}
+		return e
+	}
+	return sqlerr.New(sqlerr.WrongObjectType, "%s, but %s is not an aggregate function", what, name).At(int(f.Location))
+}
+
+// NotWindowFunc returns the error for OVER on a scalar or unknown function.
+func (tc *Checker) NotWindowFunc(f *pg.FuncCall, name string) error {
+	if !builtins.Exists(name, tc.Dialect) {
+		return tc.NotAggregate(f, name)
+	}
+	return sqlerr.New(sqlerr.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", name).At(int(f.Location))
+}
+
+// UndefinedWindowFunc returns the error for a window function that does not accept args.
+func UndefinedWindowFunc(name string, args []plan.Expr) *sqlerr.Error {
+	list := ""
+	for i, a := range args {
+		if i > 0 {
+			list += ", "
+		}
+		list += PlainType(a.Type()).String()
+	}
+	return sqlerr.New(sqlerr.UndefinedFunction, "function %s(%s) does not exist", name, list).
+		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
+}
+
+// ValueFunction resolves a function that is written as a keyword, such as CURRENT_DATE.
+func (tc *Checker) ValueFunction(f *pg.SQLValueFunction) (plan.Expr, error) {
+	loc := int(f.Location)
+	v, ok := sqltree.ValueFunctions[f.Op]
+	if !ok {
+		return nil, sqlerr.Unsupported("using this keyword as a function").At(loc)
+	}
+	e, err := tc.Call(v.Call, nil, loc)
+	if err != nil || v.Cast == "" {
+		return e, err
+	}
+	t, _ := pgtype.ParseTypeName(v.Cast)
+	if e, err = tc.Coerce(e, t, true, loc); err != nil || f.Typmod < 0 {
+		return e, err
+	}
+	return tc.Call(v.Cast, []plan.Expr{e, &plan.Const{Value: column.IntValue(schema.Int32, int64(f.Typmod))}}, loc)
 }

@@ -3,11 +3,14 @@ package typecheck
 import (
 	"slices"
 
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // MergedColumn returns the value of a USING column: that of the preserved side, or the COALESCE of
@@ -169,4 +172,40 @@ func (tc *Checker) MatchStep(def *logical.CTEDef, loc int) error {
 		}
 	}
 	return tc.CastColumns(def.Step, types, loc)
+}
+
+// CastSteps returns the casts that bring the inputs of a set operation to its column types. Rows
+// are matched by their bytes, so char(n) values of different lengths must lose their padding, which
+// the cast from character to text removes.
+func CastSteps(types []schema.Type) [][]schema.Type {
+	unpadded := slices.Clone(types)
+	for i, t := range types {
+		if t == (schema.Type{ID: schema.TypeChar}) {
+			unpadded[i] = schema.Text
+		}
+	}
+	if slices.Equal(unpadded, types) {
+		return [][]schema.Type{types}
+	}
+	return [][]schema.Type{types, unpadded, types}
+}
+
+// ValuesColumn converts column i of VALUES to a common type. The column stays untyped if all its
+// values are.
+func (tc *Checker) ValuesColumn(body *logical.ValuesBody, s *pg.SelectStmt, i int) (schema.Type, error) {
+	col := make([]plan.Expr, len(body.Rows))
+	untyped := true
+	for k, r := range body.Rows {
+		col[k] = logical.AsValue(r[i])
+		untyped = untyped && r[i].Type().ID == schema.TypeUnknown
+	}
+	if untyped {
+		return schema.Unknown, nil
+	}
+	locs := func(k int) int { return sql.NodeLoc(s.ValuesLists[k].GetList().Items[i]) }
+	col, t, err := tc.CommonType(col, "VALUES", locs)
+	for k := range col {
+		body.Rows[k][i] = col[k]
+	}
+	return t, err
 }

@@ -1,0 +1,190 @@
+package logical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/builtins"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// SetFunctions collects the set-returning functions of a select list while it is bound.
+type SetFunctions struct {
+	Body     *SelectBody
+	HasCalls bool        // a call with one result column occurs in an expression
+	rels     []*Relation // the calls that Place adds to FROM
+}
+
+// Relation returns the relation for a set-returning function of the select list. Equal calls
+// share one relation.
+func (s *SetFunctions) Relation(c *plan.Call) *Relation {
+	for _, r := range s.rels {
+		if plan.SameExpr(r.Call, c) {
+			return r
+		}
+	}
+	rel := NewFunctionRelation(c.Fn.Name, c, false)
+	s.rels = append(s.rels, rel)
+	return rel
+}
+
+// Place decides how the set-returning functions of the select list run. Several that
+// are whole output columns run in lockstep in the projection. In all other cases the functions are
+// joined laterally, which allows them anywhere in an expression. aggregated is true if the SELECT
+// has aggregates or window functions.
+func (s *SetFunctions) Place(aggregated bool) error {
+	if !s.HasCalls && len(s.rels) == 0 {
+		return nil
+	}
+	if err := s.groupedSets(); err != nil {
+		return err
+	}
+	grouped := aggregated || s.Body.Grouped
+	calls := s.innermostSets()
+	if n := len(calls) + len(s.rels); n > 1 && len(s.rels) > 0 || grouped && len(s.rels) > 0 {
+		return sqlerr.Unsupported("combining this set-returning function with aggregates or other set-returning functions in a select list")
+	}
+	if len(s.Body.DistinctOn) > 0 && len(calls)+len(s.rels) > 0 && !s.sortsBySet() {
+		// PostgreSQL would expand the functions after DISTINCT ON.
+		return sqlerr.Unsupported("a set-returning function in the select list of DISTINCT ON")
+	}
+	if !grouped && (len(calls) == 1 || s.checkSets() != nil) {
+		for ; len(calls) > 0; calls = s.innermostSets() {
+			s.joinSets(calls)
+		}
+	}
+	for _, r := range s.rels {
+		s.Body.From.Items = append(s.Body.From.Items, &RelItem{Rel: r})
+	}
+	return s.checkSets()
+}
+
+// hasInnerSet reports whether a set-returning function occurs below the root of e.
+func hasInnerSet(e plan.Expr) bool {
+	found := false
+	plan.EachChild(e, func(child plan.Expr) { found = found || plan.Contains(child, plan.IsSetCall) })
+	return found
+}
+
+// sortKeyExprs returns the expressions of DISTINCT ON and ORDER BY.
+func (s *SetFunctions) sortKeyExprs() []plan.Expr {
+	out := slices.Clone(s.Body.DistinctOn)
+	for _, k := range s.Body.Order {
+		out = append(out, k.Expr)
+	}
+	return out
+}
+
+// sortsBySet reports whether DISTINCT ON or ORDER BY needs the rows of a set-returning function.
+func (s *SetFunctions) sortsBySet() bool {
+	return slices.ContainsFunc(s.sortKeyExprs(), func(key plan.Expr) bool {
+		return plan.Contains(key, func(e plan.Expr) bool {
+			v, ok := e.(*ColumnVar)
+			return plan.IsSetCall(e) || ok && slices.Contains(s.rels, v.Rel)
+		})
+	})
+}
+
+// innermostSets returns the distinct set-returning calls whose arguments contain no other.
+func (s *SetFunctions) innermostSets() []*plan.Call {
+	var calls []*plan.Call
+	collect := func(e plan.Expr) bool {
+		if plan.IsSetCall(e) && !hasInnerSet(e) && !slices.ContainsFunc(calls, func(c *plan.Call) bool { return plan.SameExpr(c, e) }) {
+			calls = append(calls, e.(*plan.Call))
+		}
+		return true
+	}
+	for _, t := range s.Body.Targets {
+		plan.Walk(t.Expr, collect)
+	}
+	for _, e := range s.sortKeyExprs() {
+		plan.Walk(e, collect)
+	}
+	return calls
+}
+
+// joinSets replaces calls with the columns of one relation that runs them in lockstep, as ROWS
+// FROM does.
+func (s *SetFunctions) joinSets(calls []*plan.Call) {
+	call := calls[0]
+	if len(calls) > 1 {
+		call = Lockstep(calls)
+	}
+	rel := s.Relation(call)
+	for i, c := range calls {
+		s.replace(c, rel.Ref(i, -1))
+	}
+}
+
+// groupedSets moves a set-returning function in GROUP BY to FROM, so that it expands before the
+// aggregation.
+func (s *SetFunctions) groupedSets() error {
+	var calls []*plan.Call
+	for _, g := range s.Body.GroupBy {
+		plan.Walk(g, func(e plan.Expr) bool {
+			c, ok := e.(*plan.Call)
+			if ok && c.Fn.Set && !slices.ContainsFunc(calls, func(o *plan.Call) bool { return plan.SameExpr(o, c) }) {
+				calls = append(calls, c)
+			}
+			return true
+		})
+	}
+	switch len(calls) {
+	case 0:
+		return nil
+	case 1:
+	default:
+		return sqlerr.Unsupported("GROUP BY with multiple set-returning functions")
+	}
+	rel := NewFunctionRelation(calls[0].Fn.Name, calls[0], false)
+	s.Body.From.Items = append(s.Body.From.Items, &RelItem{Rel: rel})
+	now := rel.Ref(0, -1)
+	s.replace(calls[0], now)
+	f := func(e plan.Expr) plan.Expr {
+		if plan.SameExpr(e, calls[0]) {
+			return now
+		}
+		return e
+	}
+	s.Body.GroupBy, _ = plan.RewriteList(s.Body.GroupBy, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
+	return nil
+}
+
+// replace substitutes an expression in the select list, ORDER BY and DISTINCT ON.
+func (s *SetFunctions) replace(old, now plan.Expr) {
+	f := func(e plan.Expr) plan.Expr {
+		if plan.SameExpr(e, old) {
+			return now
+		}
+		return e
+	}
+	for i := range s.Body.Targets {
+		s.Body.Targets[i].Expr = plan.Rewrite(s.Body.Targets[i].Expr, f)
+	}
+	s.Body.Order, _ = plan.RewriteKeys(s.Body.Order, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
+	s.Body.DistinctOn, _ = plan.RewriteList(s.Body.DistinctOn, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, f) })
+}
+
+// checkSets rejects a set-returning function that is nested in an output expression.
+func (s *SetFunctions) checkSets() error {
+	for _, t := range s.Body.Targets {
+		if hasInnerSet(t.Expr) {
+			return sqlerr.Unsupported("a set-returning function nested in an expression alongside other set-returning functions")
+		}
+	}
+	return nil
+}
+
+// Lockstep returns a call that yields the rows of several calls side by side.
+func Lockstep(calls []*plan.Call) *plan.Call {
+	var fns []*fn.Func
+	var types [][]schema.Type
+	var args []plan.Expr
+	for _, c := range calls {
+		fns, types, args = append(fns, c.Fn), append(types, plan.ExprTypes(c.Args)), append(args, c.Args...)
+	}
+	f := builtins.RowsFrom(fns, types)
+	return &plan.Call{Fn: f, Args: args, Typ: f.Ret}
+}

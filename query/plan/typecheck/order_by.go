@@ -1,0 +1,98 @@
+package typecheck
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// sortKey binds an ORDER BY item, using find to bind its expression.
+func (tc *Checker) sortKey(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error)) (plan.SortKey, error) {
+	if op := sqltree.UsedOperator(s); op != "" && op != "<" && op != ">" {
+		return plan.SortKey{}, sqlerr.New(sqlerr.WrongObjectType, "operator %s is not a valid ordering operator", op).At(int(s.Location)).
+			WithHint(`Ordering operators must be "<" or ">" members of btree operator families.`)
+	}
+	e, err := find(s.Node)
+	if err != nil {
+		return plan.SortKey{}, err
+	}
+	if e, err = tc.ResolveUnknown(e, sql.NodeLoc(s.Node)); err != nil {
+		return plan.SortKey{}, err
+	}
+	if _, ok := e.(*logical.RecordExpr); ok {
+		return plan.SortKey{}, sqlerr.Unsupported("ORDER BY a row value").At(sql.NodeLoc(s.Node))
+	}
+	return plan.SortKey{Expr: e, Desc: sqltree.IsDesc(s), NullsFirst: sqltree.NullsFirst(s)}, nil
+}
+
+// SortKeys binds an ORDER BY item, using find to bind its expression. A row yields one key per
+// field, and NULL fields sort as the largest values.
+func (tc *Checker) SortKeys(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error)) ([]plan.SortKey, error) {
+	var row *logical.RecordExpr
+	k, err := tc.sortKey(s, func(n *pg.Node) (plan.Expr, error) {
+		e, err := find(n)
+		if r, ok := e.(*logical.RecordExpr); ok && len(r.Fields) > 0 {
+			row = r
+			return plan.BoolConst(true), err
+		}
+		return e, err
+	})
+	if err != nil || row == nil {
+		return []plan.SortKey{k}, err
+	}
+	var keys []plan.SortKey
+	for _, f := range logical.RecordFields(row) {
+		if f, err = tc.ResolveUnknown(f, sql.NodeLoc(s.Node)); err != nil {
+			return nil, err
+		}
+		keys = append(keys, plan.SortKey{Expr: f, Desc: k.Desc, NullsFirst: k.Desc})
+	}
+	return keys, nil
+}
+
+// WithTies rewrites FETCH FIRST n ROWS WITH TIES to QUALIFY rank() <= n + offset, over the query's
+// sort order.
+func (tc *Checker) WithTies(q *logical.Query) error {
+	body, isSelect := q.Body.(*logical.SelectBody)
+	switch {
+	case isSelect && len(body.Order) == 0, !isSelect && len(q.Order) == 0:
+		return sqlerr.New(sqlerr.SyntaxError, "WITH TIES cannot be specified without ORDER BY clause")
+	case !isSelect || body.Distinct || body.DistinctOn != nil || body.GroupingSets != nil:
+		return sqlerr.Unsupported("WITH TIES with DISTINCT, grouping sets, VALUES or set operations").WithHint("Move the query into a subquery in FROM.")
+	case q.Limit == nil:
+		return nil
+	case body.Qualify != nil || body.Clauses()&logical.ClauseSetFunction != 0 || slices.ContainsFunc(body.Order, sortsByWindow):
+		// The rank must be computed after these constructs, but the rewrite would compute it before
+		// them.
+		return sqlerr.Unsupported("WITH TIES together with QUALIFY, several set-returning functions or a window function in ORDER BY").
+			WithHint("Move the query into a subquery in FROM.")
+	case logical.HasVolatile(q.Limit) || logical.HasVolatile(q.Offset):
+		return sqlerr.Unsupported("WITH TIES with a volatile row count")
+	}
+	last := q.Limit
+	if q.Offset != nil {
+		var err error
+		if last, err = tc.Call("+", []plan.Expr{last, logical.CoalesceOf([]plan.Expr{q.Offset, &plan.Const{Value: column.IntValue(schema.Int64, 0)}}, schema.Int64)}, -1); err != nil {
+			return err
+		}
+	}
+	rank := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: "rank", Typ: schema.Int64, OrderBy: slices.Clone(body.Order), Frame: plan.DefaultFrame}}
+	within, err := tc.Call("<=", []plan.Expr{rank, last}, -1)
+	if err != nil {
+		return err
+	}
+	body.Qualify, q.Limit = within, nil
+	return nil
+}
+
+func sortsByWindow(k plan.SortKey) bool {
+	return plan.Contains(k.Expr, func(e plan.Expr) bool { _, ok := e.(*logical.WindowExpr); return ok })
+}

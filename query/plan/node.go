@@ -47,32 +47,23 @@ type LeafCol struct {
 // If Aggregate is false, it returns Output for each row that passes Filter, limited to the first
 // Limit rows by OrderBy. Otherwise it returns one row per group: the GroupBy values, then the state
 // columns of each of Aggs (agg.Spec.StateTypes).
+//
+// Concurrent executions share a planned leaf, so each run-time rewrite makes a copy. DESIGN.md lists
+// the rewrites.
 type Leaf struct {
 	Table *schema.Table
-	// Offline is the OFFLINE table of a hybrid table, whose REALTIME table is Table. See
-	// SplitHybrid.
-	Offline  *schema.Table
-	TableOID uint32
-	// AsOf names the snapshot to read, or is "". The broker resolves the name; servers never see
-	// it.
-	AsOf string
 	// Temporal selects the states of a temporal table. It is nil for other tables.
 	Temporal *Temporal
 	// Sample is the TABLESAMPLE clause, or nil.
 	Sample *Sample
 	Cols   []LeafCol
 	Filter Expr // nil: all rows; over the table's own columns
-	// HasPolicy is true if Filter includes a row policy, so errors must not reveal the hidden rows.
-	HasPolicy bool
-	// Rules are the statement's optimizer rules, for normalizing Filter again at run time.
-	Rules optrule.Config
 	// Joins apply to the rows that pass Filter. After then filters the joined rows, and may
 	// reference all columns.
 	Joins     []LeafJoin
 	After     Expr
 	Aggregate bool
 	Output    []Expr
-	OutNames  []string
 	OrderBy   []SortKey
 	Limit     int64 // -1: no limit; includes OFFSET
 	// First, if set, allows a leaf without Limit to return only the top rows of each partition.
@@ -80,6 +71,21 @@ type Leaf struct {
 	GroupBy []Expr
 	Aggs    []AggCall
 	Out     []OutCol
+
+	// The remaining fields are not part of the wire format, so servers must not depend on them.
+
+	// Offline is the OFFLINE table of a hybrid table, whose REALTIME table is Table. See
+	// SplitHybrid.
+	Offline  *schema.Table
+	TableOID uint32
+	// AsOf names the snapshot to read, or is "". The broker resolves the name; servers never see
+	// it.
+	AsOf string
+	// HasPolicy is true if Filter includes a row policy, so errors must not reveal the hidden rows.
+	HasPolicy bool
+	// Rules are the statement's optimizer rules, for normalizing Filter again at run time.
+	Rules    optrule.Config
+	OutNames []string
 	// Of is the planned leaf from which this one was derived at run time, or nil.
 	Of *Leaf
 }

@@ -1,0 +1,27 @@
+package fragcodec
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// A field that the codec omits still reaches a server in the broker's process, so the omission would
+// show only in a cluster.
+func TestLeafFieldsAreClassified(t *testing.T) {
+	check := func(typ reflect.Type, encoded, local string) {
+		known := strings.Fields(encoded + " " + local)
+		for i := range typ.NumField() {
+			if name := typ.Field(i).Name; !slices.Contains(known, name) {
+				t.Errorf("%v.%s: encode the field and list it here, or list it as local", typ, name)
+			}
+		}
+	}
+	check(reflect.TypeFor[plan.Leaf](),
+		"Table Temporal Sample Cols Filter Joins After Aggregate Output OrderBy Limit First GroupBy Aggs",
+		"Out Offline TableOID AsOf HasPolicy Rules OutNames Of") // the decoder derives Out
+	check(reflect.TypeFor[plan.LeafJoin](), "Kind Keys BuildKeys Residual NullAware", "Build Table From")
+}

@@ -230,13 +230,12 @@ type Reader interface {
 	// Fetch blocks until a batch is available or ctx is done. The batch is valid until the next
 	// Fetch. Transient errors are retried with backoff and reported to the source's Events.
 	Fetch(ctx context.Context) (*RawBatch, error)
+	// LastResponse returns when the stream last responded, even without new records, or the zero time
+	// if it never has. tracked is false if the reader does not record responses. Unlike the other
+	// methods, LastResponse is safe for concurrent use.
+	LastResponse() (at time.Time, tracked bool)
 	Close() error
 }
-
-// LivenessReporter is an optional interface of a Reader. LastResponse returns when the stream last
-// responded, even without new records, or the zero time if it never has. It is safe for concurrent
-// use.
-type LivenessReporter interface{ LastResponse() time.Time }
 
 // Events receives notifications from a source. Its methods must be safe for concurrent use and must
 // not block. A nil Events is allowed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 )
 
 // countedSource has partitions with the given numbers of records. Each record names its partition.
@@ -33,6 +34,8 @@ func (s countedSource) Open(_ context.Context, partition uint32, _ Position) (Re
 }
 
 type oneBatch struct{ batch *RawBatch }
+
+func (r oneBatch) LastResponse() (time.Time, bool) { return time.Time{}, false }
 
 func (r oneBatch) Fetch(context.Context) (*RawBatch, error) { return r.batch, nil }
 func (oneBatch) Close() error                               { return nil }

@@ -186,7 +186,7 @@ type lateReader struct {
 	came time.Time
 }
 
-func (r lateReader) LastResponse() time.Time { return r.came }
+func (r lateReader) LastResponse() (time.Time, bool) { return r.came, true }
 
 // A batch proves the end of the stream only as of its arrival, not as of its processing.
 func TestWatermarkWithBufferedBatch(t *testing.T) {

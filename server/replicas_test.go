@@ -91,11 +91,11 @@ type replicaReader struct {
 }
 
 // LastResponse implements ingest.Listener. A held stream appears unresponsive.
-func (r *replicaReader) LastResponse() time.Time {
+func (r *replicaReader) LastResponse() (time.Time, bool) {
 	if at := r.heard.Load(); at > 0 {
-		return time.Unix(0, at)
+		return time.Unix(0, at), true
 	}
-	return time.Time{}
+	return time.Time{}, true
 }
 
 func (r *replicaReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {

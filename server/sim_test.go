@@ -346,6 +346,8 @@ func (s *memStore) Get(_ context.Context, key string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(raw)), nil
 }
 
+func (s *memStore) ClusterKey() string { return "" }
+
 func (s *memStore) URI(key string) string { return key }
 
 func (s *memStore) Key(uri string) (string, error) { return uri, nil }

@@ -127,8 +127,8 @@ func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 		w.journalBytes += o.bytes
 		w.count++
 	}
-	if e, encrypts := w.store.(objstore.Encrypter); encrypts && len(links) > 0 {
-		if info, err := w.store.Head(ctx, links[0].key); err != nil || info.EncryptedBy != e.ClusterKey() {
+	if key := w.store.ClusterKey(); key != "" && len(links) > 0 {
+		if info, err := w.store.Head(ctx, links[0].key); err != nil || info.EncryptedBy != key {
 			w.snapshotBytes = 0 // force a snapshot, so that a restore needs no old key or plaintext object
 		}
 	}

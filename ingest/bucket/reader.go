@@ -62,12 +62,12 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	}
 }
 
-// LastResponse implements ingest.LivenessReporter.
-func (r *reader) LastResponse() time.Time {
+// LastResponse implements ingest.Reader.
+func (r *reader) LastResponse() (time.Time, bool) {
 	if ns := r.lastResponse.Load(); ns != 0 {
-		return time.Unix(0, ns)
+		return time.Unix(0, ns), true
 	}
-	return time.Time{}
+	return time.Time{}, true
 }
 
 // Close implements ingest.Reader.

@@ -215,7 +215,7 @@ func TestLastResponseIsMonotonic(t *testing.T) {
 	b.produce(0, 5)
 	r := b.reader(0)
 	b.read(r, 5)
-	at := r.(ingest.LivenessReporter).LastResponse()
+	at, _ := r.LastResponse()
 	if at.IsZero() || at == at.Round(0) {
 		t.Errorf("heard at %v, which has no monotonic reading", at)
 	}

@@ -19,11 +19,11 @@ func TestDelayedResponseIsBackdated(t *testing.T) {
 	r := reader{decompressor: d}
 	before := time.Now()
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
-	if !r.LastResponse().Before(before) {
-		t.Errorf("an answer that took an hour is of %v", r.LastResponse())
+	if at, _ := r.LastResponse(); !at.Before(before) {
+		t.Errorf("an answer that took an hour is of %v", at)
 	}
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, fetchMaxWait, nil)
-	if r.LastResponse().Before(before) {
-		t.Errorf("an answer in time is of %v", r.LastResponse())
+	if at, _ := r.LastResponse(); at.Before(before) {
+		t.Errorf("an answer in time is of %v", at)
 	}
 }

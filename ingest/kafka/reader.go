@@ -47,9 +47,8 @@ type reader struct {
 }
 
 var (
-	_ kgo.HookBrokerConnect   = (*reader)(nil)
-	_ kgo.HookBrokerRead      = (*reader)(nil)
-	_ ingest.LivenessReporter = (*reader)(nil)
+	_ kgo.HookBrokerConnect = (*reader)(nil)
+	_ kgo.HookBrokerRead    = (*reader)(nil)
 )
 
 // Fetch limits. The broker responds as soon as it has data, so fetchMaxWait affects only idle
@@ -127,12 +126,12 @@ func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, 
 	}
 }
 
-// LastResponse implements ingest.LivenessReporter.
-func (r *reader) LastResponse() time.Time {
+// LastResponse implements ingest.Reader.
+func (r *reader) LastResponse() (time.Time, bool) {
 	if at := r.lastResponse.Load(); at != nil {
-		return *at
+		return *at, true
 	}
-	return time.Time{}
+	return time.Time{}, true
 }
 
 func (r *reader) report(err error) (attempt int) {

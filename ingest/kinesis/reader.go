@@ -70,12 +70,12 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	}
 }
 
-// LastResponse implements ingest.LivenessReporter.
-func (r *reader) LastResponse() time.Time {
+// LastResponse implements ingest.Reader.
+func (r *reader) LastResponse() (time.Time, bool) {
 	if at := r.lastResponse.Load(); at != nil {
-		return *at
+		return *at, true
 	}
-	return time.Time{}
+	return time.Time{}, true
 }
 
 // Close stops the poller and waits for it.

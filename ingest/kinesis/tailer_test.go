@@ -306,7 +306,7 @@ func TestLastResponseIsRequestTime(t *testing.T) {
 		start, err := b.src.Resolve(b.ctx, 0, ingest.Start{})
 		b.must(err)
 		r := b.follow(b.src, start)
-		age := func() time.Duration { return time.Since(r.(ingest.LivenessReporter).LastResponse()) }
+		age := func() time.Duration { at, _ := r.LastResponse(); return time.Since(at) }
 		b.quiet(5*time.Second, r)
 		if age() > 2*time.Second {
 			b.t.Errorf("an idle shard was last heard of %v ago", age())

@@ -63,11 +63,7 @@ func (d *enrichedSource) Open(ctx context.Context, partition uint32, at ingest.P
 	if err != nil {
 		return nil, err
 	}
-	own := &enrichedReader{Reader: r, src: d, partition: strconv.Itoa(int(partition))}
-	if l, ok := r.(ingest.LivenessReporter); ok {
-		return livenessReader{own, l}, nil
-	}
-	return own, nil
+	return &enrichedReader{Reader: r, src: d, partition: strconv.Itoa(int(partition))}, nil
 }
 
 // Close implements ingest.Source.
@@ -88,11 +84,6 @@ type enrichedReader struct {
 	meta    []ingest.Metadata
 	// pending is a fetched batch whose schemas are not yet resolved.
 	pending *ingest.RawBatch
-}
-
-type livenessReader struct {
-	*enrichedReader
-	ingest.LivenessReporter
 }
 
 // resolveTimeout limits one attempt to resolve a batch's schemas.

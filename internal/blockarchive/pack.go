@@ -49,11 +49,7 @@ func endRow(b *pb.WriteBlock) uint64 { return b.FirstSeq + b.Rows }
 // cluster that was rolled back to an earlier state reuses row numbers. The encryption key matters
 // because a restore must not depend on a key that has been rotated out.
 func fingerprint(store objstore.Store, blocks []*pb.WriteBlock) uint64 {
-	key := ""
-	if e, ok := store.(objstore.Encrypter); ok {
-		key = e.ClusterKey()
-	}
-	return xxhash.Sum64String(blocks[0].Id + "\x00" + blocks[len(blocks)-1].Id + "\x00" + key)
+	return xxhash.Sum64String(blocks[0].Id + "\x00" + blocks[len(blocks)-1].Id + "\x00" + store.ClusterKey())
 }
 
 // listPacks returns the packs of the clusters by table ID. tableDir is "" for all tables.

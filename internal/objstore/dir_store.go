@@ -295,6 +295,9 @@ func (f *dirStore) Delete(_ context.Context, key string) error {
 
 func (f *dirStore) base() string { return "file://" + filepath.ToSlash(f.root) }
 
+// ClusterKey implements Store.
+func (f *dirStore) ClusterKey() string { return "" }
+
 func (f *dirStore) URI(key string) string { return f.base() + "/" + key }
 
 func (f *dirStore) Key(uri string) (string, error) { return keyOf(f.base(), uri) }

@@ -79,6 +79,9 @@ type Store interface {
 	// URI returns the full address of a key, and Key the key of such an address.
 	URI(key string) string
 	Key(uri string) (string, error)
+	// ClusterKey names the client-side key of objects that are put without one. It is "" if the store
+	// has no client-side encryption; see package crypt.
+	ClusterKey() string
 	Close() error
 }
 

@@ -221,6 +221,9 @@ func (s *s3Store) base() string {
 	return "s3://" + s.bucket + "/" + s.prefix
 }
 
+// ClusterKey implements Store.
+func (s *s3Store) ClusterKey() string { return "" }
+
 func (s *s3Store) URI(key string) string { return s.base() + "/" + key }
 
 func (s *s3Store) Key(uri string) (string, error) { return keyOf(s.base(), uri) }

@@ -27,14 +27,8 @@ type Storage struct {
 	// SSE is SSES3 or SSEKMS. KMSKey is an ID, ARN or alias for SSEKMS; "" means the AWS-managed
 	// key.
 	SSE, KMSKey string
-	// EncryptedBy is the key by which an Encrypter encrypts the object before S3 sees it.
+	// EncryptedBy is the key with which package crypt encrypts the object before S3 sees it.
 	EncryptedBy string
-}
-
-// Encrypter is a store with client-side encryption; see package crypt.
-type Encrypter interface {
-	// ClusterKey names the key of objects that are put without one.
-	ClusterKey() string
 }
 
 // Validate rejects unsupported options and archival storage classes.
@@ -73,7 +67,8 @@ func Encrypted(sse, kmsKey string) PutOption {
 	}
 }
 
-// EncryptedBy selects an Encrypter's key; "" means the cluster key. Other stores reject a key.
+// EncryptedBy selects the client-side key; "" means the cluster key. A store without client-side
+// encryption rejects a key.
 func EncryptedBy(key string) PutOption { return func(s *Storage) { s.EncryptedBy = key } }
 
 // with returns s with the options applied.
@@ -96,7 +91,7 @@ func PutEncrypted(ctx context.Context, s Store, key string, r io.ReadSeeker, siz
 		return Storage{}, err
 	}
 	if sse == "" {
-		return Storage{EncryptedBy: encrypterKey(s, opts)}, nil
+		return Storage{EncryptedBy: clientSideKey(s, opts)}, nil
 	}
 	info, err := s.Head(ctx, key)
 	if err == nil && info.SSE != sse {
@@ -105,15 +100,14 @@ func PutEncrypted(ctx context.Context, s Store, key string, r io.ReadSeeker, siz
 	return info.Storage, err
 }
 
-// encrypterKey returns the client-side key that s would use with opts, or "".
-func encrypterKey(s Store, opts []PutOption) string {
-	e, ok := s.(Encrypter)
-	if !ok {
+// clientSideKey returns the client-side key that s would use with opts, or "".
+func clientSideKey(s Store, opts []PutOption) string {
+	if s.ClusterKey() == "" {
 		return ""
 	}
 	var asked Storage
 	for _, set := range opts {
 		set(&asked)
 	}
-	return cmp.Or(asked.EncryptedBy, e.ClusterKey())
+	return cmp.Or(asked.EncryptedBy, s.ClusterKey())
 }

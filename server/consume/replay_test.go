@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
@@ -13,6 +14,8 @@ import (
 
 // blockedReader never returns records.
 type blockedReader struct{ ingest.Reader }
+
+func (blockedReader) LastResponse() (time.Time, bool) { return time.Time{}, false }
 
 func (blockedReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	<-ctx.Done()

@@ -7,6 +7,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
@@ -70,7 +72,8 @@ func (s *Service) quarantine(name string, cause error) {
 }
 
 // QuarantineCorrupt quarantines the segments in segs that are corrupt. cause is the error from
-// reading them.
+// reading them. Pass the segments as they were acquired: masked segments and block-cache views are
+// ignored.
 func (s *Service) QuarantineCorrupt(segs []segment.Segment, cause error) {
 	for _, seg := range segs {
 		if isCorrupt(seg, cause) {
@@ -82,9 +85,14 @@ func (s *Service) QuarantineCorrupt(segs []segment.Segment, cause error) {
 // isCorrupt reports whether seg caused a memory fault or fails verification.
 func isCorrupt(seg segment.Segment, cause error) bool {
 	var fault *segment.FaultError
-	if mapped, ok := seg.(interface{ Holds(uintptr) bool }); ok && errors.As(cause, &fault) {
-		return mapped.Holds(fault.Addr)
+	switch seg := seg.(type) {
+	case *immutable.Segment:
+		if errors.As(cause, &fault) {
+			return seg.Holds(fault.Addr)
+		}
+		return errors.Is(segment.Guard(seg.Check), segment.ErrCorrupt)
+	case *mutable.View:
+		return errors.As(cause, &fault) && seg.Holds(fault.Addr)
 	}
-	checker, ok := seg.(interface{ Check() error })
-	return ok && errors.Is(segment.Guard(checker.Check), segment.ErrCorrupt)
+	return false
 }

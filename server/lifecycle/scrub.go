@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
@@ -338,7 +339,7 @@ func (s *Service) restoreMapped(seg *pb.Segment) error {
 		return errors.New("the segment has no rows on this server")
 	}
 	defer held.Release()
-	mapped, ok := held.(interface{ Raw() []byte })
+	mapped, ok := held.(*immutable.Segment)
 	if !ok {
 		return errors.New("the segment has no file on this server")
 	}

@@ -218,6 +218,9 @@ const maxBatch = 50
 
 var errNothing = errors.New("nothing new")
 
+// LastResponse implements ingest.Reader.
+func (r *reader) LastResponse() (time.Time, bool) { return time.Time{}, false }
+
 // Fetch implements ingest.Reader.
 func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	for {

@@ -57,8 +57,8 @@ func (r *Reader) Unread(b *ingest.RawBatch) { r.unread = append(r.unread, b) }
 // LastResponse returns when the stream last responded, which is zero if it never has. If the source
 // does not track responses, it returns the current time and false.
 func (r *Reader) LastResponse() (at time.Time, tracked bool) {
-	if l, ok := r.conn.(ingest.LivenessReporter); ok {
-		return l.LastResponse(), true
+	if at, tracked = r.conn.LastResponse(); tracked {
+		return at, true
 	}
 	return time.Now(), false
 }

@@ -88,6 +88,9 @@ type writeReader struct {
 	archive archiveReader
 }
 
+// LastResponse implements ingest.Reader.
+func (r *writeReader) LastResponse() (time.Time, bool) { return time.Time{}, false }
+
 // Fetch implements ingest.Reader.
 func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	for {

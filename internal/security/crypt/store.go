@@ -42,9 +42,7 @@ type object struct {
 // maxCachedHeaders bounds the header cache. Each entry takes about 600 bytes.
 const maxCachedHeaders = 1 << 16
 
-var _ objstore.Encrypter = (*store)(nil)
-
-// ClusterKey implements objstore.Encrypter.
+// ClusterKey implements objstore.Store.
 func (s *store) ClusterKey() string { return s.ring.ClusterKey() }
 
 // explain adds the object's URI to err and marks permanent key failures.

@@ -78,11 +78,11 @@ type fetchResponse struct {
 	sent  time.Time
 }
 
-func (r *remoteReader) LastResponse() time.Time {
+func (r *remoteReader) LastResponse() (time.Time, bool) {
 	if res := r.latest.Load(); res != nil {
-		return res.sent
+		return res.sent, true
 	}
-	return time.Time{}
+	return time.Time{}, true
 }
 
 func (r *remoteReader) Fetch(ctx context.Context) (_ *ingest.RawBatch, err error) {

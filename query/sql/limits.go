@@ -156,34 +156,19 @@ type level struct {
 func checkDepth(tree *pg.ParseResult) error {
 	stack := []level{{tree.ProtoReflect(), 0}}
 	node := (&pg.Node{}).ProtoReflect().Descriptor()
+	depth := 0 // of the current message's children
+	push := func(m protoreflect.Message) { stack = append(stack, level{m, depth}) }
 	for len(stack) > 0 {
 		top := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
 		if top.depth > maxTreeDepth {
 			return sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", maxTreeDepth)
 		}
-		depth := top.depth
+		depth = top.depth
 		if top.m.Descriptor() != node {
 			depth++
 		}
-		top.m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-			stack = pushMessages(stack, fd, v, depth)
-			return true
-		})
+		eachChild(top.m, push)
 	}
 	return nil
-}
-
-func pushMessages(stack []level, fd protoreflect.FieldDescriptor, v protoreflect.Value, depth int) []level {
-	if fd.Message() == nil {
-		return stack
-	}
-	if !fd.IsList() {
-		return append(stack, level{v.Message(), depth})
-	}
-	list := v.List()
-	for i := range list.Len() {
-		stack = append(stack, level{list.Get(i).Message(), depth})
-	}
-	return stack
 }

@@ -2,7 +2,6 @@ package sql
 
 import (
 	pg "github.com/sqlc-dev/oliphant"
-
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 

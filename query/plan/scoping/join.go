@@ -37,8 +37,8 @@ func AliasJoin(a *pg.Alias, items []*Item) ([]*Item, error) {
 // NaturalColumns lists the column names that both sides of NATURAL JOIN have.
 func NaturalColumns(left, right []*Item) []string {
 	var out []string
-	for _, c := range VisibleColumns(left) {
-		for _, d := range VisibleColumns(right) {
+	for _, c := range visibleColumns(left) {
+		for _, d := range visibleColumns(right) {
 			if c.Name == d.Name && !slices.Contains(out, c.Name) {
 				out = append(out, c.Name)
 			}
@@ -47,8 +47,8 @@ func NaturalColumns(left, right []*Item) []string {
 	return out
 }
 
-// VisibleColumns returns the columns that * expands to.
-func VisibleColumns(items []*Item) []Column {
+// visibleColumns returns the columns that * expands to.
+func visibleColumns(items []*Item) []Column {
 	var out []Column
 	for _, it := range items {
 		if it.ColsVisible {
@@ -67,7 +67,7 @@ func usingColumn(items []*Item, id sql.Ident, side string) (plan.Expr, string, e
 	case logical.AmbiguousMatch:
 		return nil, "", sqlerr.New(sqlerr.AmbiguousColumn, "common column name %q appears more than once in %s table", id.Name, side)
 	}
-	cols := VisibleColumns(items)
+	cols := visibleColumns(items)
 	if i, m := logical.FindName(len(cols), func(i int) (string, bool) { return cols[i].Name, true }, id); m != logical.NoMatch {
 		return e, cols[i].Name, nil
 	}
@@ -114,7 +114,7 @@ func JoinUsing(check *typecheck.Checker, item *logical.JoinItem, using []string,
 		all = append(all, &Item{Name: j.JoinUsingAlias.Aliasname, RelVisible: true, Cols: slices.Clone(merged.Cols)})
 	}
 	addRest := func(items []*Item, used []string) {
-		for _, c := range VisibleColumns(items) {
+		for _, c := range visibleColumns(items) {
 			if !slices.Contains(used, c.Name) {
 				merged.Cols = append(merged.Cols, c)
 			}

@@ -45,7 +45,7 @@ func (sb *selectBinder) expandGrouping() error {
 	}
 	b := sb.body
 	var failed error
-	settle := func(e plan.Expr) plan.Expr {
+	rewriteAboveGroups(b, func(e plan.Expr) plan.Expr {
 		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
 			g, ok := x.(*logical.GroupingExpr)
 			if !ok || failed != nil {
@@ -57,17 +57,7 @@ func (sb *selectBinder) expandGrouping() error {
 			}
 			return y
 		})
-	}
-	for i := range b.Targets {
-		b.Targets[i].Expr = settle(b.Targets[i].Expr)
-	}
-	for i := range b.Order {
-		b.Order[i].Expr = settle(b.Order[i].Expr)
-	}
-	b.DistinctOn, _ = plan.RewriteList(b.DistinctOn, settle)
-	if b.Having != nil {
-		b.Having = settle(b.Having)
-	}
+	})
 	return failed
 }
 
@@ -75,19 +65,22 @@ func (sb *selectBinder) expandGrouping() error {
 // This keeps a key NULL in the grouping sets that omit it, however its expression is rewritten
 // later.
 func (sb *selectBinder) groupRefs() error {
-	b := sb.body
-	if b.GroupingSets == nil {
-		return nil
-	}
-	for i := range b.Targets {
-		b.Targets[i].Expr = b.OverGroups(b.Targets[i].Expr)
-	}
-	for i := range b.Order {
-		b.Order[i].Expr = b.OverGroups(b.Order[i].Expr)
-	}
-	b.DistinctOn, _ = plan.RewriteList(b.DistinctOn, b.OverGroups)
-	if b.Having != nil {
-		b.Having = b.OverGroups(b.Having)
+	if b := sb.body; b.GroupingSets != nil {
+		rewriteAboveGroups(b, b.OverGroups)
 	}
 	return nil
+}
+
+// rewriteAboveGroups applies f to the select list, ORDER BY, DISTINCT ON and HAVING.
+func rewriteAboveGroups(b *logical.SelectBody, f func(plan.Expr) plan.Expr) {
+	for i := range b.Targets {
+		b.Targets[i].Expr = f(b.Targets[i].Expr)
+	}
+	for i := range b.Order {
+		b.Order[i].Expr = f(b.Order[i].Expr)
+	}
+	b.DistinctOn, _ = plan.RewriteList(b.DistinctOn, f)
+	if b.Having != nil {
+		b.Having = f(b.Having)
+	}
 }

@@ -157,7 +157,6 @@ const (
 	frameGroups             = 0x00008
 	frameUnboundedPreceding = 0x00020
 	frameUnboundedFollowing = 0x00080
-	frameCurrentRow         = 0x00200
 	framePreceding          = 0x00800
 	frameFollowing          = 0x02000
 	frameExcludeCurrentRow  = 0x08000

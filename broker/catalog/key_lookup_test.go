@@ -40,11 +40,11 @@ func TestKeyLookupMatchesScan(t *testing.T) {
 		}
 	}
 	if d := c.defs[oidPgClass]; c.find(d, d.Index["relkind"], column.New(schema.Text, 0)) != nil {
-		t.Error("a column is found by that is no key")
+		t.Error("key lookup succeeded on a non-key column")
 	}
 }
 
-// TestJoinsFindRows joins relations of the catalog in both orders and kinds of joins.
+// TestJoinsFindRows joins catalog relations in both join orders and with different join types.
 func TestJoinsFindRows(t *testing.T) {
 	c := New(newFakeSource())
 	want := mustQuery(t, c, "select count(*) from pg_attribute where attrelid = 16392 and attnum > 0")[0]

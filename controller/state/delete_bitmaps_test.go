@@ -25,12 +25,12 @@ func deleteRows(table uint32, segment string, version uint64, rows ...uint32) *p
 	}}}}
 }
 
-// deadIn returns the dead rows of a segment, set by set.
+// deadIn formats the delete bitmaps of a segment.
 func (m *machine) deadIn(segment string) (out string) {
 	for _, d := range m.st.Segment(segment).Dead {
 		rows, err := clusterstate.ParseDead(d.Rows)
 		if err != nil || rows.GetCardinality() != d.Count {
-			m.t.Fatalf("set of entry %d: %v rows, %v", d.Index, d.Count, err)
+			m.t.Fatalf("delete bitmap at index %d: %v rows, %v", d.Index, d.Count, err)
 		}
 		out += fmt.Sprint(rows.ToArray())
 	}
@@ -46,7 +46,7 @@ func TestDeadRows(t *testing.T) {
 	m.must(commitOf(l.Id, 1))
 	m.must(deleteRows(tab, "one", 0, 1, 2))
 	seen := clusterstate.DeadIndex(m.st.Segment("one"))
-	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // chosen while 2 was alive
+	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // read before row 2 was deleted
 	m.must(deleteRows(tab, "one", 0, 3))                                       // disjoint rows do not conflict
 	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", seen, 3))
 	m.rejected(api.ErrInvalid, "has no row", deleteRows(tab, "one", seen, 1<<30))
@@ -59,7 +59,7 @@ func TestDeadRows(t *testing.T) {
 	}
 	told := withoutDeadRows(segmentEntity(m.st.Segment("one"))).GetSegment()
 	if clusterstate.DeadRows(told) != 3 || clusterstate.DeadIndex(told) != clusterstate.DeadIndex(m.st.Segment("one")) || told.Dead[0].Rows != nil {
-		t.Errorf("brokers are told %v", told.Dead)
+		t.Errorf("brokers receive %v", told.Dead)
 	}
 }
 
@@ -77,7 +77,7 @@ func TestDeletesPastSegmentEnd(t *testing.T) {
 		s.carryDeletes(ended, next)
 		m.st = &s.State
 		if got := m.deadIn("a") + " " + m.deadIn("b"); got != want {
-			t.Errorf("partition %d: dead are %s, want %s", partition, got, want)
+			t.Errorf("partition %d: deleted rows %s, want %s", partition, got, want)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestHistory(t *testing.T) {
 		}
 	}
 	if one := m.st.Segment("one"); one.VisibleIndex != m.st.Index {
-		t.Errorf("it is visible from %d on, and became so at %d", one.VisibleIndex, m.st.Index)
+		t.Errorf("VisibleIndex = %d, want %d", one.VisibleIndex, m.st.Index)
 	}
 	var first uint64
 	for i := range uint32(maxDeadSets) {

@@ -3,10 +3,8 @@ package kafka
 import (
 	"testing"
 	"time"
-
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
@@ -20,10 +18,10 @@ func TestDelayedResponseIsBackdated(t *testing.T) {
 	before := time.Now()
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
 	if at, _ := r.LastResponse(); !at.Before(before) {
-		t.Errorf("an answer that took an hour is of %v", at)
+		t.Errorf("a response delayed by an hour was not backdated: %v", at)
 	}
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, fetchMaxWait, nil)
 	if at, _ := r.LastResponse(); at.Before(before) {
-		t.Errorf("an answer in time is of %v", at)
+		t.Errorf("a prompt response was backdated to %v", at)
 	}
 }

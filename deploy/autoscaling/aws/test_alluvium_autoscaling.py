@@ -18,7 +18,7 @@ GROUP = "servers"
 
 
 class Context:
-    """The time that a function has left, in looks."""
+    """A Lambda context whose remaining time is counted in polls."""
 
     invoked_function_arn = "arn:of:this"
 
@@ -58,7 +58,7 @@ def lifecycle(kind, age=0):
 
 
 class Restarting(http.server.BaseHTTPRequestHandler):
-    """A controller that ends while it is asked."""
+    """A controller that dies during a request."""
 
     def do_GET(self):
         self.close_connection = True
@@ -81,14 +81,14 @@ class Controllers(unittest.TestCase):
             server = http.server.HTTPServer(("127.0.0.1", 0), handler)
             thread = threading.Thread(target=server.serve_forever)
             thread.start()
-            for end in (server.server_close, thread.join, server.shutdown):  # the last one first
+            for end in (server.server_close, thread.join, server.shutdown):  # cleanups run in reverse order
                 self.addCleanup(end)
             urls.append(f"http://127.0.0.1:{server.server_port}")
         self.assertEqual(Cluster(",".join(urls), "admin", "x").call("GET", "/"), "here")
 
 
 class Scripted(Cluster):
-    """Controllers that give these answers to all but the overview, in turn."""
+    """Controllers that return scripted responses to all requests except the overview."""
 
     def __init__(self, *answers):
         self.answers, self.asked = list(answers), []

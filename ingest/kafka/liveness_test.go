@@ -3,8 +3,10 @@ package kafka
 import (
 	"testing"
 	"time"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 

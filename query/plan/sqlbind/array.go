@@ -19,7 +19,7 @@ import (
 // array binds ARRAY[…]. t is the type of an enclosing cast, if any. Nested arrays add a
 // dimension.
 func (x *exprBinder) array(a *pg.A_ArrayExpr, t schema.Type) (plan.Expr, error) {
-	locs := func(i int) int { return sqltree.NodeLoc(a.Elements[i]) }
+	locs := func(i int) int { return sql.NodeLoc(a.Elements[i]) }
 	elems := make([]plan.Expr, len(a.Elements))
 	for i, n := range a.Elements {
 		var err error
@@ -58,11 +58,11 @@ func (x *exprBinder) indirection(a *pg.A_Indirection) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	loc := sqltree.NodeLoc(a.Arg)
+	loc := sql.NodeLoc(a.Arg)
 	for i := 0; i < len(a.Indirection); i++ {
 		switch s := a.Indirection[i].Node.(type) {
 		case *pg.Node_String_:
-			e, err = field(e, s.String_.Sval, loc)
+			e, err = logical.SelectField(e, s.String_.Sval, loc)
 		case *pg.Node_AIndices:
 			list := sqltree.Subscripts(a.Indirection[i:])
 			if e.Type().List && (len(list) > 1 || e.Type().More > 0) {
@@ -79,19 +79,6 @@ func (x *exprBinder) indirection(a *pg.A_Indirection) (plan.Expr, error) {
 		}
 	}
 	return e, nil
-}
-
-func field(e plan.Expr, name string, loc int) (plan.Expr, error) {
-	r, ok := e.(*logical.RecordExpr)
-	if !ok {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type",
-			name, e.Type()).At(loc)
-	}
-	i, m := logical.FindName(len(r.Names), func(i int) (string, bool) { return r.Names[i], true }, sql.Ident{Name: name})
-	if m == logical.NoMatch || m == logical.AmbiguousMatch {
-		return nil, sqlerr.New(sqlerr.UndefinedColumn, "could not identify column %q in record data type", name).At(loc)
-	}
-	return logical.AtLocation(r.Fields[i], loc), nil
 }
 
 func (x *exprBinder) subscript(e plan.Expr, s *pg.A_Indices, loc int) (plan.Expr, error) {
@@ -147,9 +134,9 @@ func (x *exprBinder) arrayIndex(n *pg.Node, which int) (plan.Expr, error) {
 		return i, nil
 	}
 	if t := i.Type(); t.ID != schema.TypeUnknown && !t.IsInteger() {
-		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "array subscript must have type integer").At(sqltree.NodeLoc(n))
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "array subscript must have type integer").At(sql.NodeLoc(n))
 	}
-	return x.Coerce(i, schema.Int32, true, sqltree.NodeLoc(n))
+	return x.Coerce(i, schema.Int32, true, sql.NodeLoc(n))
 }
 
 func (x *exprBinder) row(r *pg.RowExpr) (plan.Expr, error) {

@@ -21,11 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// SQLSTATEs of the binder.
-const (
-	codeWindowing        = "42P20"
-	codeInvalidRecursion = "42P19"
-)
+const codeInvalidRecursion = "42P19"
 
 // binder resolves the names in one statement and builds its logical query.
 type binder struct {
@@ -102,7 +98,7 @@ func Statement(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (*Result,
 		opt.Pinot.Multistage, opt.DefaultLimit = true, 0
 	}
 	b := newBinder(ctx, stmt, opt)
-	b.asOf = stmt.SnapshotOf(-1)
+	b.asOf = stmt.DefaultSnapshot()
 	q, err := b.query(sel, nil)
 	if err != nil {
 		return nil, err

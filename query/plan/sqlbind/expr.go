@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
@@ -101,7 +100,7 @@ func (x *exprBinder) plainExpr(n *pg.Node) (plan.Expr, error) {
 	case *pg.Node_RowExpr:
 		return x.row(v.RowExpr)
 	case *pg.Node_SqlvalueFunction:
-		return x.valueFunction(v.SqlvalueFunction)
+		return x.ValueFunction(v.SqlvalueFunction)
 	case *pg.Node_GroupingFunc:
 		return x.grouping(v.GroupingFunc)
 	case *pg.Node_NamedArgExpr:
@@ -241,7 +240,7 @@ func (x *exprBinder) condition(n *pg.Node, clause string) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x.CoerceBool(e, clause, sqltree.NodeLoc(n))
+	return x.CoerceBool(e, clause, sql.NodeLoc(n))
 }
 
 func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
@@ -258,8 +257,8 @@ func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
 		}
 		return plan.FoldLogic(args, false), nil
 	}
-	a, err = x.ResolveUnknown(a, sqltree.NodeLoc(t.Arg))
-	return &plan.IsNull{Arg: x.asStored(a), Negated: negated}, err
+	a, err = x.ResolveUnknown(a, sql.NodeLoc(t.Arg))
+	return &plan.IsNull{Arg: logical.AsStored(a), Negated: negated}, err
 }
 
 func (x *exprBinder) booleanTest(t *pg.BooleanTest) (plan.Expr, error) {
@@ -311,13 +310,13 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (plan.Expr, error) {
 		return x.array(a, t)
 	}
 	if s := c.Arg.GetAConst().GetSval(); s != nil && t == schema.Interval {
-		return x.ParseLiteral(&plan.Const{Value: column.BytesValue(schema.Unknown, []byte(s.Sval))}, t, sqltree.NodeLoc(c.Arg))
+		return x.ParseLiteral(&plan.Const{Value: column.BytesValue(schema.Unknown, []byte(s.Sval))}, t, sql.NodeLoc(c.Arg))
 	}
 	a, err := x.expr(c.Arg)
 	if err != nil {
 		return nil, err
 	}
-	if l := sqltree.NodeLoc(c.Arg); a.Type().ID == schema.TypeUnknown && l >= 0 {
+	if l := sql.NodeLoc(c.Arg); a.Type().ID == schema.TypeUnknown && l >= 0 {
 		loc = l
 	}
 	if x.Pinot() {
@@ -335,7 +334,7 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {
 			return nil, err
 		}
 		arg = operands.Share(arg)
-		if err := x.CheckRepeat(arg, len(c.Args), sqltree.NodeLoc(c.Arg)); err != nil {
+		if err := x.CheckRepeat(arg, len(c.Args), sql.NodeLoc(c.Arg)); err != nil {
 			return nil, err
 		}
 	}
@@ -351,14 +350,14 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		conds, results, locs = append(conds, cond), append(results, then), append(locs, sqltree.NodeLoc(w.Result))
+		conds, results, locs = append(conds, cond), append(results, then), append(locs, sql.NodeLoc(w.Result))
 	}
 	if c.Defresult != nil {
 		e, err := x.expr(c.Defresult)
 		if err != nil {
 			return nil, err
 		}
-		results, locs = append(results, e), append(locs, sqltree.NodeLoc(c.Defresult))
+		results, locs = append(results, e), append(locs, sql.NodeLoc(c.Defresult))
 	}
 	results, t, err := x.CommonType(results, "CASE", func(i int) int { return locs[i] })
 	if err != nil {
@@ -385,9 +384,9 @@ func (x *exprBinder) when(arg plan.Expr, w *pg.CaseWhen) (plan.Expr, error) {
 		return nil, err
 	}
 	if x.Pinot() {
-		return x.Binary("=", arg, v, sqltree.NodeLoc(w.Expr))
+		return x.Binary("=", arg, v, sql.NodeLoc(w.Expr))
 	}
-	return x.Call("=", []plan.Expr{arg, v}, sqltree.NodeLoc(w.Expr))
+	return x.Call("=", []plan.Expr{arg, v}, sql.NodeLoc(w.Expr))
 }
 
 func (x *exprBinder) coalesce(c *pg.CoalesceExpr) (plan.Expr, error) {
@@ -396,14 +395,14 @@ func (x *exprBinder) coalesce(c *pg.CoalesceExpr) (plan.Expr, error) {
 		return nil, err
 	}
 	for i := range len(args) - 1 {
-		args[i] = x.asStored(args[i])
+		args[i] = logical.AsStored(args[i])
 	}
-	args, t, err := x.CommonType(args, "COALESCE", func(i int) int { return sqltree.NodeLoc(c.Args[i]) })
+	args, t, err := x.CommonType(args, "COALESCE", func(i int) int { return sql.NodeLoc(c.Args[i]) })
 	if err != nil {
 		return nil, err
 	}
 	for i, a := range args {
-		if err := x.CheckRepeat(a, 2, sqltree.NodeLoc(c.Args[i])); err != nil {
+		if err := x.CheckRepeat(a, 2, sql.NodeLoc(c.Args[i])); err != nil {
 			return nil, err
 		}
 	}
@@ -419,7 +418,7 @@ func (x *exprBinder) minMax(m *pg.MinMaxExpr) (plan.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	args, _, err = x.CommonType(args, strings.ToUpper(name), func(i int) int { return sqltree.NodeLoc(m.Args[i]) })
+	args, _, err = x.CommonType(args, strings.ToUpper(name), func(i int) int { return sql.NodeLoc(m.Args[i]) })
 	if err != nil {
 		return nil, err
 	}
@@ -442,23 +441,6 @@ func (x *exprBinder) collate(c *pg.CollateClause) (plan.Expr, error) {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "collations are not supported by type %s", t).At(int(c.Location))
 	}
 	return e, nil
-}
-
-func (x *exprBinder) valueFunction(f *pg.SQLValueFunction) (plan.Expr, error) {
-	loc := int(f.Location)
-	v, ok := sqltree.ValueFunctions[f.Op]
-	if !ok {
-		return nil, sqlerr.Unsupported("using this keyword as a function").At(loc)
-	}
-	e, err := x.Call(v.Call, nil, loc)
-	if err != nil || v.Cast == "" {
-		return e, err
-	}
-	t, _ := pgtype.ParseTypeName(v.Cast)
-	if e, err = x.Coerce(e, t, true, loc); err != nil || f.Typmod < 0 {
-		return e, err
-	}
-	return x.Call(v.Cast, []plan.Expr{e, &plan.Const{Value: column.IntValue(schema.Int32, int64(f.Typmod))}}, loc)
 }
 
 // qualifiedInterval binds a cast to an interval type with fields or a precision.

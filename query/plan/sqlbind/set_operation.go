@@ -1,7 +1,6 @@
 package sqlbind
 
 import (
-	"slices"
 	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -14,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 var setKinds = map[pg.SetOperation]plan.SetOpKind{
@@ -53,7 +53,7 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Que
 		types[i] = t
 		cols[i] = logical.OutputColumn{Name: l[i].Name, Typ: t}
 	}
-	for _, step := range castSteps(types) {
+	for _, step := range typecheck.CastSteps(types) {
 		if err := b.CastColumns(body.Left, step, -1); err != nil {
 			return nil, err
 		}
@@ -63,22 +63,6 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Que
 	}
 	q := &logical.Query{Body: body, Cols: cols}
 	return q, b.setOrder(q, s)
-}
-
-// castSteps returns the casts that bring the inputs of a set operation to its column types. Rows
-// are matched by their bytes, so char(n) values of different lengths must lose their padding, which
-// the cast from character to text removes.
-func castSteps(types []schema.Type) [][]schema.Type {
-	unpadded := slices.Clone(types)
-	for i, t := range types {
-		if t == (schema.Type{ID: schema.TypeChar}) {
-			unpadded[i] = schema.Text
-		}
-	}
-	if slices.Equal(unpadded, types) {
-		return [][]schema.Type{types}
-	}
-	return [][]schema.Type{types, unpadded, types}
 }
 
 // setOrder binds ORDER BY over output columns: names or numbers.
@@ -101,22 +85,22 @@ func (b *binder) setColumn(q *logical.Query, n *pg.Node) (int, error) {
 	if c := n.GetAConst().GetIval(); c != nil || n.GetAConst() != nil && n.GetAConst().Val != nil {
 		i := int(c.GetIval())
 		if i < 1 || i > len(q.Cols) {
-			return 0, sqlerr.New(sqlerr.InvalidColumnReference, "ORDER BY position %d is not in select list", i).At(sqltree.NodeLoc(n))
+			return 0, sqlerr.New(sqlerr.InvalidColumnReference, "ORDER BY position %d is not in select list", i).At(sql.NodeLoc(n))
 		}
 		return i - 1, nil
 	}
 	c := n.GetColumnRef()
 	if c == nil || len(c.Fields) != 1 || c.Fields[0].GetAStar() != nil {
-		return 0, sqlerr.Unsupported("an expression in ORDER BY of a set operation or VALUES").At(sqltree.NodeLoc(n)).
+		return 0, sqlerr.Unsupported("an expression in ORDER BY of a set operation or VALUES").At(sql.NodeLoc(n)).
 			WithHint("Use the name or position of an output column, or move the query into a FROM clause.")
 	}
 	id := b.source().Idents(c)[0]
 	i, m := logical.FindName(len(q.Cols), func(i int) (string, bool) { return q.Cols[i].Name, true }, id)
 	switch m {
 	case logical.NoMatch:
-		return 0, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", id.Name).At(sqltree.NodeLoc(n))
+		return 0, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", id.Name).At(sql.NodeLoc(n))
 	case logical.AmbiguousMatch:
-		return 0, sqlerr.New(sqlerr.AmbiguousColumn, "ORDER BY %q is ambiguous", id.Name).At(sqltree.NodeLoc(n))
+		return 0, sqlerr.New(sqlerr.AmbiguousColumn, "ORDER BY %q is ambiguous", id.Name).At(sql.NodeLoc(n))
 	}
 	return i, nil
 }
@@ -128,7 +112,7 @@ func (b *binder) values(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, er
 	for _, n := range s.ValuesLists {
 		nodes := n.GetList().GetItems()
 		if len(body.Rows) > 0 && len(nodes) != len(body.Rows[0]) {
-			return nil, sqlerr.New(sqlerr.SyntaxError, "VALUES lists must all be the same length").At(sqltree.NodeLoc(nodes[0]))
+			return nil, sqlerr.New(sqlerr.SyntaxError, "VALUES lists must all be the same length").At(sql.NodeLoc(nodes[0]))
 		}
 		row, err := x.exprs(nodes)
 		if err != nil {
@@ -138,31 +122,11 @@ func (b *binder) values(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query, er
 	}
 	q := &logical.Query{Body: body}
 	for i := range body.Rows[0] {
-		t, err := x.valuesColumn(body, s, i)
+		t, err := x.ValuesColumn(body, s, i)
 		if err != nil {
 			return nil, err
 		}
 		q.Cols = append(q.Cols, logical.OutputColumn{Name: "column" + strconv.Itoa(i+1), Typ: t})
 	}
 	return q, b.setOrder(q, s)
-}
-
-// valuesColumn converts column i of VALUES to a common type. The column stays untyped if all its
-// values are.
-func (x *exprBinder) valuesColumn(body *logical.ValuesBody, s *pg.SelectStmt, i int) (schema.Type, error) {
-	col := make([]plan.Expr, len(body.Rows))
-	untyped := true
-	for k, r := range body.Rows {
-		col[k] = logical.AsValue(r[i])
-		untyped = untyped && r[i].Type().ID == schema.TypeUnknown
-	}
-	if untyped {
-		return schema.Unknown, nil
-	}
-	locs := func(k int) int { return sqltree.NodeLoc(s.ValuesLists[k].GetList().Items[i]) }
-	col, t, err := x.CommonType(col, "VALUES", locs)
-	for k := range col {
-		body.Rows[k][i] = col[k]
-	}
-	return t, err
 }

@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
@@ -26,60 +27,6 @@ func HasOuterJoin(from []*pg.Node) bool {
 		}
 	}
 	return false
-}
-
-// NodeLoc returns the byte offset of a syntax node, -1 if it has none.
-func NodeLoc(n *pg.Node) int {
-	if n == nil {
-		return -1
-	}
-	switch x := n.Node.(type) {
-	case *pg.Node_AConst:
-		return int(x.AConst.Location)
-	case *pg.Node_ColumnRef:
-		return int(x.ColumnRef.Location)
-	case *pg.Node_AExpr:
-		if x.AExpr.Lexpr != nil {
-			if l := NodeLoc(x.AExpr.Lexpr); l >= 0 {
-				return l
-			}
-		}
-		return int(x.AExpr.Location)
-	case *pg.Node_FuncCall:
-		return int(x.FuncCall.Location)
-	case *pg.Node_TypeCast:
-		if l := NodeLoc(x.TypeCast.Arg); l >= 0 && l < int(x.TypeCast.Location) {
-			return l
-		}
-		return int(x.TypeCast.Location)
-	case *pg.Node_ParamRef:
-		return int(x.ParamRef.Location)
-	case *pg.Node_SubLink:
-		return int(x.SubLink.Location)
-	case *pg.Node_CaseExpr:
-		return int(x.CaseExpr.Location)
-	case *pg.Node_BoolExpr:
-		return int(x.BoolExpr.Location)
-	case *pg.Node_NullTest:
-		return NodeLoc(x.NullTest.Arg)
-	case *pg.Node_CoalesceExpr:
-		return int(x.CoalesceExpr.Location)
-	case *pg.Node_MinMaxExpr:
-		return int(x.MinMaxExpr.Location)
-	case *pg.Node_RowExpr:
-		return int(x.RowExpr.Location)
-	case *pg.Node_AArrayExpr:
-		return int(x.AArrayExpr.Location)
-	case *pg.Node_SqlvalueFunction:
-		return int(x.SqlvalueFunction.Location)
-	case *pg.Node_AIndirection:
-		return NodeLoc(x.AIndirection.Arg)
-	case *pg.Node_CollateClause:
-		return NodeLoc(x.CollateClause.Arg)
-	case *pg.Node_ResTarget:
-		return int(x.ResTarget.Location)
-	}
-	return -1
 }
 
 // NameParts returns the parts of a qualified name.
@@ -154,7 +101,7 @@ func TargetLoc(s *pg.SelectStmt, i int) int {
 		s = s.Larg
 	}
 	if i < len(s.GetTargetList()) {
-		return NodeLoc(s.TargetList[i])
+		return sql.NodeLoc(s.TargetList[i])
 	}
 	return -1
 }
@@ -237,4 +184,35 @@ func DottedName(parts []sql.Ident) sql.Ident {
 		id.Name += "." + p.Name
 	}
 	return id
+}
+
+// RejectClauses returns an error if a SELECT has an unsupported clause or combination of clauses.
+func RejectClauses(s *pg.SelectStmt) error {
+	switch {
+	case s.IntoClause != nil:
+		return sqlerr.Unsupported("SELECT INTO").At(int(s.IntoClause.GetRel().GetLocation()))
+	case len(s.LockingClause) > 0 && lockingConflict(s) != "":
+		return sqlerr.New(sqlerr.FeatureNotSupported, "FOR UPDATE and FOR SHARE are not allowed with %s", lockingConflict(s))
+	case s.GroupDistinct:
+		return sqlerr.Unsupported("GROUP BY DISTINCT")
+	}
+	return nil
+}
+
+// lockingConflict names the clause that rules out FOR UPDATE and FOR SHARE, or returns "". The
+// session implements locking clauses; they do not affect the plan.
+func lockingConflict(s *pg.SelectStmt) string {
+	switch {
+	case s.Op != pg.SetOperation_SETOP_NONE && s.Op != pg.SetOperation_SET_OPERATION_UNDEFINED:
+		return "UNION/INTERSECT/EXCEPT"
+	case len(s.ValuesLists) > 0:
+		return "VALUES"
+	case len(s.DistinctClause) > 0:
+		return "DISTINCT clause"
+	case len(s.GroupClause) > 0:
+		return "GROUP BY clause"
+	case s.HavingClause != nil:
+		return "HAVING clause"
+	}
+	return ""
 }

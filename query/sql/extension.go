@@ -54,7 +54,7 @@ var syntaxRules = []struct {
 	{"describe", "describe", command("DESCRIBE", nil, (*source).tableName)},
 	{"every", "every", every},
 	{"valid_time", "valid_time", period},
-	{"period", "valid_time", period},
+	{"period", "", period}, // startsPeriod triggers this rule, and WITHIN PERIOD (a, b)
 	{"limit", "limit", pinotLimit},
 	{"option", "option", pinotOption},
 	{"explain", "plan", pinotExplain},

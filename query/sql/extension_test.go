@@ -41,3 +41,31 @@ func TestAccessorsMatchOnlyTheirNode(t *testing.T) {
 		}
 	}
 }
+
+func TestPeriodConstructorNeedsNoOtherTrigger(t *testing.T) {
+	for _, expr := range []string{"period(1,2) contains 1", "PERIOD /* c */ (1, 2) OVERLAPS PERIOD (0, 3)", "1 within period(1,2)"} {
+		list, err := Parse("select "+expr, false)
+		if err != nil {
+			t.Errorf("%s: %v", expr, err)
+		} else if val := list[0].Node.GetSelectStmt().TargetList[0].GetResTarget().Val; len(val.GetBoolExpr().GetArgs()) != 2 {
+			t.Errorf("%s: got %v, want two endpoint comparisons", expr, val)
+		}
+	}
+}
+
+func TestColumnNamedPeriod(t *testing.T) {
+	const query = "select period contains, t.period * 2, max(period) from t where period = 5"
+	if sum, _ := checkLimits(query); sum.extension {
+		t.Error("a column named period triggers the extension rules")
+	}
+	for _, text := range []string{query, query + " and period(period, 9) contains 7"} {
+		p, _ := PatternOf(text)
+		st, ok := ParsePattern(text, false, &p)
+		if !ok || len(st.Constants) != 1 {
+			t.Fatalf("%s is not auto-parameterized", text)
+		}
+		if first := st.Node.GetSelectStmt().TargetList[0].GetResTarget(); first.Name != "contains" || first.Val.GetColumnRef() == nil {
+			t.Errorf("%s: got %v, want a column with an alias", text, first)
+		}
+	}
+}

@@ -62,7 +62,7 @@ func checkLimits(text string) (summary, error) {
 		if before.kind == '.' || before.kind == tokWord && isWord(text, before, "as") && word == "case" {
 			keyword = "" // a name, as in t.end
 		}
-		sum.extension, before = sum.extension || mayBePinotSyntax(text, before, t), t
+		sum.extension, before = sum.extension || mayBePinotSyntax(text, before, t) || startsPeriod(text, before, t), t
 		lists.next(text, t, word)
 		chains.next(t, keyword)
 		switch t.kind {

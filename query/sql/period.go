@@ -45,6 +45,10 @@ var periodPredicates = map[string][]endComparison{
 	"the nearest within": {{leftFrom, ">=", rightFrom}},
 }
 
+// startsPeriod reports whether two adjacent tokens begin PERIOD (a, b). The word alone is not a
+// trigger, because it is a common column name.
+func startsPeriod(text string, a, b token) bool { return b.kind == '(' && isWord(text, a, "period") }
+
 // period parses a predicate keyword after VALID_TIME or PERIOD (a, b).
 func period(s *source, toks []token, i int) (int, error) {
 	next := i + 1

@@ -159,8 +159,8 @@ func (f *BrokerFilter) entities(s *State, yield func(*pb.Change) bool) {
 func (s *State) yieldTables(tables []*pb.Table, yield func(*pb.Change) bool) bool {
 	for _, t := range tables {
 		key := sortedmap.Key32(t.Id)
-		if !each(s.versions.Values(key), yield, versionChange) || !each(s.partitions.Values(key), yield, partitionEntity) ||
-			!each(s.gaps.Values(key), yield, gapEntity) || !each(s.histories.Values(key), yield, historyEntity) || !each(s.TableSegments(t.Id), yield, brokerSegmentEntity) {
+		if !each(sortedmap.Values(s.versions, key), yield, versionChange) || !each(sortedmap.Values(s.partitions, key), yield, partitionEntity) ||
+			!each(sortedmap.Values(s.gaps, key), yield, gapEntity) || !each(sortedmap.Values(s.histories, key), yield, historyEntity) || !each(s.TableSegments(t.Id), yield, brokerSegmentEntity) {
 			return false
 		}
 	}

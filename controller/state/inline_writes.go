@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // Small writes are inlined in their commit (WriteBlock.data), so that they need one fsync instead
@@ -46,7 +47,7 @@ func (t *tx) dropInlineData(p *pb.Partition) {
 	}
 	below := p.Kept[need-1].Below
 	var filed []*pb.WriteBlock
-	for _, b := range t.blocks.From(blockKey(p.TableId, p.HeldFrom)) {
+	for _, b := range sortedmap.From(t.blocks, blockKey(p.TableId, p.HeldFrom)) {
 		if b.TableId != p.TableId || b.FirstSeq >= below {
 			break
 		}

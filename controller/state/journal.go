@@ -115,14 +115,14 @@ func mapSecrets(m protoreflect.Message, f func(string) string) {
 // secrets and are dropped, but their idempotency keys and statuses remain.
 func (s *State) WithSecrets(f func(string) string) *State {
 	out := *s
-	for k, tab := range s.tables.All("") {
+	for k, tab := range sortedmap.All(s.tables, "") {
 		secrets := clusterstate.TableSecrets(tab)
 		tab = clone(clusterstate.WithoutSecrets(tab))
 		tab.Secrets = secrets
 		MapSecrets(tab, f)
 		out.tables.Set(k, tab)
 	}
-	for k, v := range s.versions.All("") {
+	for k, v := range sortedmap.All(s.versions, "") {
 		if shown := redactVersion(v); shown != v { // a rollback uses the current secrets
 			out.versions.Set(k, shown)
 		}

@@ -139,7 +139,7 @@ func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error)
 		return nil, err
 	}
 	m.LoadedFiles = s.sourceFiles(m.Segments)
-	for g := range s.gaps.Values(sortedmap.Key32(tab.Id)) {
+	for g := range sortedmap.Values(s.gaps, sortedmap.Key32(tab.Id)) {
 		if !afterManifest(m, g) {
 			m.Gaps = append(m.Gaps, g)
 		}

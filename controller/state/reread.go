@@ -124,7 +124,7 @@ const maxRereadGap = 5_000_000
 
 // gapAfter returns the gap that follows a sealed segment, nil if none does.
 func (s *State) gapAfter(seg *pb.Segment) *pb.Gap {
-	for g := range s.gaps.Values(partitionKey(seg.TableId, seg.Partition) + sortedmap.Key32(seg.Generation)) {
+	for g := range sortedmap.Values(s.gaps, partitionKey(seg.TableId, seg.Partition)+sortedmap.Key32(seg.Generation)) {
 		if bytes.Equal(g.FromOffset, seg.EndOffset) {
 			return g
 		}

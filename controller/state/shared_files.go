@@ -80,7 +80,7 @@ func (s *State) Backup(name string) *pb.Backup {
 }
 
 // Backups iterates over the backups by name.
-func (s *State) Backups() iter.Seq[*pb.Backup] { return s.backups.Values("") }
+func (s *State) Backups() iter.Seq[*pb.Backup] { return sortedmap.Values(s.backups, "") }
 
 func (t *tx) putBackup(c *pb.PutBackup) error {
 	switch {

@@ -37,16 +37,16 @@ func (s *State) eachSetting(yield func(*pb.Change) bool) bool {
 
 // storedEntities yields tableEntities, blocks and segments.
 func (s *State) storedEntities(yield func(*pb.Change) bool) bool {
-	return s.tableEntities(yield) && each(s.blocks.Values(""), yield, blockEntity) && each(s.Segments(), yield, segmentEntity)
+	return s.tableEntities(yield) && each(sortedmap.Values(s.blocks, ""), yield, blockEntity) && each(s.Segments(), yield, segmentEntity)
 }
 
 // tableEntities yields schemas, table metadata, jobs, SQL objects and commits.
 func (s *State) tableEntities(yield func(*pb.Change) bool) bool {
 	return each(s.Schemas(), yield, func(v *pb.Schema) *pb.Change { return &pb.Change{Entity: &pb.Change_Schema{Schema: v}} }) &&
 		each(s.Tables(), yield, tableEntity) &&
-		each(s.versions.Values(""), yield, versionChange) &&
-		each(s.partitions.Values(""), yield, partitionEntity) &&
-		each(s.histories.Values(""), yield, historyEntity) &&
+		each(sortedmap.Values(s.versions, ""), yield, versionChange) &&
+		each(sortedmap.Values(s.partitions, ""), yield, partitionEntity) &&
+		each(sortedmap.Values(s.histories, ""), yield, historyEntity) &&
 		each(s.Gaps(), yield, gapEntity) &&
 		each(s.Jobs(), yield, jobstate.JobChange) &&
 		each(s.Objects(), yield, sqlcatalog.ObjectChange) &&

@@ -85,7 +85,7 @@ func (s *State) Table(id uint32) *pb.Table {
 }
 
 // Tables iterates over the tables by id.
-func (s *State) Tables() iter.Seq[*pb.Table] { return s.tables.Values("") }
+func (s *State) Tables() iter.Seq[*pb.Table] { return sortedmap.Values(s.tables, "") }
 
 // NumTables returns the number of tables.
 func (s *State) NumTables() int { return s.tables.Len() }
@@ -97,7 +97,7 @@ func (s *State) Schema(name string) *pb.Schema {
 }
 
 // Schemas iterates over the schemas by name.
-func (s *State) Schemas() iter.Seq[*pb.Schema] { return s.schemas.Values("") }
+func (s *State) Schemas() iter.Seq[*pb.Schema] { return sortedmap.Values(s.schemas, "") }
 
 // Segment returns the segment with that name, nil if there is none.
 func (s *State) Segment(name string) *pb.Segment {
@@ -126,11 +126,11 @@ func (s *State) Partition(tableID, id uint32) *pb.Partition {
 
 // TablePartitions iterates over a table's partitions by id.
 func (s *State) TablePartitions(tableID uint32) iter.Seq[*pb.Partition] {
-	return s.partitions.Values(sortedmap.Key32(tableID))
+	return sortedmap.Values(s.partitions, sortedmap.Key32(tableID))
 }
 
 // Gaps iterates over all gaps by table, partition and offset.
-func (s *State) Gaps() iter.Seq[*pb.Gap] { return s.gaps.Values("") }
+func (s *State) Gaps() iter.Seq[*pb.Gap] { return sortedmap.Values(s.gaps, "") }
 
 // Instance returns the instance with that id, nil if there is none.
 func (s *State) Instance(id string) *pb.Instance {
@@ -139,7 +139,7 @@ func (s *State) Instance(id string) *pb.Instance {
 }
 
 // Instances iterates over the instances by id.
-func (s *State) Instances() iter.Seq[*pb.Instance] { return s.instances.Values("") }
+func (s *State) Instances() iter.Seq[*pb.Instance] { return sortedmap.Values(s.instances, "") }
 
 // User returns the user with that name, nil if there is none.
 func (s *State) User(name string) *pb.User { return s.roles.Get(name) }
@@ -154,11 +154,11 @@ func (s *State) Setting(key string) string {
 }
 
 // Settings iterates over the cluster settings by key.
-func (s *State) Settings() iter.Seq2[string, string] { return s.settings.All("") }
+func (s *State) Settings() iter.Seq2[string, string] { return sortedmap.All(s.settings, "") }
 
 // Deleted iterates over the deleted segments whose deep-store copy is still to
 // be deleted.
-func (s *State) Deleted() iter.Seq[*pb.Segment] { return s.deleted.Values("") }
+func (s *State) Deleted() iter.Seq[*pb.Segment] { return sortedmap.Values(s.deleted, "") }
 
 // SegmentsOf iterates over the segments that an instance holds, without scanning others.
 func (s *State) SegmentsOf(instance string) iter.Seq[*pb.Segment] { return s.segments.Of(instance) }

@@ -25,7 +25,7 @@ func versionChange(v *pb.TableVersion) *pb.Change {
 
 // TableVersions iterates over a table's retained definitions, oldest first.
 func (s *State) TableVersions(tableID uint32) iter.Seq[*pb.TableVersion] {
-	return s.versions.Values(sortedmap.Key32(tableID))
+	return sortedmap.Values(s.versions, sortedmap.Key32(tableID))
 }
 
 // TableVersion returns a definition that a table had, nil if it is not known.

@@ -228,11 +228,11 @@ func (t *tx) dropTable(tab *pb.Table) {
 	t.work.CancelJobsOf(t.entry(), tab)
 	t.keys.DropTable(tab.Id)
 	t.commits.DropTable(tab.Id)
-	for k, p := range t.partitions.All(sortedmap.Key32(tab.Id)) {
+	for k, p := range sortedmap.All(t.partitions, sortedmap.Key32(tab.Id)) {
 		t.partitions.Delete(k)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Partition{Partition: p}})
 	}
-	for k, g := range t.gaps.All(sortedmap.Key32(tab.Id)) {
+	for k, g := range sortedmap.All(t.gaps, sortedmap.Key32(tab.Id)) {
 		t.gaps.Delete(k)
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Gap{Gap: g}})
 	}

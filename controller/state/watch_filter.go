@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/segindex"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
 // Interest filters the state for a watcher. The zero value passes everything.
@@ -113,7 +114,7 @@ func blockPartition(b *pb.WriteBlock) *pb.Segment {
 func (i Interest) blocks(s *State) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
 		last, wanted := uint32(0), false
-		for b := range s.blocks.Values("") {
+		for b := range sortedmap.Values(s.blocks, "") {
 			if b.TableId != last {
 				last, wanted = b.TableId, s.segments.Consumes(i.Server, blockPartition(b))
 			}

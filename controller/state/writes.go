@@ -26,7 +26,7 @@ func blockKey(tableID uint32, firstSeq uint64) string {
 // TableBlocks iterates over the committed blocks of a table whose rows are not in the deep
 // store yet, in the order of their rows.
 func (s *State) TableBlocks(tableID uint32) iter.Seq[*pb.WriteBlock] {
-	return s.blocks.Values(sortedmap.Key32(tableID))
+	return sortedmap.Values(s.blocks, sortedmap.Key32(tableID))
 }
 
 // commitWrites atomically publishes the writes of transactions. It is idempotent.
@@ -148,7 +148,7 @@ func (t *tx) releaseBlocks(seg *pb.Segment) {
 // dropBlocks drops the blocks whose first row is in [from, to).
 func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 	var gone []*pb.WriteBlock
-	for _, b := range t.blocks.From(blockKey(tableID, from)) {
+	for _, b := range sortedmap.From(t.blocks, blockKey(tableID, from)) {
 		if b.TableId != tableID || b.FirstSeq >= to {
 			break
 		}
@@ -215,7 +215,7 @@ func (t *tx) endWritten(tab *pb.Table, reason string) {
 	ended.Status = pb.SegmentStatus_SEGMENT_ENDED
 	ended.EndOffset, ended.EndOffsetText = clusterstate.WriteOffset(written), clusterstate.WriteOffsetText(written)
 	ended.Rows = written - seg.FirstSeq
-	for _, b := range t.blocks.From(blockKey(tab.Id, seg.FirstSeq)) {
+	for _, b := range sortedmap.From(t.blocks, blockKey(tab.Id, seg.FirstSeq)) {
 		if b.TableId != tab.Id {
 			break
 		}

@@ -23,16 +23,16 @@ func (s seq) Compare(o seq) int { return cmp.Compare(s, o) }
 
 func (b *blocks) put(block *pb.WriteBlock, deleted bool) {
 	if deleted {
-		b.m = b.m.Delete(seq(block.FirstSeq))
+		b.m = treemap.Delete(b.m, seq(block.FirstSeq))
 		return
 	}
-	b.m = b.m.Set(seq(block.FirstSeq), block)
+	b.m = treemap.Set(b.m, seq(block.FirstSeq), block)
 }
 
 // Blocks iterates over the blocks of a table from a row on.
 func (t *Table) Blocks(from uint64) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
-		for _, b := range t.blocks.m.From(seq(from)) {
+		for _, b := range treemap.From(t.blocks.m, seq(from)) {
 			if !yield(b) {
 				return
 			}

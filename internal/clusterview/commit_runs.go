@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
 // tableRun holds one table's part of a run of archived commits.
@@ -20,13 +21,13 @@ func (b *builder) addRun(r *pb.CommitRun) {
 	b.unlinked = b.unlinked || r.First <= n.inherited
 	n.runs = append(slices.Clip(n.runs), r)
 	for c := range clusterstate.PastCommits(r) {
-		n.all = n.all.Delete(commitKey{number: c.Number})
+		n.all = treemap.Delete(n.all, commitKey{number: c.Number})
 	}
 	for _, tr := range r.Tables {
 		t := n.of[tr.TableId]
 		t.runs = append(slices.Clip(t.runs), tableRun{tr, r})
 		for c := range clusterstate.PastRowsOf(tr) {
-			t.m = t.m.Delete(commitKey{number: c.Number})
+			t.m = treemap.Delete(t.m, commitKey{number: c.Number})
 		}
 		for _, m := range tr.Marks {
 			t.recordEvents(m)

@@ -87,11 +87,11 @@ func keyOfCommit(c *pb.Commit) commitKey {
 func (b *builder) addCommit(c *pb.Commit) {
 	n := b.nextCommits(c.Number)
 	b.unlinked = b.unlinked || c.Number <= n.inherited
-	n.all = n.all.Set(keyOfCommit(c), c)
+	n.all = treemap.Set(n.all, keyOfCommit(c), c)
 	for _, tc := range c.Tables {
 		t, key := n.of[tc.TableId], keyOfCommit(c)
 		key.end = tc.EndSeq
-		t.m = t.m.Set(key, tableCommit{tc, c})
+		t.m = treemap.Set(t.m, key, tableCommit{tc, c})
 		t.recordEvents(&pb.CommitMark{Number: c.Number, FirstSeq: tc.FirstSeq, SchemaVersion: tc.SchemaVersion, Rollback: tc.Rollback, Erased: tc.Removal.GetErased()})
 		b.setTableCommits(&n, tc.TableId, t)
 	}
@@ -144,14 +144,14 @@ func (s *State) Head() uint64 { return s.commits.head }
 
 // Commit returns a commit by its number, nil if there is none or it is in a run.
 func (s *State) Commit(number uint64) *pb.Commit {
-	c, _ := s.commits.all.Get(commitKey{number: number})
+	c, _ := treemap.Get(s.commits.all, commitKey{number: number})
 	return c
 }
 
 // Commits iterates over the unarchived commits, starting at number from.
 func (s *State) Commits(from uint64) iter.Seq[*pb.Commit] {
 	return func(yield func(*pb.Commit) bool) {
-		for _, c := range s.commits.all.From(commitKey{number: from, from: byNumber}) {
+		for _, c := range treemap.From(s.commits.all, commitKey{number: from, from: byNumber}) {
 			if !yield(c) {
 				return
 			}
@@ -173,7 +173,7 @@ func (s *State) before(key commitKey) uint64 {
 			}
 		}
 	}
-	for _, c := range s.commits.all.From(key) {
+	for _, c := range treemap.From(s.commits.all, key) {
 		return c.Number - 1
 	}
 	return s.Head()
@@ -208,7 +208,7 @@ func (t *tableCommits) after(commit uint64) (clusterstate.PastRows, bool) {
 			}
 		}
 	}
-	for _, c := range t.m.From(commitKey{number: commit + 1, from: byNumber}) {
+	for _, c := range treemap.From(t.m, commitKey{number: commit + 1, from: byNumber}) {
 		return clusterstate.PastRows{Number: c.commit.Number, FirstSeq: c.FirstSeq, EndSeq: c.EndSeq}, true
 	}
 	return clusterstate.PastRows{}, false
@@ -278,7 +278,7 @@ func (t *tableCommits) spans(seq uint64, yield func(CommitSpan) bool) {
 			return
 		}
 	}
-	for _, c := range t.m.From(commitKey{end: seq + 1, from: byRow}) {
+	for _, c := range treemap.From(t.m, commitKey{end: seq + 1, from: byRow}) {
 		if c.FirstSeq < c.EndSeq && !yield(CommitSpan{c.commit.Number, c.commit.TimeMicros, SeqRange{c.FirstSeq, c.EndSeq}}) {
 			return
 		}

@@ -36,20 +36,20 @@ func (p position) Compare(o position) int {
 func positionOf(s *pb.Segment) position { return position{s.Partition, s.Sequence, s.Name} }
 
 func (s *segments) put(seg *pb.Segment, deleted bool) {
-	if old, ok := s.byName.Get(name(seg.Name)); ok && (deleted || positionOf(old) != positionOf(seg)) {
-		s.byPosition = s.byPosition.Delete(positionOf(old))
+	if old, ok := treemap.Get(s.byName, name(seg.Name)); ok && (deleted || positionOf(old) != positionOf(seg)) {
+		s.byPosition = treemap.Delete(s.byPosition, positionOf(old))
 	}
 	if deleted {
-		s.byName = s.byName.Delete(name(seg.Name))
+		s.byName = treemap.Delete(s.byName, name(seg.Name))
 		return
 	}
-	s.byName = s.byName.Set(name(seg.Name), seg)
-	s.byPosition = s.byPosition.Set(positionOf(seg), seg)
+	s.byName = treemap.Set(s.byName, name(seg.Name), seg)
+	s.byPosition = treemap.Set(s.byPosition, positionOf(seg), seg)
 }
 
 // Segments iterates over the segments by name: for name, seg := range t.Segments.
 func (t *Table) Segments(yield func(string, *pb.Segment) bool) {
-	for n, seg := range t.segments.byName.All() {
+	for n, seg := range treemap.All(t.segments.byName) {
 		if !yield(string(n), seg) {
 			return
 		}
@@ -61,7 +61,7 @@ func (t *Table) Segment(segment string) *pb.Segment {
 	if t == nil {
 		return nil
 	}
-	seg, _ := t.segments.byName.Get(name(segment))
+	seg, _ := treemap.Get(t.segments.byName, name(segment))
 	return seg
 }
 
@@ -71,7 +71,7 @@ func (t *Table) NumSegments() int { return t.segments.byName.Len() }
 // Sorted returns the segments by partition and sequence.
 func (t *Table) Sorted() []*pb.Segment {
 	out := make([]*pb.Segment, 0, t.NumSegments())
-	for _, seg := range t.segments.byPosition.All() {
+	for _, seg := range treemap.All(t.segments.byPosition) {
 		out = append(out, seg)
 	}
 	return out
@@ -89,7 +89,7 @@ func (t *Table) With(segs ...*pb.Segment) *Table {
 // From iterates over the segments of a partition from a sequence on.
 func (t *Table) From(partition uint32, sequence uint64) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for p, seg := range t.segments.byPosition.From(position{partition: partition, sequence: sequence}) {
+		for p, seg := range treemap.From(t.segments.byPosition, position{partition: partition, sequence: sequence}) {
 			if p.partition != partition || !yield(seg) {
 				return
 			}

@@ -26,6 +26,9 @@ type Key[K any] interface {
 
 // Map is a sorted map. The zero value is empty. It is immutable and safe for
 // concurrent use.
+//
+// Operations are functions instead of methods to keep builds fast. The compiler instantiates every
+// method of a generic type in each package that can reach the type, even through unexported fields.
 type Map[K Key[K], V any] struct {
 	root *node[K, V]
 	n    int
@@ -41,7 +44,7 @@ type node[K Key[K], V any] struct {
 
 // search returns the position of the first key that is not below k, and whether
 // it is k.
-func (n *node[K, V]) search(k K) (int, bool) {
+func search[K Key[K], V any](n *node[K, V], k K) (int, bool) {
 	lo, hi := 0, len(n.keys)
 	for lo < hi {
 		mid := int(uint(lo+hi) / 2)
@@ -58,8 +61,8 @@ func (n *node[K, V]) search(k K) (int, bool) {
 }
 
 // childIndex returns the index of the child that covers k.
-func (n *node[K, V]) childIndex(k K) int {
-	i, found := n.search(k)
+func childIndex[K Key[K], V any](n *node[K, V], k K) int {
+	i, found := search(n, k)
 	if !found && i > 0 {
 		i--
 	}
@@ -70,26 +73,26 @@ func (n *node[K, V]) childIndex(k K) int {
 func (m Map[K, V]) Len() int { return m.n }
 
 // Get returns the value of a key; ok reports whether there is one.
-func (m Map[K, V]) Get(k K) (v V, ok bool) {
+func Get[K Key[K], V any](m Map[K, V], k K) (v V, ok bool) {
 	n := m.root
 	if n == nil {
 		return v, false
 	}
 	for n.children != nil {
-		n = n.children[n.childIndex(k)]
+		n = n.children[childIndex(n, k)]
 	}
-	if i, found := n.search(k); found {
+	if i, found := search(n, k); found {
 		return n.vals[i], true
 	}
 	return v, false
 }
 
 // Set returns the map with a value for a key.
-func (m Map[K, V]) Set(k K, v V) Map[K, V] {
+func Set[K Key[K], V any](m Map[K, V], k K, v V) Map[K, V] {
 	if m.root == nil {
 		return Map[K, V]{root: &node[K, V]{keys: []K{k}, vals: []V{v}}, n: 1}
 	}
-	left, right, added := m.root.set(k, v)
+	left, right, added := set(m.root, k, v)
 	if right != nil {
 		left = &node[K, V]{keys: []K{left.keys[0], right.keys[0]}, children: []*node[K, V]{left, right}}
 	}
@@ -101,9 +104,9 @@ func (m Map[K, V]) Set(k K, v V) Map[K, V] {
 }
 
 // set returns a copy of n with the entry set, split in two if it overflows.
-func (n *node[K, V]) set(k K, v V) (left, right *node[K, V], added bool) {
+func set[K Key[K], V any](n *node[K, V], k K, v V) (left, right *node[K, V], added bool) {
 	if n.children == nil {
-		i, found := n.search(k)
+		i, found := search(n, k)
 		if found {
 			vals := slices.Clone(n.vals)
 			vals[i] = v
@@ -112,8 +115,8 @@ func (n *node[K, V]) set(k K, v V) (left, right *node[K, V], added bool) {
 		left, right = split(&node[K, V]{keys: with(n.keys, i, k), vals: with(n.vals, i, v)})
 		return left, right, true
 	}
-	i := n.childIndex(k)
-	kid, more, added := n.children[i].set(k, v)
+	i := childIndex(n, k)
+	kid, more, added := set(n.children[i], k, v)
 	keys, kids := n.keys, slices.Clone(n.children)
 	kids[i] = kid
 	if kid.keys[0].Compare(keys[i]) < 0 {
@@ -160,11 +163,11 @@ func split[K Key[K], V any](n *node[K, V]) (left, right *node[K, V]) {
 }
 
 // Delete returns the map without a key.
-func (m Map[K, V]) Delete(k K) Map[K, V] {
-	if _, ok := m.Get(k); !ok {
+func Delete[K Key[K], V any](m Map[K, V], k K) Map[K, V] {
+	if _, ok := Get(m, k); !ok {
 		return m
 	}
-	root := m.root.remove(k)
+	root := remove(m.root, k)
 	for root != nil && len(root.children) == 1 {
 		root = root.children[0]
 	}
@@ -172,16 +175,16 @@ func (m Map[K, V]) Delete(k K) Map[K, V] {
 }
 
 // remove returns a copy of n without k, which must exist, or nil if that leaves it empty.
-func (n *node[K, V]) remove(k K) *node[K, V] {
+func remove[K Key[K], V any](n *node[K, V], k K) *node[K, V] {
 	if n.children == nil {
 		if len(n.keys) == 1 {
 			return nil
 		}
-		i, _ := n.search(k)
+		i, _ := search(n, k)
 		return &node[K, V]{keys: without(n.keys, i), vals: without(n.vals, i)}
 	}
-	i := n.childIndex(k)
-	kid := n.children[i].remove(k)
+	i := childIndex(n, k)
+	kid := remove(n.children[i], k)
 	if kid == nil {
 		if len(n.children) == 1 {
 			return nil
@@ -191,13 +194,13 @@ func (n *node[K, V]) remove(k K) *node[K, V] {
 	out := &node[K, V]{keys: n.keys, children: slices.Clone(n.children)}
 	out.children[i] = kid
 	if len(kid.keys) < minEntries {
-		out.join(i)
+		join(out, i)
 	}
 	return out
 }
 
 // join merges child i with a sibling if they fit in one node. n must not be shared yet.
-func (n *node[K, V]) join(i int) {
+func join[K Key[K], V any](n *node[K, V], i int) {
 	if i == len(n.children)-1 {
 		i--
 	}
@@ -210,16 +213,16 @@ func (n *node[K, V]) join(i int) {
 }
 
 // All iterates over the entries in order.
-func (m Map[K, V]) All() iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { m.root.walk(yield) }
+func All[K Key[K], V any](m Map[K, V]) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { walk(m.root, yield) }
 }
 
-func (n *node[K, V]) walk(yield func(K, V) bool) bool {
+func walk[K Key[K], V any](n *node[K, V], yield func(K, V) bool) bool {
 	if n == nil {
 		return true
 	}
 	for _, kid := range n.children {
-		if !kid.walk(yield) {
+		if !walk(kid, yield) {
 			return false
 		}
 	}
@@ -232,17 +235,17 @@ func (n *node[K, V]) walk(yield func(K, V) bool) bool {
 }
 
 // From iterates in order over the entries from a key on.
-func (m Map[K, V]) From(k K) iter.Seq2[K, V] {
+func From[K Key[K], V any](m Map[K, V], k K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if m.root != nil {
-			m.root.walkFrom(k, yield)
+			walkFrom(m.root, k, yield)
 		}
 	}
 }
 
-func (n *node[K, V]) walkFrom(k K, yield func(K, V) bool) bool {
+func walkFrom[K Key[K], V any](n *node[K, V], k K, yield func(K, V) bool) bool {
 	if n.children == nil {
-		i, _ := n.search(k)
+		i, _ := search(n, k)
 		for ; i < len(n.vals); i++ {
 			if !yield(n.keys[i], n.vals[i]) {
 				return false
@@ -250,12 +253,12 @@ func (n *node[K, V]) walkFrom(k K, yield func(K, V) bool) bool {
 		}
 		return true
 	}
-	i := n.childIndex(k)
-	if !n.children[i].walkFrom(k, yield) {
+	i := childIndex(n, k)
+	if !walkFrom(n.children[i], k, yield) {
 		return false
 	}
 	for _, kid := range n.children[i+1:] {
-		if !kid.walk(yield) {
+		if !walk(kid, yield) {
 			return false
 		}
 	}

@@ -34,10 +34,10 @@ func TestMapAgainstModel(t *testing.T) {
 			for i := range n {
 				k := number((from + i*stride) % keys)
 				if deletes {
-					v.m = v.m.Delete(k)
+					v.m = Delete(v.m, k)
 					delete(v.want, k)
 				} else {
-					v.m = v.m.Set(k, from+i)
+					v.m = Set(v.m, k, from+i)
 					v.want[k] = from + i
 				}
 			}
@@ -58,7 +58,7 @@ func (v version) check(t *rapid.T) {
 		t.Fatalf("%d entries, want %d", v.m.Len(), len(keys))
 	}
 	i := 0
-	for k, x := range v.m.All() {
+	for k, x := range All(v.m) {
 		if k != keys[i] || x != v.want[k] {
 			t.Fatalf("entry %d is %d=%d, want %d=%d", i, k, x, keys[i], v.want[keys[i]])
 		}
@@ -68,12 +68,12 @@ func (v version) check(t *rapid.T) {
 		t.Fatalf("iterated over %d entries, want %d", i, len(keys))
 	}
 	for _, k := range []number{-1, 0, 17, 500, 1500, 4000} {
-		x, ok := v.m.Get(k)
+		x, ok := Get(v.m, k)
 		if want, has := v.want[k]; ok != has || x != want {
 			t.Fatalf("Get(%d) = %d, %v", k, x, ok)
 		}
 		at, _ := slices.BinarySearch(keys, k)
-		for got := range v.m.From(k) {
+		for got := range From(v.m, k) {
 			if at == len(keys) || got != keys[at] {
 				t.Fatalf("From(%d) gives %d", k, got)
 			}
@@ -122,11 +122,11 @@ func checkDiff(t *rapid.T, a, b version) {
 func TestDiffSkipsSharedNodes(t *testing.T) {
 	var m Map[counted, int]
 	for i := range 100_000 {
-		m = m.Set(counted(i), i)
+		m = Set(m, counted(i), i)
 	}
 	next := m
 	for i := range 10 {
-		next = next.Set(counted(i*9_000), -1).Delete(counted(i*9_000 + 50))
+		next = Delete(Set(next, counted(i*9_000), -1), counted(i*9_000 + 50))
 	}
 	compared = 0
 	n := 0
@@ -151,11 +151,11 @@ func (n counted) Compare(o counted) int {
 func BenchmarkSet(b *testing.B) {
 	var m Map[number, int]
 	for i := range 1_000_000 {
-		m = m.Set(number(i), i)
+		m = Set(m, number(i), i)
 	}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		m = m.Set(number(i*7919%1_000_000), i)
+		m = Set(m, number(i*7919%1_000_000), i)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestBuild(t *testing.T) {
 		}
 		v := version{Build(keys, vals), want}
 		v.check(t)
-		v.m, v.want = v.m.Set(17, 3).Delete(500), maps.Clone(want)
+		v.m, v.want = Delete(Set(v.m, 17, 3), 500), maps.Clone(want)
 		v.want[17] = 3
 		delete(v.want, 500)
 		v.check(t)

@@ -41,7 +41,7 @@ func (l *AuditLog) Head() *pb.AuditHead { return l.head }
 // Blocks iterates over the audit log blocks, starting with the block that contains entry from.
 func (l *AuditLog) Blocks(from uint64) iter.Seq[*pb.AuditBlock] {
 	return func(yield func(*pb.AuditBlock) bool) {
-		for _, b := range l.blocks.From(sortedmap.Key64(from)) {
+		for _, b := range sortedmap.From(l.blocks, sortedmap.Key64(from)) {
 			if !yield(b) {
 				return
 			}
@@ -88,7 +88,7 @@ func (l *AuditLog) Record(e logentry.Entry, c *pb.RecordAudit) error {
 
 // expireSources drops the deduplication marks of inactive processes.
 func (l *AuditLog) expireSources(e logentry.Entry) {
-	for source, mark := range l.marks.All("") { // safe to modify: the map is persistent
+	for source, mark := range sortedmap.All(l.marks, "") { // safe to modify: the map is persistent
 		if e.Command.TimeMicros-mark.TimeMicros > auditMarkLifetime.Microseconds() {
 			l.marks.Delete(source)
 		}
@@ -153,7 +153,7 @@ func (l *AuditLog) Snapshot(put func(*pb.SnapshotRecord) bool) {
 	for b := range l.Blocks(0) {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_AuditBlock{AuditBlock: b}})
 	}
-	for m := range l.marks.Values("") {
+	for m := range sortedmap.Values(l.marks, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_AuditMark{AuditMark: m}})
 	}
 }

@@ -51,7 +51,7 @@ type Usage struct {
 func (u *Usage) Rows() iter.Seq[*pb.UsageRow] {
 	return func(yield func(*pb.UsageRow) bool) {
 		for span := usageSpans - 1; span >= 0; span-- {
-			for r := range u.rows[span].Values("") {
+			for r := range sortedmap.Values(u.rows[span], "") {
 				if !yield(r) {
 					return
 				}
@@ -75,7 +75,7 @@ func (u *Usage) Record(e logentry.Entry, c *pb.RecordUsage) error {
 		return nil
 	}
 	now := time.UnixMicro(e.Command.TimeMicros)
-	for source, mark := range u.marks.All("") { // safe to modify: the map is persistent
+	for source, mark := range sortedmap.All(u.marks, "") { // safe to modify: the map is persistent
 		if now.Sub(time.UnixMicro(mark.TimeMicros)).Abs() > usageMarkAge { // Abs also expires marks in the future
 			u.marks.Delete(source)
 		}
@@ -109,7 +109,7 @@ func (u *Usage) add(span pb.UsageSpan, at int64, r *pb.UsageRow) {
 // isFull reports whether a period has maxUsageRows.
 func (u *Usage) isFull(span pb.UsageSpan, start int64) bool {
 	n := 0
-	for range u.rows[span].All(sortedmap.Key64(uint64(start))) {
+	for range sortedmap.All(u.rows[span], sortedmap.Key64(uint64(start))) {
 		if n++; n >= maxUsageRows {
 			return true
 		}
@@ -121,7 +121,7 @@ func (u *Usage) isFull(span pb.UsageSpan, start int64) bool {
 // usageBounds.
 func (u *Usage) rollUp(span pb.UsageSpan, now time.Time) {
 	bound, leaving := usageBounds[span], int64(-1)
-	for key, r := range u.rows[span].All("") { // safe to modify: the map is persistent
+	for key, r := range sortedmap.All(u.rows[span], "") { // safe to modify: the map is persistent
 		old := bound.age > 0 && now.Sub(clusterstate.UsageEnd(r)) > bound.age
 		if r.Start != leaving && !old && u.rows[span].Len() <= bound.rows {
 			return
@@ -139,7 +139,7 @@ func (u *Usage) Snapshot(put func(*pb.SnapshotRecord) bool) {
 	for r := range u.Rows() {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Usage{Usage: r}})
 	}
-	for m := range u.marks.Values("") {
+	for m := range sortedmap.Values(u.marks, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_UsageMark{UsageMark: m}})
 	}
 }

@@ -24,7 +24,7 @@ func runEntity(r *pb.CommitRun) *pb.Change {
 
 // Entities yields the archived runs, then the unarchived commits.
 func (l *Log) Entities(yield func(*pb.Change) bool) bool {
-	for r := range l.runs.Values("") {
+	for r := range sortedmap.Values(l.runs, "") {
 		if !yield(runEntity(r)) {
 			return false
 		}
@@ -53,7 +53,7 @@ func (l *Log) AddRun(r *pb.CommitRun) {
 
 // runOf returns the run that contains a commit, or nil if the commit is not archived.
 func (l *Log) runOf(number uint64) *pb.CommitRun {
-	for _, r := range l.runs.From(sortedmap.Key64(number)) {
+	for _, r := range sortedmap.From(l.runs, sortedmap.Key64(number)) {
 		if r.First <= number {
 			return r
 		}
@@ -132,7 +132,7 @@ func (l *Log) Archive(e logentry.Entry, c *pb.ArchiveCommits) (proto.Message, er
 
 // Snapshot emits the inline records of runs. The rest of the log is in Entities.
 func (l *Log) Snapshot(put func(*pb.SnapshotRecord) bool) {
-	for r := range l.packed.Values("") {
+	for r := range sortedmap.Values(l.packed, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitRecords{CommitRecords: r}})
 	}
 }

@@ -58,7 +58,7 @@ func commitEntity(c *pb.Commit) *pb.Change {
 }
 
 // All iterates over the unarchived commits in order.
-func (l *Log) All() iter.Seq[*pb.Commit] { return l.commits.Values("") }
+func (l *Log) All() iter.Seq[*pb.Commit] { return sortedmap.Values(l.commits, "") }
 
 // Commit returns a commit, or nil if it is archived or does not exist.
 func (l *Log) Commit(number uint64) *pb.Commit {
@@ -128,7 +128,7 @@ func (l *Log) contentOf(number uint64) []byte {
 
 // CommitAt returns the latest commit up to a time in µs, 0 for none.
 func (l *Log) CommitAt(micros int64) uint64 {
-	for r := range l.runs.Values("") {
+	for r := range sortedmap.Values(l.runs, "") {
 		if r.LastMicros <= micros {
 			continue
 		}

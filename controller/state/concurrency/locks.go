@@ -97,7 +97,7 @@ func leaseExpired(e logentry.Entry, l *pb.LockLease) bool {
 }
 
 func (m *Locks) dropLeases(drop func(*pb.LockLease) bool) {
-	for _, l := range slices.Collect(m.leases.Values("")) {
+	for _, l := range slices.Collect(sortedmap.Values(m.leases, "")) {
 		if drop(l) {
 			m.leases.Delete(l.Id)
 		}
@@ -107,7 +107,7 @@ func (m *Locks) dropLeases(drop func(*pb.LockLease) bool) {
 // otherSessions iterates over the locks of all sessions except one.
 func (m *Locks) otherSessions(except lockOwner) iter.Seq2[lockOwner, *pb.SessionLocks] {
 	return func(yield func(lockOwner, *pb.SessionLocks) bool) {
-		for lease := range m.leases.Values("") {
+		for lease := range sortedmap.Values(m.leases, "") {
 			for _, locks := range lease.Sessions {
 				if owner := (lockOwner{lease.Id, locks.Session}); owner != except && !yield(owner, locks) {
 					return
@@ -187,7 +187,7 @@ func (m *Locks) CheckCommit(e logentry.Entry, c *pb.CommitWrites, tableByID func
 
 // Snapshot emits the snapshot records in a deterministic order.
 func (m *Locks) Snapshot(put func(*pb.SnapshotRecord) bool) {
-	for l := range m.leases.Values("") {
+	for l := range sortedmap.Values(m.leases, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_LockLease{LockLease: l}})
 	}
 }

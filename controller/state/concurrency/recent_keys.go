@@ -39,7 +39,7 @@ func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, own 
 		return nil
 	}
 	taken, others := w.Written < p.GetKeysFrom(), p.GetWritten()-own
-	for _, k := range r.keys.From(commitKey(tab.Id, w.Written)) {
+	for _, k := range sortedmap.From(r.keys, commitKey(tab.Id, w.Written)) {
 		if taken || k.TableId != tab.Id || k.FirstSeq >= others {
 			break
 		}
@@ -63,7 +63,7 @@ func (r *RecentKeys) add(p *pb.Partition, k *pb.WrittenKeys) {
 	r.keys.Set(commitKey(k.TableId, k.FirstSeq), k)
 	p.KeysKept += weightOfKeys(k)
 	var gone []*pb.WrittenKeys
-	for _, old := range r.keys.From(sortedmap.Key32(k.TableId)) {
+	for _, old := range sortedmap.From(r.keys, sortedmap.Key32(k.TableId)) {
 		if p.KeysKept <= MaxRecentKeys || old == k {
 			break
 		}
@@ -82,7 +82,7 @@ func weightOfKeys(k *pb.WrittenKeys) uint64 { return uint64(len(k.Hashes)+len(k.
 // DropTable deletes the key hashes of a dropped table.
 func (r *RecentKeys) DropTable(tableID uint32) {
 	var gone []string
-	for key := range r.keys.All(sortedmap.Key32(tableID)) {
+	for key := range sortedmap.All(r.keys, sortedmap.Key32(tableID)) {
 		gone = append(gone, key)
 	}
 	for _, key := range gone {
@@ -107,7 +107,7 @@ func intersect(a, b []byte) bool {
 
 // Snapshot emits the snapshot records in a deterministic order.
 func (r *RecentKeys) Snapshot(put func(*pb.SnapshotRecord) bool) {
-	for k := range r.keys.Values("") {
+	for k := range sortedmap.Values(r.keys, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_WrittenKeys{WrittenKeys: k}})
 	}
 }

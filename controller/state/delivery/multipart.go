@@ -36,7 +36,7 @@ func (ps *Parts) Put(e logentry.Entry, c *pb.CommandPart) error {
 }
 
 func (ps *Parts) drop(which func(*pb.CommandPart) bool) {
-	for key, p := range ps.byKey.All("") {
+	for key, p := range sortedmap.All(ps.byKey, "") {
 		if which(p) {
 			ps.byKey.Delete(key)
 		}
@@ -67,7 +67,7 @@ func (ps *Parts) Join(e logentry.Entry, c *pb.JoinParts) (*pb.Command, error) {
 
 // Snapshot emits the snapshot records in a deterministic order.
 func (ps *Parts) Snapshot(put func(*pb.SnapshotRecord) bool) {
-	for p := range ps.byKey.Values("") {
+	for p := range sortedmap.Values(ps.byKey, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Part{Part: p}})
 	}
 }

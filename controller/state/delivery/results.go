@@ -23,7 +23,7 @@ func (r *Results) Get(key string) (*pb.Answer, bool) { return r.byKey.Get(key) }
 func (r *Results) Add(a *pb.Answer) {
 	r.Restore(a)
 	for r.byKey.Len() > MaxResults {
-		for at, old := range r.order.All("") {
+		for at, old := range sortedmap.All(r.order, "") {
 			r.order.Delete(at)
 			r.byKey.Delete(old)
 			break
@@ -33,14 +33,14 @@ func (r *Results) Add(a *pb.Answer) {
 
 // DropResponses removes the response messages, but keeps the keys and statuses.
 func (r *Results) DropResponses() {
-	for k, a := range r.byKey.All("") {
+	for k, a := range sortedmap.All(r.byKey, "") {
 		r.byKey.Set(k, &pb.Answer{Key: a.Key, Index: a.Index, Code: a.Code, Error: a.Error})
 	}
 }
 
 // Snapshot emits the snapshot records in a deterministic order.
 func (r *Results) Snapshot(put func(*pb.SnapshotRecord) bool) {
-	for _, key := range r.order.All("") {
+	for _, key := range sortedmap.All(r.order, "") {
 		if a, ok := r.byKey.Get(key); ok {
 			put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Answer{Answer: a}})
 		}

@@ -40,7 +40,7 @@ func (ws *Writers) Deduplicate(e logentry.Entry, c *pb.CommitWrites) bool {
 // evict evicts the least recently active writers until another fits.
 func (ws *Writers) evict() {
 	for ws.byID.Len() >= maxWriters {
-		oldest := slices.MinFunc(slices.Collect(ws.byID.Values("")), func(a, b *pb.Writer) int {
+		oldest := slices.MinFunc(slices.Collect(sortedmap.Values(ws.byID, "")), func(a, b *pb.Writer) int {
 			return cmp.Or(cmp.Compare(a.TimeMicros, b.TimeMicros), cmp.Compare(a.Id, b.Id))
 		})
 		ws.byID.Delete(oldest.Id)
@@ -49,7 +49,7 @@ func (ws *Writers) evict() {
 
 // Snapshot emits the snapshot records in a deterministic order.
 func (ws *Writers) Snapshot(put func(*pb.SnapshotRecord) bool) {
-	for w := range ws.byID.Values("") {
+	for w := range sortedmap.Values(ws.byID, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Writer{Writer: w}})
 	}
 }

@@ -40,7 +40,7 @@ type Tracker struct {
 }
 
 // Jobs iterates over the jobs, oldest first.
-func (w *Tracker) Jobs() iter.Seq[*pb.Job] { return w.jobs.Values("") }
+func (w *Tracker) Jobs() iter.Seq[*pb.Job] { return sortedmap.Values(w.jobs, "") }
 
 // Job returns the job with that id, nil if there is none.
 func (w *Tracker) Job(id string) *pb.Job {

@@ -18,12 +18,12 @@ func (w *Tracker) Load(id uint64) *pb.Load {
 }
 
 // Loads iterates over the loads, oldest first.
-func (w *Tracker) Loads() iter.Seq[*pb.Load] { return w.loads.Values("") }
+func (w *Tracker) Loads() iter.Seq[*pb.Load] { return sortedmap.Values(w.loads, "") }
 
 // JobLoads iterates over a job's subtask attempts, oldest first.
 func (w *Tracker) JobLoads(job uint64) iter.Seq[*pb.Load] {
 	return func(yield func(*pb.Load) bool) {
-		for _, l := range w.loads.From(sortedmap.Key64(job)) {
+		for _, l := range sortedmap.From(w.loads, sortedmap.Key64(job)) {
 			if l.Job == job && !yield(l) {
 				return
 			}

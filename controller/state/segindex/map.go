@@ -128,18 +128,18 @@ func (m *Map) Len() int { return m.byName.Len() }
 
 // Get returns the segment with that name, or nil.
 func (m *Map) Get(name string) *pb.Segment {
-	at, ok := m.byName.Get(sortedmap.Key(name))
+	at, ok := treemap.Get(m.byName, sortedmap.Key(name))
 	if !ok {
 		return nil
 	}
-	e, _ := m.byKey.Get(segmentKey{at, name})
+	e, _ := treemap.Get(m.byKey, segmentKey{at, name})
 	return e.open(name)
 }
 
 // from iterates over the segments from first while more returns true.
 func (m *Map) from(first position, more func(position) bool) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for p, e := range m.byKey.From(segmentKey{position: first}) {
+		for p, e := range treemap.From(m.byKey, segmentKey{position: first}) {
 			if !more(p.position) || !yield(e.open(p.name)) {
 				return
 			}
@@ -158,15 +158,15 @@ func (m *Map) Set(seg *pb.Segment) {
 	e := m.entryOf(seg, m.Len())
 	if old == nil {
 		at.name = strings.Clone(seg.Name) // do not retain the message's memory
-		m.byName = m.byName.Set(sortedmap.Key(at.name), at.position)
+		m.byName = treemap.Set(m.byName, sortedmap.Key(at.name), at.position)
 	}
-	m.byKey = m.byKey.Set(at, e)
+	m.byKey = treemap.Set(m.byKey, at, e)
 	m.pending = mark(m.pending, at, IsPending(seg))
 	m.retired = mark(m.retired, at, seg.RetiredMicros != 0)
 	if old == nil || !sameHolders(old, seg) {
 		m.unindexHolders(old, seg)
 		for _, id := range holders(seg) {
-			m.held = m.held.Set(holderKey{m.number(id), at.position}, struct{}{})
+			m.held = treemap.Set(m.held, holderKey{m.number(id), at.position}, struct{}{})
 		}
 	}
 }
@@ -181,13 +181,13 @@ func (m *Map) entryOf(seg *pb.Segment, others int) entry {
 
 // mark adds at to the set or removes it.
 func mark(set treemap.Map[segmentKey, struct{}], at segmentKey, in bool) treemap.Map[segmentKey, struct{}] {
-	switch _, is := set.Get(at); {
+	switch _, is := treemap.Get(set, at); {
 	case is == in:
 		return set
 	case in:
-		return set.Set(at, struct{}{})
+		return treemap.Set(set, at, struct{}{})
 	}
-	return set.Delete(at)
+	return treemap.Delete(set, at)
 }
 
 // Delete removes the segment with the name of seg.
@@ -198,10 +198,10 @@ func (m *Map) Delete(seg *pb.Segment) {
 }
 
 func (m *Map) remove(old *pb.Segment) {
-	m.byName = m.byName.Delete(sortedmap.Key(old.Name))
-	m.byKey = m.byKey.Delete(segmentKey{positionOf(old), old.Name})
-	m.pending = m.pending.Delete(segmentKey{positionOf(old), old.Name})
-	m.retired = m.retired.Delete(segmentKey{positionOf(old), old.Name})
+	m.byName = treemap.Delete(m.byName, sortedmap.Key(old.Name))
+	m.byKey = treemap.Delete(m.byKey, segmentKey{positionOf(old), old.Name})
+	m.pending = treemap.Delete(m.pending, segmentKey{positionOf(old), old.Name})
+	m.retired = treemap.Delete(m.retired, segmentKey{positionOf(old), old.Name})
 	m.unindexHolders(old, nil)
 }
 
@@ -234,17 +234,17 @@ func (m *Map) unindexHolders(old, now *pb.Segment) {
 			still = still || other.Name != old.Name && slices.Contains(holders(other), id)
 		}
 		if !still {
-			m.held = m.held.Delete(holderKey{m.number(id), at})
+			m.held = treemap.Delete(m.held, holderKey{m.number(id), at})
 		}
 	}
 }
 
 // number interns a server ID as a small integer, assigning one on first use.
 func (m *Map) number(id string) uint32 {
-	n, ok := m.numbers.Get(sortedmap.Key(id))
+	n, ok := treemap.Get(m.numbers, sortedmap.Key(id))
 	if !ok {
 		n = uint32(m.numbers.Len())
-		m.numbers = m.numbers.Set(sortedmap.Key(strings.Clone(id)), n)
+		m.numbers = treemap.Set(m.numbers, sortedmap.Key(strings.Clone(id)), n)
 	}
 	return n
 }
@@ -252,11 +252,11 @@ func (m *Map) number(id string) uint32 {
 // Of iterates over the segments that a server is assigned or serves.
 func (m *Map) Of(id string) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		n, ok := m.numbers.Get(sortedmap.Key(id))
+		n, ok := treemap.Get(m.numbers, sortedmap.Key(id))
 		if !ok {
 			return
 		}
-		for h := range m.held.From(holderKey{server: n}) {
+		for h := range treemap.From(m.held, holderKey{server: n}) {
 			if h.server != n {
 				return
 			}
@@ -295,7 +295,7 @@ func (m *Map) Retired() iter.Seq[*pb.Segment] { return m.resolve(m.retired) }
 
 func (m *Map) resolve(set treemap.Map[segmentKey, struct{}]) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for p := range set.All() {
+		for p := range treemap.All(set) {
 			if !yield(m.Get(p.name)) {
 				return
 			}
@@ -335,7 +335,7 @@ func (m *Map) ChangedTables(before *Map) (ids []uint32) {
 // Consumes reports whether a server holds a segment of the partition of seg that is
 // not in the deep store yet.
 func (m *Map) Consumes(server string, seg *pb.Segment) bool {
-	for p := range m.pending.From(segmentKey{position: position{table: seg.TableId, partition: seg.Partition}}) {
+	for p := range treemap.From(m.pending, segmentKey{position: position{table: seg.TableId, partition: seg.Partition}}) {
 		if p.table != seg.TableId || p.partition != seg.Partition {
 			return false
 		}

@@ -31,7 +31,7 @@ func (t *Totals) Held(tableID uint32, instance string) Held {
 func (t *Totals) Holds(tableID uint32) iter.Seq2[string, Held] {
 	return func(yield func(string, Held) bool) {
 		key := sortedmap.Key32(tableID)
-		for k, h := range t.held.All(key) {
+		for k, h := range sortedmap.All(t.held, key) {
 			if !yield(k[len(key):], h) {
 				return
 			}
@@ -43,7 +43,7 @@ func (t *Totals) Holds(tableID uint32) iter.Seq2[string, Held] {
 // of their replicas.
 func (t *Totals) Unsettled(segments *Map) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for name := range t.unsettled.All("") {
+		for name := range sortedmap.All(t.unsettled, "") {
 			if seg := segments.Get(name); seg != nil && !yield(seg) {
 				return
 			}

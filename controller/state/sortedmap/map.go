@@ -18,16 +18,28 @@ func (t Key) Compare(o Key) int { return strings.Compare(string(t), string(o)) }
 
 // Map is a persistent sorted map with string keys. The zero value is empty.
 //
-// The values are stored as interfaces so that all maps share one instantiation of treemap.Map.
-// The compiler repeats every instantiation that state.State refers to in each package that imports
-// State, which made these packages several times more expensive to compile.
+// Every importer of state.State compiles the methods of each Map that State contains. The methods
+// are therefore thin wrappers around one untyped tree, and the iterators are functions.
 type Map[V any] struct {
-	m treemap.Map[Key, any]
+	m tree
 }
+
+type tree = treemap.Map[Key, any]
+
+// The tree's operations must not be inlined, or importers would instantiate them again.
+
+//go:noinline
+func get(m tree, key string) (any, bool) { return treemap.Get(m, Key(key)) }
+
+//go:noinline
+func set(m tree, key string, v any) tree { return treemap.Set(m, Key(key), v) }
+
+//go:noinline
+func remove(m tree, key string) tree { return treemap.Delete(m, Key(key)) }
 
 // Get returns the value stored under key.
 func (t Map[V]) Get(key string) (v V, ok bool) {
-	if stored, ok := t.m.Get(Key(key)); ok {
+	if stored, ok := get(t.m, key); ok {
 		return stored.(V), true
 	}
 	return v, false
@@ -37,22 +49,22 @@ func (t Map[V]) Get(key string) (v V, ok bool) {
 func (t Map[V]) Len() int { return t.m.Len() }
 
 // Set stores v under key. Copies of the map are not affected.
-func (t *Map[V]) Set(key string, v V) { t.m = t.m.Set(Key(key), v) }
+func (t *Map[V]) Set(key string, v V) { t.m = set(t.m, key, v) }
 
 // Delete removes key. Copies of the map are not affected.
-func (t *Map[V]) Delete(key string) { t.m = t.m.Delete(Key(key)) }
+func (t *Map[V]) Delete(key string) { t.m = remove(t.m, key) }
 
 // From iterates in key order over the entries whose key is at least start.
-func (t Map[V]) From(start string) iter.Seq2[string, V] {
+func From[V any](t Map[V], start string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		t.m.From(Key(start))(func(k Key, v any) bool { return yield(string(k), v.(V)) })
+		treemap.From(t.m, Key(start))(func(k Key, v any) bool { return yield(string(k), v.(V)) })
 	}
 }
 
 // All iterates in key order over the entries whose key has the prefix.
-func (t Map[V]) All(prefix string) iter.Seq2[string, V] {
+func All[V any](t Map[V], prefix string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		for k, v := range t.From(prefix) {
+		for k, v := range From(t, prefix) {
 			if !strings.HasPrefix(k, prefix) || !yield(k, v) {
 				return
 			}
@@ -61,9 +73,9 @@ func (t Map[V]) All(prefix string) iter.Seq2[string, V] {
 }
 
 // Values is All without the keys.
-func (t Map[V]) Values(prefix string) iter.Seq[V] {
+func Values[V any](t Map[V], prefix string) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		for _, v := range t.All(prefix) {
+		for _, v := range All(t, prefix) {
 			if !yield(v) {
 				return
 			}

@@ -13,7 +13,7 @@ func TestPrefixScanOfCopy(t *testing.T) {
 	}
 	before := m
 	m.Delete(Key32(1) + Key64(2))
-	if got := slices.Collect(before.Values(Key32(1))); !slices.Equal(got, []uint64{1, 2, 256}) {
+	if got := slices.Collect(Values(before, Key32(1))); !slices.Equal(got, []uint64{1, 2, 256}) {
 		t.Errorf("the copy has %v", got)
 	}
 	if _, ok := m.Get(Key32(1) + Key64(2)); ok || m.Len() != 5 {

@@ -31,7 +31,7 @@ func ObjectChange(o *pb.SQLObject) *pb.Change {
 }
 
 // All iterates over the SQL objects other than tables, in ID order.
-func (x *Objects) All() iter.Seq[*pb.SQLObject] { return x.byID.Values("") }
+func (x *Objects) All() iter.Seq[*pb.SQLObject] { return sortedmap.Values(x.byID, "") }
 
 // Get returns the object with that id, nil if there is none.
 func (x *Objects) Get(id uint32) *pb.SQLObject {

@@ -32,7 +32,7 @@ func (r *Roles) Get(name string) *pb.User {
 }
 
 // All iterates over the users by name.
-func (r *Roles) All() iter.Seq[*pb.User] { return r.users.Values("") }
+func (r *Roles) All() iter.Seq[*pb.User] { return sortedmap.Values(r.users, "") }
 
 // Restore stores a role without notifying watchers.
 func (r *Roles) Restore(u *pb.User) { r.users.Set(u.GetName(), u) }

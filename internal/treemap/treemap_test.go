@@ -126,7 +126,7 @@ func TestDiffSkipsSharedNodes(t *testing.T) {
 	}
 	next := m
 	for i := range 10 {
-		next = Delete(Set(next, counted(i*9_000), -1), counted(i*9_000 + 50))
+		next = Delete(Set(next, counted(i*9_000), -1), counted(i*9_000+50))
 	}
 	compared = 0
 	n := 0

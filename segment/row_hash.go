@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Row hashes make up RowSum, the checksum by which replicas of a segment are compared. They do not
-// depend on encodings, row order or column order:
+// Row hashes make up RowSum, the checksum by which replicas of a segment are compared. They cost one
+// addition per cell, and do not depend on encodings, row order or column order:
 //
 //	cell   = mix(seed(column id) ^ canonical hash of the value, or the NULL tag)
 //	row    = mix(sum of the row's cells)

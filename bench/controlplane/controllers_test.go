@@ -28,7 +28,8 @@ func TestControllers(t *testing.T) {
 	}
 }
 
-// freeRange returns the first of n consecutive free ports below the ephemeral range.
+// freeRange returns the first of n consecutive free ports. They are below the ephemeral range, so
+// the kernel does not assign them to other sockets in the meantime.
 func freeRange(t *testing.T, n int) int {
 	t.Helper()
 	free := func(port int) bool {

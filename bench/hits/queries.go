@@ -91,7 +91,7 @@ func Queries(rows int) []Query {
 	return out
 }
 
-// domains returns q28, which needs a different regular expression for ClickHouse.
+// domains returns q28, whose regular expression needs different escaping for ClickHouse.
 func domains(rows int, pattern, tie string) string {
 	return fmt.Sprintf(`SELECT regexp_replace(Referer, %s) AS k, avg(length(Referer)) AS l, count(*) AS c, min(Referer) FROM hits WHERE Referer <> '' GROUP BY k HAVING count(*) > %d ORDER BY l DESC%s LIMIT 25`,
 		pattern, rows/1000, tie)

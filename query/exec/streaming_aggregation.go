@@ -25,7 +25,7 @@ const (
 // impossible or unprofitable.
 func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span, error) {
 	expr, rows := op.SpanRows()
-	if rows == 0 || q.remote != nil { // every span reads all segments
+	if rows == 0 || q.remote != nil { // a span needs all segments at once
 		return nil, nil
 	}
 	passing := 0.0

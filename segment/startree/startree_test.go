@@ -40,7 +40,7 @@ func randomDims(rng *rand.Rand, rows int) []Dimension {
 	return dims
 }
 
-// memory returns in-memory readers for the dimensions of a shape.
+// memory is an in-memory Reader of one dimension of a shape.
 type memory []uint32
 
 func (m memory) Read(from uint32, dst []uint32) { copy(dst, m[from:]) }

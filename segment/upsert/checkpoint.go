@@ -78,7 +78,7 @@ func (x *Index) mark(row uint64) {
 	x.marks = append(x.marks, mark{row, x.values.highest, x.values.any, x.watermark.clone(), x.lastDelete})
 }
 
-// marked returns the state that was captured at a segment boundary.
+// marked returns the state as of row, which must be a recent segment boundary or Next.
 func (x *Index) marked(row uint64) (mark, error) {
 	if x.next == row {
 		return mark{row, x.values.highest, x.values.any, x.watermark.clone(), x.lastDelete}, nil

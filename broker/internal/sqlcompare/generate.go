@@ -228,8 +228,8 @@ func (g *generator) grouped() string {
 	return sql
 }
 
-// groupKey returns a GROUP BY expression. It always references a column, because SQL would read a
-// constant as the position of an output column.
+// groupKey returns a GROUP BY expression, or "" if it finds none. It avoids integer constants,
+// which SQL would read as the position of an output column.
 func (g *generator) groupKey() string {
 	for range 5 {
 		e := g.expr(oneOf(g.r, kInt, kInt, kText, kBool, kDate, kNum, kFloat, kTime), 2)

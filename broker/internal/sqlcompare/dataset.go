@@ -92,6 +92,9 @@ func (d *Dataset) grammar(r *rand.Rand, budget int) *grammar {
 // ORDER BY without WITH TIES.
 func (d *Dataset) Query(seed uint64) *Syntax {
 	r := rand.New(rand.NewPCG(seed, 31))
+	if seed%5 == 0 {
+		return d.grammar(r, r.IntN(2)).report()
+	}
 	g := d.grammar(r, 2+r.IntN(5))
 	return g.query(scope{}, g.kinds())
 }

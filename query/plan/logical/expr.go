@@ -176,3 +176,16 @@ func ExprName(e plan.Expr) string {
 	}
 	return ""
 }
+
+// ReplaceRelations returns e with the columns of each key of the map replaced by the same columns
+// of its value. It does not enter subqueries.
+func ReplaceRelations(e plan.Expr, with map[*Relation]*Relation) plan.Expr {
+	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		if v, ok := x.(*ColumnVar); ok && with[v.Rel] != nil {
+			c := *v
+			c.Rel = with[v.Rel]
+			return &c
+		}
+		return x
+	})
+}

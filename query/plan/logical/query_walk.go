@@ -75,8 +75,8 @@ func (q *Query) EachSlot(f func(*plan.Expr)) {
 	}
 }
 
-// EachNested calls f for the derived tables, set operands and CTEs directly inside the query.
-func (q *Query) EachNested(f func(*Query)) {
+// EachInput calls f for the derived tables and set operands directly inside the query.
+func (q *Query) EachInput(f func(*Query)) {
 	switch b := q.Body.(type) {
 	case *SetBody:
 		f(b.Left)
@@ -88,6 +88,11 @@ func (q *Query) EachNested(f func(*Query)) {
 			}
 		})
 	}
+}
+
+// EachNested calls f for the derived tables, set operands and CTEs directly inside the query.
+func (q *Query) EachNested(f func(*Query)) {
+	q.EachInput(f)
 	for _, c := range q.CTEs {
 		f(c.Query)
 		if c.Step != nil {

@@ -63,3 +63,15 @@ func FoldsAtBind(e plan.Expr) bool {
 	plan.EachChild(e, func(c plan.Expr) { ok = ok && FoldsAtBind(c) })
 	return ok
 }
+
+// IsConstantBound reports whether c compares v with values that are constant during one execution.
+func IsConstantBound(c plan.Expr, v *logical.ColumnVar) bool {
+	switch c := c.(type) {
+	case *plan.In:
+		return plan.SameExpr(c.Arg, v)
+	case *plan.Call:
+		return len(c.Args) == 2 && plan.IsComparison(c.Fn.Name) && c.Fn.Name != "<>" &&
+			(plan.SameExpr(c.Args[0], v) && FoldsAtBind(c.Args[1]) || plan.SameExpr(c.Args[1], v) && FoldsAtBind(c.Args[0]))
+	}
+	return false
+}

@@ -31,6 +31,13 @@ const (
 	// most MaxCopiedNodes. If the subquery matches rows by equality, the predicate treats equal
 	// values, such as 1 and 1.0, alike.
 	PushPredicate
+	// PushImpliedFilter copies into a subquery the filters that the enclosing joins imply for it,
+	// including constant bounds on the other side of an equi-join. The conditions of PushPredicate
+	// apply, and the filter cannot fail.
+	PushImpliedFilter
+	// FilterSharedCTE filters a CTE by the disjunction of the filters of its references, under the
+	// conditions of PushImpliedFilter. The CTE is not recursive, MATERIALIZED or volatile.
+	FilterSharedCTE
 	// PruneColumns replaces unused outputs of a subquery by NULL. The output is not volatile or
 	// set-returning, is no sort key of a set operation, and no duplicates are removed by it.
 	PruneColumns
@@ -146,6 +153,8 @@ var ruleNames = map[Set]string{
 	InlineCTE:             "inline_cte",
 	PullUpSubquery:        "pull_up_subquery",
 	PushPredicate:         "push_predicate",
+	PushImpliedFilter:     "push_implied_filter",
+	FilterSharedCTE:       "filter_shared_cte",
 	PruneColumns:          "prune_columns",
 	SimplifyExists:        "simplify_exists",
 	EagerAggregation:      "eager_aggregation",

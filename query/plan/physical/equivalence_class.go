@@ -95,7 +95,7 @@ func (j *joiner) propagateBounds(k *equivalenceClass) {
 	var list []found
 	for _, v := range k.vars {
 		for _, c := range j.own[j.itemOf(v)] {
-			if boundsOnly(c, v) {
+			if norm.IsConstantBound(c, v) {
 				list = append(list, found{v, c})
 			}
 		}
@@ -118,18 +118,6 @@ func (j *joiner) propagateBounds(k *equivalenceClass) {
 			}
 		}
 	}
-}
-
-// boundsOnly reports whether c compares v with values that are constant during one execution.
-func boundsOnly(c plan.Expr, v *logical.ColumnVar) bool {
-	switch c := c.(type) {
-	case *plan.In:
-		return plan.SameExpr(c.Arg, v)
-	case *plan.Call:
-		return len(c.Args) == 2 && plan.IsComparison(c.Fn.Name) && c.Fn.Name != "<>" &&
-			(plan.SameExpr(c.Args[0], v) && norm.FoldsAtBind(c.Args[1]) || plan.SameExpr(c.Args[1], v) && norm.FoldsAtBind(c.Args[0]))
-	}
-	return false
 }
 
 // joinPredicate returns the equality that joins two subtrees, or nil if one has no member of the

@@ -129,7 +129,7 @@ func push(q *logical.Query, rel *logical.Relation, cond plan.Expr) {
 		push(b.Left, rel, cond)
 		push(b.Right, rel, cond)
 	case *logical.SelectBody:
-		b.From.Where = append(b.From.Where, plan.Rewrite(cond, func(e plan.Expr) plan.Expr {
+		b.From.Where = appendDistinct(b.From.Where, plan.Rewrite(cond, func(e plan.Expr) plan.Expr {
 			if v, ok := e.(*logical.ColumnVar); ok && v.Rel == rel {
 				return b.Targets[v.Col].Expr
 			}

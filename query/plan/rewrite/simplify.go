@@ -26,6 +26,9 @@ func Simplify(ctx *fn.Context, q *logical.Query, rules optrule.Config) {
 			}
 			merged = rules.Enabled(optrule.PullUpSubquery) && pullUp(q, b)
 		}
+		if rules.Enabled(optrule.PushImpliedFilter) {
+			pushImpliedFilters(b)
+		}
 		if rules.Enabled(optrule.PushPredicate) {
 			pushPredicates(b)
 		}
@@ -44,7 +47,18 @@ func Simplify(ctx *fn.Context, q *logical.Query, rules optrule.Config) {
 			return true
 		})
 	})
-	q.EachNested(func(c *logical.Query) { Simplify(ctx, c, rules) })
+	q.EachInput(func(c *logical.Query) { Simplify(ctx, c, rules) })
+	// A CTE is simplified after its readers, which include later CTEs, so that their filters have
+	// reached its references.
+	for _, c := range slices.Backward(q.CTEs) {
+		if rules.Enabled(optrule.FilterSharedCTE) {
+			filterSharedCTE(q, c)
+		}
+		Simplify(ctx, c.Query, rules)
+		if c.Step != nil {
+			Simplify(ctx, c.Step, rules)
+		}
+	}
 }
 
 // inlineCTEs turns CTEs with a single reference into derived tables.

@@ -111,7 +111,7 @@ func UnionLeaves(n Node, rules optrule.Config) []*Leaf {
 	var out []*Leaf
 	for _, in := range u.Inputs() {
 		part := UnionLeaves(in, rules)
-		if l, ok := in.(*Leaf); ok && IsPlainScan(l) && len(l.Joins) == 0 {
+		if l, ok := in.(*Leaf); ok && IsPlainScan(l) {
 			part = []*Leaf{l}
 		}
 		if part == nil || !slices.EqualFunc(in.Columns(), u.Out, func(a, b OutCol) bool { return a.Type == b.Type }) {

@@ -232,7 +232,12 @@ func (o *oracle) run(statement *Syntax, written string, subset optrule.Set) []ou
 	var outcomes []outcome
 	for _, disabled := range []optrule.Set{optrule.All, 0, subset} {
 		set := "SET disabled_planner_rules = '" + disabled.String() + "'"
+		// Some of the random subsets also hoist the planned joins out of the leaves.
+		hoist := fmt.Sprint("SET leaf_joins = ", disabled != subset || subset%3 != 0)
 		a := o.ours.query(set)
+		if set += "; " + hoist; a.Error == "" {
+			a = o.ours.query(hoist)
+		}
 		if a.Error == "" {
 			a = execute(o.ours, statement.String(), written)
 		} else {

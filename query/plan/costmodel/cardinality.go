@@ -113,8 +113,7 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 	case *plan.SetOp:
 		l, r := e.copyOf(n.Left), e.Cardinality(n.Right)
 		if n.Kind == plan.SetUnion {
-			l.Rows += r.Rows
-			l.clearColumns()
+			l.union(r)
 		}
 		return l
 	case *plan.Values:
@@ -162,11 +161,26 @@ func (e *Estimator) copyOf(n plan.Node) *Cardinality {
 	return &Cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols...)}
 }
 
-// clearColumns drops the column statistics.
-func (p *Cardinality) clearColumns() {
-	for i := range p.Cols {
-		p.Cols[i] = columnEstimate{}
+// union adds the rows of another branch of a UNION. Like join keys, the smaller set of values is
+// assumed to be contained in the larger, unless the ranges are disjoint or one branch has a
+// constant, which usually labels the branch.
+func (p *Cardinality) union(other *Cardinality) {
+	for i := range min(len(p.Cols), len(other.Cols)) {
+		a, b := p.Cols[i], other.Cols[i]
+		c := columnEstimate{
+			nulls:  (a.nulls*p.Rows + b.nulls*other.Rows) / (p.Rows + other.Rows),
+			ranged: a.ranged && b.ranged, lo: min(a.lo, b.lo), hi: max(a.hi, b.hi),
+		}
+		switch left, right := p.DistinctOf(i), other.DistinctOf(i); {
+		case a.Distinct == 0 && b.Distinct == 0:
+		case c.ranged && (a.hi < b.lo || b.hi < a.lo), !c.ranged && min(left, right) == 1:
+			c.Distinct = left + right
+		default:
+			c.Distinct = max(left, right)
+		}
+		p.Cols[i] = c
 	}
+	p.Rows += other.Rows
 }
 
 func (e *Estimator) first(n plan.Node, limit int64) *Cardinality {
@@ -252,6 +266,9 @@ func (e *Estimator) merged(n *plan.MergeAgg) *Cardinality {
 		return &Cardinality{Rows: 1}
 	}
 	out := &Cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols[:min(n.Groups, len(in.Cols))]...)}
+	if _, ok := n.Input.(*plan.SetOp); ok { // a group can occur in several branches
+		out.Rows = GroupCount(in, plan.ColumnRefs(n.Input)[:n.Groups])
+	}
 	if len(n.GroupingSets) > 0 {
 		out.Rows *= float64(len(n.GroupingSets))
 	}

@@ -33,4 +33,7 @@ func TestRowEstimates(t *testing.T) {
 	f("customer JOIN nation ON c_nationkey = n_nationkey WHERE n_name = 'a'", 150_000/25)
 	f("nation, region", 25*5)
 	f("nation UNION ALL SELECT 1 FROM region", 25+5)
+	const nations = "(SELECT c_nationkey k, 'c' kind FROM customer UNION ALL SELECT s_nationkey, 's' FROM supplier) u"
+	f(nations+" GROUP BY k", 25)
+	f(nations+" GROUP BY k, kind", 25*2)
 }

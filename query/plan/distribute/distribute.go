@@ -264,6 +264,9 @@ func (d *distributor) aggregate(n *plan.Aggregate) *partitioned {
 	}
 	own := *n
 	own.Input = s.node
+	if n.Partial { // the MergeAgg above accepts any partitioning
+		return &partitioned{node: &own, worthwhile: s.worthwhile}
+	}
 	all := firstColumns(len(n.GroupBy))
 	if at := s.keyPositions(n.GroupBy); at != nil {
 		return &partitioned{node: &own, by: [][]int{at}, worthwhile: s.worthwhile}

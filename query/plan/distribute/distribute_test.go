@@ -18,6 +18,7 @@ func TestWithoutLeafJoins(t *testing.T) {
 		"select (select count(*) from customer join nation on c_nationkey = n_nationkey), r_name from region",
 		"with t as materialized (select s_suppkey from supplier join nation on s_nationkey = n_nationkey) select count(*) from t a, t b where a.s_suppkey = b.s_suppkey",
 		"select c_custkey from customer left join orders on c_custkey = o_custkey and o_totalprice > c_acctbal where o_orderkey is null limit 3",
+		"select n_name, count(*) from (select c_nationkey k from customer union all select s_nationkey from supplier) u join nation on k = n_nationkey group by 1",
 	} {
 		q, err := plantest.PrepareSQL(t, text, plan.Options{Catalog: c, Statistics: s})
 		if err != nil {

@@ -28,11 +28,14 @@ type joinSplitter struct {
 
 func (s *joinSplitter) node(n plan.Node) plan.Node {
 	if l, ok := n.(*plan.Leaf); ok && len(l.Joins) > s.keep(l) {
+		if l.Aggregate { // its MergeAgg is further up, for example above a UNION ALL
+			return s.groups(&plan.Aggregate{Partial: true, Out: l.Out}, l)
+		}
 		return s.rows(l)
 	}
 	if m, ok := n.(*plan.MergeAgg); ok {
 		if l, ok := m.Input.(*plan.Leaf); ok && len(l.Joins) > s.keep(l) {
-			return s.groups(m, l)
+			return s.groups(&plan.Aggregate{GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}, l)
 		}
 	}
 	out := plan.CopyWithHints(n)
@@ -90,10 +93,10 @@ func (s *joinSplitter) rows(l *plan.Leaf) plan.Node {
 	return p
 }
 
-// groups returns the replacement for an aggregating leaf and its MergeAgg.
-func (s *joinSplitter) groups(m *plan.MergeAgg, l *plan.Leaf) plan.Node {
+// groups completes a with the input, keys and aggregates of an aggregating leaf, and returns it.
+func (s *joinSplitter) groups(a *plan.Aggregate, l *plan.Leaf) plan.Node {
 	n, at := s.joined(l)
-	a := &plan.Aggregate{Input: n, GroupBy: slices.Clone(l.GroupBy), Aggs: plan.CopyAggs(l.Aggs), GroupingSets: m.GroupingSets, NumberSets: m.NumberSets, Out: m.Out}
+	a.Input, a.GroupBy, a.Aggs = n, slices.Clone(l.GroupBy), plan.CopyAggs(l.Aggs)
 	plan.ReplaceExprs(a, func(e plan.Expr) plan.Expr { return plan.Renumber(e, at) })
 	s.exprs(a)
 	return a

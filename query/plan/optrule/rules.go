@@ -119,9 +119,12 @@ const (
 	// PartialAggregation aggregates in leaves. Servers can evaluate all keys and arguments, and
 	// no aggregate has ORDER BY.
 	PartialAggregation
-	// PushIntoUnion applies projections, partial aggregation and limits to each branch of a
+	// PushIntoUnion applies filters, projections, partial aggregation and limits to each branch of a
 	// UNION ALL whose branches are all plain scans with the same column types.
 	PushIntoUnion
+	// JoinIntoUnion applies LeafJoin to each branch of a UNION ALL that PushIntoUnion accepts. The
+	// branches share one evaluation of the build side, which is small compared with the union.
+	JoinIntoUnion
 	// PushLimit passes a constant LIMIT to the sort, scan or aggregation below it, through
 	// projections without set-returning functions.
 	PushLimit
@@ -182,6 +185,7 @@ var ruleNames = map[Set]string{
 	ShareSums:             "share_sums",
 	PartialAggregation:    "partial_aggregation",
 	PushIntoUnion:         "push_into_union",
+	JoinIntoUnion:         "join_into_union",
 	PushLimit:             "push_limit",
 	PushHaving:            "push_having",
 	WindowTopN:            "window_top_n",

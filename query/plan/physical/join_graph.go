@@ -51,7 +51,7 @@ func (j *joiner) orderer(parts []subplan) *orderer {
 	o := &orderer{}
 	for i := range parts {
 		o.rows = append(o.rows, j.p.est.Cardinality(parts[i].node).Rows)
-		o.leaf = append(o.leaf, plan.IsPlainScan(parts[i].node))
+		o.leaves = append(o.leaves, j.p.probeLeaves(parts[i].node))
 		o.reads = append(o.reads, j.p.scanRows(parts[i].node))
 	}
 	for _, k := range j.classes {

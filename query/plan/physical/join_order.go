@@ -42,7 +42,7 @@ type joinTree struct {
 	set          itemSet
 	probe, build *joinTree
 	cost         float64
-	leaf         bool // the join runs inside a leaf
+	leaves       int // number of leaves that run the join; 0 if the broker does
 }
 
 // joinEdge is an edge of the join graph. An equi-join edge has a key for each side, and an
@@ -61,11 +61,11 @@ type joinKey struct {
 
 // orderer searches for the cheapest order of an inner join.
 type orderer struct {
-	rows  []float64 // output rows of each item
-	reads []float64 // rows scanned for each item
-	leaf  []bool    // whether each item is a leaf into which joins can be pushed
-	edges []joinEdge
-	memo  map[itemSet]float64
+	rows   []float64 // output rows of each item
+	reads  []float64 // rows scanned for each item
+	leaves []int     // for each item, the number of leaves into which joins can be pushed
+	edges  []joinEdge
+	memo   map[itemSet]float64
 }
 
 // order returns the cheapest tree that is found.
@@ -77,7 +77,7 @@ func (o *orderer) order() *joinTree {
 	return o.greedy()
 }
 
-func (o *orderer) single(i int) *joinTree { return &joinTree{set: 1 << i, leaf: o.leaf[i]} }
+func (o *orderer) single(i int) *joinTree { return &joinTree{set: 1 << i, leaves: o.leaves[i]} }
 
 // enumerate finds the cheapest bushy tree by dynamic programming over subsets.
 func (o *orderer) enumerate() *joinTree {
@@ -100,9 +100,9 @@ func (o *orderer) enumerate() *joinTree {
 
 // try replaces *best if joining probe and build is cheaper.
 func (o *orderer) try(best **joinTree, probe, build *joinTree) {
-	cost, leaf := o.cost(probe, build)
+	cost, leaves := o.cost(probe, build)
 	if *best == nil || cost < (*best).cost {
-		*best = &joinTree{set: probe.set | build.set, probe: probe, build: build, cost: cost, leaf: leaf}
+		*best = &joinTree{set: probe.set | build.set, probe: probe, build: build, cost: cost, leaves: leaves}
 	}
 }
 
@@ -137,21 +137,21 @@ func (o *orderer) greedy() *joinTree {
 	return left[0]
 }
 
-// cost returns the cost of a join, including its inputs, and whether the join runs inside a leaf.
-func (o *orderer) cost(probe, build *joinTree) (cost float64, leaf bool) {
+// cost returns the cost of a join, including its inputs, and the number of leaves that run it.
+func (o *orderer) cost(probe, build *joinTree) (cost float64, leaves int) {
 	p, b, out := o.size(probe.set), o.size(build.set), o.size(probe.set|build.set)
 	cost = probe.cost + build.cost + b*costBuild + out*costRow
 	if _, _, keyed := o.matches(probe.set, build.set); !keyed {
-		return cost + (p+b)*costBroker + p*b*costPair, false
+		return cost + (p+b)*costBroker + p*b*costPair, 0
 	}
 	cost += p * probeCost(b) * o.keyCost(probe.set, build.set)
 	if build.probe != nil {
 		cost += costStage
 	}
-	if leaf = probe.leaf && b <= maxBuildRows; !leaf {
-		cost += (p + b + out) * costBroker
+	if !fitsInLeaves(probe.leaves, p, b) {
+		return cost + (p+b+out)*costBroker, 0
 	}
-	return cost, leaf
+	return cost + float64(probe.leaves-1)*b*costBuild, probe.leaves
 }
 
 // keyCost returns the probe cost factor for the number of key columns.

@@ -7,9 +7,9 @@ import (
 // TestManyTablesJoinByKeys checks that the greedy search avoids cross joins of small tables,
 // although each is locally cheapest.
 func TestManyTablesJoinByKeys(t *testing.T) {
-	o := &orderer{rows: []float64{1_000_000}, leaf: []bool{true}}
+	o := &orderer{rows: []float64{1_000_000}, leaves: []int{1}}
 	for i := range exhaustive + 2 {
-		o.rows, o.leaf = append(o.rows, float64(1+10*i)), append(o.leaf, true)
+		o.rows, o.leaves = append(o.rows, float64(1+10*i)), append(o.leaves, 1)
 		o.edges = append(o.edges, joinEdge{set: 1 | 2<<i, keys: []joinKey{{set: 1, distinct: 1000}, {set: 2 << i, distinct: float64(1 + 10*i)}}})
 	}
 	var visit func(*joinTree)
@@ -33,7 +33,7 @@ func TestManyTablesJoinByKeys(t *testing.T) {
 // TestStarsAreReadOnce checks that a star join probes each dimension separately. A cross product of
 // the dimensions is small, but its multi-column key cannot filter the scan.
 func TestStarsAreReadOnce(t *testing.T) {
-	o := &orderer{rows: []float64{600_000, 120, 8, 2191}, leaf: []bool{true, true, true, true}}
+	o := &orderer{rows: []float64{600_000, 120, 8, 2191}, leaves: []int{1, 1, 1, 1}}
 	for i, distinct := range []float64{3000, 200, 2406} {
 		o.edges = append(o.edges, joinEdge{set: 1 | 2<<i, keys: []joinKey{{set: 1, distinct: distinct}, {set: 2 << i, distinct: o.rows[i+1]}}})
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
-// fuse pushes a join into the leaf on its left, if servers can run it. l is the join's layout. The
-// returned layout omits the columns that are no longer used.
+// fuse pushes a join into the leaf or the UNION ALL of leaves on its left, if servers can run it. l
+// is the join's layout. The returned layout omits the columns that are no longer used.
 //
 // A join with a correlated input is not pushed, so that the other input is read only once.
 func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
@@ -21,12 +21,37 @@ func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
 	if p.rules.Enabled(optrule.DistinctSemiKeys) {
 		p.distinctKeys(j)
 	}
-	if !p.rules.Enabled(optrule.LeafJoin) || !plan.IsPlainScan(j.Left) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafKind(j) || p.est.Cardinality(j.Right).Rows > maxBuildRows || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) {
+	if !p.rules.Enabled(optrule.LeafJoin) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafKind(j) || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) {
 		return p.chooseSides(j), l
 	}
-	leaf := *j.Left.(*plan.Leaf)
+	leaves := p.probeLeaves(j.Left)
+	if leaves == 0 || !fitsInLeaves(leaves, p.est.Cardinality(j.Left).Rows, p.est.Cardinality(j.Right).Rows) {
+		return p.chooseSides(j), l
+	}
+	var kept []plan.Expr
+	var outputs []int
+	for i, e := range l.exprs {
+		if v, ok := e.(*logical.ColumnVar); !ok || p.uses.Count(v.Rel, v.Col) > 0 {
+			kept, outputs = append(kept, e), append(outputs, i)
+		}
+	}
 	build, keys := p.buildSide(j)
-	f := leafFuser{leaf: &leaf, left: j.Left.(*plan.Leaf), build: build, cols: map[int]int{}}
+	if leaves > 1 {
+		build = sharedBuildSide(build)
+	}
+	fused := p.inLeaves(j.Left, func(left *plan.Leaf) *plan.Leaf { return p.leafJoin(left, j, build, keys, outputs) })
+	if fused == nil {
+		return p.chooseSides(j), l
+	}
+	p.fused = true
+	return fused, newLayout(kept, l.outer)
+}
+
+// leafJoin returns a copy of left that runs j and returns the given columns of j. It returns nil if
+// servers cannot evaluate the join condition.
+func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys, outputs []int) *plan.Leaf {
+	leaf := *left
+	f := leafFuser{leaf: &leaf, left: left, build: build, cols: map[int]int{}}
 	f.leaf.Cols = slices.Clip(leaf.Cols)
 	lj := plan.LeafJoin{Kind: j.Kind, Build: build, BuildKeys: keys, NullAware: j.NullAware}
 	for _, k := range j.LeftKeys {
@@ -35,16 +60,11 @@ func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
 	lj.Residual = f.expr(j.Residual)
 	for _, e := range append(slices.Clone(lj.Keys), lj.Residual) {
 		if e != nil && !norm.LeafSafe(e, p.dialect) {
-			return p.chooseSides(j), l
+			return nil
 		}
 	}
 	leaf.Output, leaf.OutNames, leaf.Out = nil, nil, nil
-	var kept []plan.Expr
-	for i, e := range l.exprs {
-		if v, ok := e.(*logical.ColumnVar); ok && p.uses.Count(v.Rel, v.Col) <= 0 {
-			continue
-		}
-		kept = append(kept, e)
+	for _, i := range outputs {
 		c := j.Out[i]
 		leaf.Output = append(leaf.Output, f.column(i))
 		leaf.OutNames = append(leaf.OutNames, c.Name)
@@ -52,8 +72,7 @@ func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
 	}
 	leaf.Joins = append(slices.Clip(leaf.Joins), lj)
 	leaf.DropUnread()
-	p.fused = true
-	return &leaf, newLayout(kept, l.outer)
+	return &leaf
 }
 
 // leafKind reports whether a leaf can run this kind of join.

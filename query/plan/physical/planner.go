@@ -198,6 +198,9 @@ func (p *planner) filter(n plan.Node, l *layout, conds []plan.Expr) (plan.Node, 
 	if after := p.filterAfter(n, cond); after != nil {
 		return after, nil
 	}
+	if union := p.filterUnion(n, cond); union != nil {
+		return union, nil
+	}
 	return &plan.Filter{Input: n, Cond: cond}, nil
 }
 

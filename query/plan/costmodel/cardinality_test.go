@@ -31,6 +31,7 @@ func TestRowEstimates(t *testing.T) {
 	f("customer ORDER BY c_name LIMIT 7", 7)
 	f("customer JOIN nation ON c_nationkey = n_nationkey", 150_000)
 	f("customer JOIN nation ON c_nationkey = n_nationkey WHERE n_name = 'a'", 150_000/25)
+	f("customer LEFT JOIN nation ON c_nationkey = n_nationkey AND n_name = 'a' WHERE n_regionkey IS NULL", 150_000*24/25)
 	f("nation, region", 25*5)
 	f("nation UNION ALL SELECT 1 FROM region", 25+5)
 	const nations = "(SELECT c_nationkey k, 'c' kind FROM customer UNION ALL SELECT s_nationkey, 's' FROM supplier) u"

@@ -19,10 +19,10 @@ func (e *Estimator) leafJoin(p *Cardinality, l *plan.Leaf, i int) {
 		right *= build.DistinctOf(j.BuildKeys[k])
 	}
 	share := JoinSelectivity(min(left, p.Rows), min(right, build.Rows))
-	e.applyJoin(p, build, j.Kind, share, min(left, p.Rows), min(right, build.Rows))
+	extended := e.applyJoin(p, build, j.Kind, share, min(left, p.Rows), min(right, build.Rows))
 	for c := range l.Cols {
 		if lc := &l.Cols[c]; lc.Join == uint32(i+1) && int(lc.BuildCol) < len(build.Cols) {
-			p.Cols[c] = build.Cols[lc.BuildCol]
+			p.Cols[c] = build.Cols[lc.BuildCol].nullExtended(extended)
 		}
 	}
 	if j.Residual != nil && (j.Kind == plan.JoinInner || j.Kind == plan.JoinSemi) {
@@ -31,27 +31,44 @@ func (e *Estimator) leafJoin(p *Cardinality, l *plan.Leaf, i int) {
 }
 
 // applyJoin turns p, the estimate of the left input, into that of the join, without adding the
-// right columns. share is the join selectivity, and left and right are the distinct key counts.
-func (e *Estimator) applyJoin(p, build *Cardinality, kind plan.JoinKind, share, left, right float64) {
+// right columns. share is the join selectivity, and left and right are the distinct key counts. It
+// returns the fraction of the output in which the right side is NULL-extended.
+func (e *Estimator) applyJoin(p, build *Cardinality, kind plan.JoinKind, share, left, right float64) (extended float64) {
 	before := p.Rows
 	some := min(right/max(left, 1), 1) // fraction of left rows that have a match
 	switch kind {
 	case plan.JoinSemi:
 		p.scale(some)
 	case plan.JoinAnti:
-		p.scale(max(1-some, 0.05))
+		p.scale(max(1-some, minUnmatched))
 	case plan.JoinCross:
 		p.Rows *= build.Rows
 	default:
-		p.scale(some)
-		p.Rows = max(before*build.Rows*share, 1)
+		matches := max(before*build.Rows*share, 1)
 		if kind == plan.JoinLeft || kind == plan.JoinFull {
-			p.Rows = max(p.Rows, before)
+			p.Rows = max(matches, before)
+			extended = before * max(1-some, minUnmatched) / max(p.Rows, 1)
+		} else {
+			p.scale(some)
+			p.Rows = matches
 		}
 		if kind == plan.JoinRight || kind == plan.JoinFull {
 			p.Rows = max(p.Rows, build.Rows)
 		}
 	}
+	return extended
+}
+
+// minUnmatched is the smallest estimated fraction of left rows without a match. Containment often
+// predicts none, but a query that asks for such rows expects some.
+const minUnmatched = 0.05
+
+// nullExtended returns the estimate for a column that an outer join sets to NULL in a fraction of
+// the rows.
+func (c *columnEstimate) nullExtended(fraction float64) columnEstimate {
+	out := *c
+	out.nulls += (1 - c.nulls) * fraction
+	return out
 }
 
 func (e *Estimator) join(n *plan.Join) *Cardinality {
@@ -66,9 +83,12 @@ func (e *Estimator) join(n *plan.Join) *Cardinality {
 	if len(n.LeftKeys) == 0 && kind == plan.JoinInner {
 		kind = plan.JoinCross
 	}
-	e.applyJoin(p, right, kind, JoinSelectivity(ld, rd), ld, rd)
+	extended := e.applyJoin(p, right, kind, JoinSelectivity(ld, rd), ld, rd)
 	if n.Kind != plan.JoinSemi && n.Kind != plan.JoinAnti {
-		p.Cols = append(p.Cols[:len(n.Left.Columns()):len(n.Left.Columns())], right.Cols...)
+		p.Cols = p.Cols[:len(n.Left.Columns())]
+		for _, c := range right.Cols {
+			p.Cols = append(p.Cols, c.nullExtended(extended))
+		}
 	}
 	if n.Residual != nil && (n.Kind == plan.JoinInner || n.Kind == plan.JoinCross) {
 		return e.Filter(p, n.Residual)

@@ -77,6 +77,9 @@ const (
 	// ReduceOuterJoin turns an outer join into an inner or one-sided join under a predicate that
 	// rejects its NULL-extended rows.
 	ReduceOuterJoin
+	// LeftToAntiJoin turns a LEFT JOIN under IS NULL on a right join key into an anti join. The
+	// join is not lateral, and nothing else above it reads the right side.
+	LeftToAntiJoin
 	// PushJoinPredicate moves WHERE predicates to the preserved side of an outer join, and ON
 	// predicates to its nullable side. The predicate is not volatile.
 	PushJoinPredicate
@@ -170,6 +173,7 @@ var ruleNames = map[Set]string{
 	WrapSubquery:          "wrap_subquery",
 	FlattenJoins:          "flatten_joins",
 	ReduceOuterJoin:       "reduce_outer_join",
+	LeftToAntiJoin:        "left_to_anti_join",
 	PushJoinPredicate:     "push_join_predicate",
 	FactorOr:              "factor_or",
 	SemiJoin:              "semi_join",

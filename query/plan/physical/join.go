@@ -315,9 +315,41 @@ func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outer
 		n, err := p.filter(join, l, above)
 		return n, l, err
 	}
+	if i := slices.IndexFunc(above, func(c plan.Expr) bool { return p.selectsUnmatched(c, join, rl) }); i >= 0 {
+		p.uses.Drop(above[i])
+		above = slices.Delete(above, i, i+1)
+		join.Kind, join.Out, l = plan.JoinAnti, join.Out[:len(ln.Columns())], ll
+	}
 	n, l := p.fuse(join, l)
 	n, err = p.filter(n, l, above)
 	return n, l, err
+}
+
+// selectsUnmatched reports whether a predicate above a join makes it an anti join. A key is never
+// NULL in a matched row, so IS NULL on a right key selects exactly the unmatched rows of a left
+// join. The predicate must be the last reader of the right side, whose layout is right.
+func (p *planner) selectsUnmatched(cond plan.Expr, j *plan.Join, right *layout) bool {
+	test, ok := cond.(*plan.IsNull)
+	if !ok || test.Negated || j.Kind != plan.JoinLeft || !p.rules.Enabled(optrule.LeftToAntiJoin) || logical.HasVolatile(j.Residual) || hasSubquery(j.Residual) {
+		return false
+	}
+	col := right.find(test.Arg)
+	for i, e := range right.exprs {
+		allowed := 0
+		if i == col {
+			allowed = 1
+		}
+		if v, ok := e.(*logical.ColumnVar); !ok || p.uses.Count(v.Rel, v.Col) > allowed {
+			return false
+		}
+	}
+	return slices.ContainsFunc(j.RightKeys, func(key plan.Expr) bool {
+		if cast, ok := key.(*plan.Cast); ok {
+			key = cast.Arg
+		}
+		ref, ok := key.(*plan.ColRef)
+		return ok && ref.Index == col
+	})
 }
 
 // chooseSides selects the build side and the lookup side of a join that runs on the broker.

@@ -103,6 +103,8 @@ func enabledRules(o *plan.Options) optrule.Config {
 // optimize runs the passes that follow binding.
 func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, error) {
 	rules := enabledRules(&opt)
+	trials := &physical.TrialPlanner{Ctx: ctx, Statistics: opt.Statistics, Rules: rules, Sizes: costmodel.TableSizes{}}
+	inlined := rules.Enabled(optrule.InlineSharedCTE) && rewrite.InlineSharedCTEs(b.Query, trials)
 	rewrite.Simplify(ctx, b.Query, rules)
 	unnested := rewrite.Decorrelate(b.Query, opt.Dialect, opt.Statistics, rules)
 	if err := ctx.Canceled(); err != nil {
@@ -121,11 +123,12 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	}
 	exchanges, consulted := distribute.NeedsExchanges(root, opt)
 	maps.Copy(p.Sizes, consulted)
+	maps.Copy(p.Sizes, trials.Sizes)
 	q := &Query{
 		Root: root, Columns: root.Columns(), ParamTypes: b.ParamTypes,
 		Reads: b.Reads, Hides: b.Hides, PolicyReads: b.PolicyReads, Unchecked: b.Unchecked, ahead: b.Ahead,
 		dynamic: b.Hides || isDynamic(root, map[*plan.CTE]bool{}), sizes: p.Sizes, rules: rules,
-		Unnested: unnested || p.Speculative, Exchanges: exchanges, Repeated: rescannedTables(root), Uncacheable: b.Uncacheable, Written: readsStreamlessTable(root),
+		Unnested: inlined || unnested || p.Speculative, Exchanges: exchanges, Repeated: rescannedTables(root), Uncacheable: b.Uncacheable, Written: readsStreamlessTable(root),
 		NestedLocking: b.NestedLocking,
 	}
 	if p.HasLeafJoins {

@@ -2,6 +2,7 @@ package logical
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -93,6 +94,13 @@ func NewTableRelation(r *plan.Relation, name string) *Relation {
 			relationColumn{Name: "_row", Typ: schema.Int64, Source: n + 1, Pseudo: "_row", Hidden: true})
 	}
 	return rel
+}
+
+// CloneTable returns another range table entry for the same stored table, with the same columns.
+func (r *Relation) CloneTable() *Relation {
+	out := *r
+	out.Cols, out.fields, out.Temporal = slices.Clone(r.Cols), maps.Clone(r.fields), r.Temporal.Clone()
+	return &out
 }
 
 // restrictColumns limits a relation to the given columns and names. Dropped columns are skipped.

@@ -19,6 +19,10 @@ const (
 	// InlineCTE replaces a reference to a CTE by its query. The CTE is referenced once, and is
 	// not recursive, MATERIALIZED or volatile.
 	InlineCTE Set = 1 << iota
+	// InlineSharedCTE gives each reference to a CTE its own copy of the query, if that is estimated
+	// to be cheaper than materializing the rows. The CTE is not MATERIALIZED or correlated, and
+	// only filters and joins stored tables, with cheap expressions.
+	InlineSharedCTE
 	// PullUpSubquery merges a subquery in FROM into its parent. The subquery only filters and
 	// projects, is not volatile, and defines no correlated CTE. On the nullable side of an outer
 	// join it outputs only columns of its own relations. See subqueryPuller.mergeable for the conditions on
@@ -151,12 +155,13 @@ const (
 
 // Speculative is the set of rules that may evaluate an expression for rows that the query as
 // written never reaches, and so raise a spurious error. Options.KeepSubqueries disables them.
-const Speculative = EagerAggregation | EagerKeyAggregation | SplitAggregation |
+const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | SplitAggregation |
 	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray |
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
 
 var ruleNames = map[Set]string{
 	InlineCTE:             "inline_cte",
+	InlineSharedCTE:       "inline_shared_cte",
 	PullUpSubquery:        "pull_up_subquery",
 	PushPredicate:         "push_predicate",
 	PushImpliedFilter:     "push_implied_filter",

@@ -28,13 +28,17 @@ type Plan struct {
 
 // Build converts a logical query, which it may modify, to operators in the dialect of ctx.
 func Build(ctx *fn.Context, q *logical.Query, stats plan.StatisticsOf, rules optrule.Config) (Plan, error) {
-	p := &planner{
+	p := newPlanner(ctx, q, stats, rules)
+	root, err := p.query(q, nil)
+	return Plan{Root: root, Sizes: p.est.Sizes, HasLeafJoins: p.fused, Speculative: p.eager}, err
+}
+
+func newPlanner(ctx *fn.Context, q *logical.Query, stats plan.StatisticsOf, rules optrule.Config) *planner {
+	return &planner{
 		ctx: ctx, dialect: ctx.Dialect, rules: rules, uses: logical.CountUses(q),
 		ctes: map[*logical.CTEDef]*cteState{}, subqueries: map[subqueryKey]*plan.Subquery{},
 		est: costmodel.NewEstimator(stats, &norm.Normalizer{Ctx: ctx, Dialect: ctx.Dialect}),
 	}
-	root, err := p.query(q, nil)
-	return Plan{Root: root, Sizes: p.est.Sizes, HasLeafJoins: p.fused, Speculative: p.eager}, err
 }
 
 // planner turns bound queries into operators.

@@ -46,7 +46,7 @@ func (p *planner) reduceRightSide(j *plan.Join) {
 		}
 	}
 	if best != nil {
-		j.Right = withKeyFilter(j.Right, best.col, p.sharedKeyScan(best.keys))
+		j.Right = p.withKeyFilter(j.Right, best.col, p.sharedKeyScan(best.keys))
 		p.fused = true
 	}
 }
@@ -163,11 +163,14 @@ func readInColumn(n plan.Node, e plan.Expr) (*plan.Leaf, plan.Expr) {
 }
 
 // withKeyFilter returns a copy of a plan with a semi join in the leaf that sourceLeaf finds.
-func withKeyFilter(n plan.Node, col int, keys plan.Node) plan.Node {
+func (p *planner) withKeyFilter(n plan.Node, col int, keys plan.Node) plan.Node {
 	if l, ok := n.(*plan.Leaf); ok {
 		_, e := sourceLeaf(n, col)
 		out := *l
 		out.Joins = append(slices.Clip(l.Joins), plan.LeafJoin{Kind: plan.JoinSemi, Build: keys, Keys: []plan.Expr{e}, BuildKeys: []int{0}})
+		for i := range l.Joins {
+			p.reduceBuildSide(&out, i, e, keys)
+		}
 		return &out
 	}
 	switch x := n.(type) {
@@ -179,13 +182,34 @@ func withKeyFilter(n plan.Node, col int, keys plan.Node) plan.Node {
 	out := plan.CopyNode(n)
 	// sourceLeaf descends only through unary operators.
 	_ = plan.EachInput(out, func(in *plan.Node) error {
-		*in = withKeyFilter(*in, col, keys)
+		*in = p.withKeyFilter(*in, col, keys)
 		return nil
 	})
 	if m, ok := out.(*plan.MergeAgg); ok {
 		m.Pushdown = n.(*plan.MergeAgg).Pushdown
 	}
 	return out
+}
+
+// reduceBuildSide passes a key filter on e, an expression over the leaf l, on to the build side of
+// join i, if that is an inner or semi join on e. It modifies l.Joins.
+func (p *planner) reduceBuildSide(l *plan.Leaf, i int, e plan.Expr, keys plan.Node) {
+	j := &l.Joins[i]
+	if j.Kind != plan.JoinInner && j.Kind != plan.JoinSemi {
+		return
+	}
+	col := -1
+	if k := slices.IndexFunc(j.Keys, func(key plan.Expr) bool { return plan.SameExpr(key, e) }); k >= 0 {
+		col = j.BuildKeys[k]
+	} else if c, ok := e.(*plan.ColRef); ok && l.Cols[c.Index].Join == uint32(i+1) {
+		col = int(l.Cols[c.Index].BuildCol)
+	}
+	if col < 0 || j.Build.Columns()[col].Type != e.Type() {
+		return
+	}
+	if t, ok := p.target(j.Build, col); ok && p.weigh(keys, t, col) != nil {
+		j.Build = p.withKeyFilter(j.Build, col, keys)
+	}
 }
 
 // keySources returns single-column plans that each produce a superset of the values of e, an

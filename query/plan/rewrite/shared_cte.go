@@ -1,8 +1,12 @@
 package rewrite
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
 // isRewritableShared reports whether c has several references and rules may change how it is
@@ -79,4 +83,86 @@ func filterSharedCTE(q *logical.Query, c *logical.CTEDef) {
 			push(c.Query, output, cond)
 		}
 	}
+}
+
+// maxCTECopies bounds the growth of a statement by InlineSharedCTEs.
+const maxCTECopies = 8
+
+// InlineSharedCTEs replaces the references to large, cheap CTEs with copies of their queries, so
+// that filters, joins and aggregations reach the scans. The copies return the same rows, because
+// all scans of a table in one statement read one snapshot. It reports whether anything changed.
+func InlineSharedCTEs(q *logical.Query, est Estimator) (changed bool) {
+	for _, c := range q.CTEs {
+		if c.Refs > maxCTECopies || !isRewritableShared(c) || copyScans(c.Query) == nil || !c.IsClosed() || !est.CheaperToRepeat(c.Query, c.Refs) {
+			continue
+		}
+		eachReference(q, c, func(ref *logical.Relation, _ *logical.FromGroup) {
+			ref.Query, ref.CTE = copyScans(c.Query), nil
+			c.Refs--
+			changed = true
+		})
+	}
+	q.EachNested(func(nested *logical.Query) { changed = InlineSharedCTEs(nested, est) || changed })
+	return changed
+}
+
+// copyScans copies an inner join of stored tables with cheap expressions, or a UNION ALL of such
+// queries. It returns nil for any other query.
+func copyScans(q *logical.Query) *logical.Query {
+	if !q.Only(0) {
+		return nil
+	}
+	out := &logical.Query{Cols: slices.Clone(q.Cols)}
+	switch b := q.Body.(type) {
+	case *logical.SetBody:
+		left, right := copyScans(b.Left), copyScans(b.Right)
+		if b.Kind == plan.SetUnion && b.All && left != nil && right != nil {
+			out.Body = &logical.SetBody{Kind: b.Kind, All: true, Left: left, Right: right}
+			return out
+		}
+	case *logical.SelectBody:
+		items, where := logical.Flatten(b.From.Items, b.From.Where, optrule.Config{})
+		copies := map[*logical.Relation]*logical.Relation{}
+		for i, it := range items {
+			r, ok := it.(*logical.RelItem)
+			if !ok || !isPlainTable(r.Rel) {
+				return nil
+			}
+			copies[r.Rel] = r.Rel.CloneTable()
+			items[i] = &logical.RelItem{Rel: copies[r.Rel]}
+		}
+		out.Body = &logical.SelectBody{From: &logical.FromGroup{Items: items, Where: where}, Targets: slices.Clone(b.Targets)}
+		cheap := true
+		out.EachSlot(func(e *plan.Expr) {
+			cheap = cheap && isCheap(*e)
+			*e = logical.ReplaceRelations(*e, copies)
+		})
+		if cheap {
+			return out
+		}
+	}
+	return nil
+}
+
+// isPlainTable reports whether r is a stored table without sampling, policies or time clauses.
+func isPlainTable(r *logical.Relation) bool {
+	return r.Table != nil && r.Table.Table != nil && r.Sample == nil && r.Temporal == nil && !r.Restricted && !r.HasPolicy
+}
+
+// isCheap reports whether e consists of comparisons, arithmetic and similar operations, whose cost
+// the estimates can ignore.
+func isCheap(e plan.Expr) bool {
+	return rls.Leakproof(e, func(x plan.Expr) bool {
+		switch x := x.(type) {
+		case *plan.Cast:
+			if x.Arg.Type().IsNumeric() {
+				return isCheap(x.Arg)
+			}
+		case *plan.Call:
+			if len(x.Args) == 2 && slices.Contains([]string{"+", "-", "*"}, x.Fn.Name) {
+				return isCheap(x.Args[0]) && isCheap(x.Args[1])
+			}
+		}
+		return cannotFail(x)
+	})
 }

@@ -1,0 +1,43 @@
+package physical
+
+import (
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
+)
+
+// TrialPlanner implements rewrite.Estimator with plans that are never run.
+type TrialPlanner struct {
+	Ctx        *fn.Context
+	Statistics plan.StatisticsOf
+	Rules      optrule.Config
+	// Sizes receives the row counts of the tables whose statistics were consulted.
+	Sizes costmodel.TableSizes
+}
+
+// estimate returns the rows of q and its cost in nanoseconds. Both are 0 if planning fails; the
+// error is reported when the whole statement is planned.
+func (t *TrialPlanner) estimate(q *logical.Query) (rows, nanos float64) {
+	p := newPlanner(t.Ctx, q, t.Statistics, t.Rules)
+	p.est.Sizes = t.Sizes
+	n, err := p.query(q, nil)
+	if err != nil {
+		return 0, 0
+	}
+	for _, l := range plan.UnionLeaves(n, t.Rules) {
+		nanos += p.work(l)
+	}
+	if nanos == 0 {
+		nanos = p.work(n)
+	}
+	return p.est.Cardinality(n).Rows, nanos
+}
+
+// CheaperToRepeat implements rewrite.Estimator. The broker handles each materialized row once per
+// reader.
+func (t *TrialPlanner) CheaperToRepeat(q *logical.Query, readers int) bool {
+	rows, nanos := t.estimate(q)
+	return float64(readers)*rows*rowNanos-float64(readers-1)*nanos > minSavedNanos
+}

@@ -106,7 +106,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	trials := &physical.TrialPlanner{Ctx: ctx, Statistics: opt.Statistics, Rules: rules, Sizes: costmodel.TableSizes{}}
 	inlined := rules.Enabled(optrule.InlineSharedCTE) && rewrite.InlineSharedCTEs(b.Query, trials)
 	rewrite.Simplify(ctx, b.Query, rules)
-	unnested := rewrite.Decorrelate(b.Query, opt.Dialect, opt.Statistics, rules)
+	unnested := rewrite.Decorrelate(b.Query, opt.Dialect, opt.Statistics, trials, rules)
 	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}

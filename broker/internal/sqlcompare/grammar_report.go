@@ -3,6 +3,9 @@ package sqlcompare
 // report generates a join of simple inputs with filters on their join keys, as reporting queries
 // have. The general grammar rarely meets all preconditions of the rules for such queries at once.
 func (g *grammar) report() *Syntax {
+	if g.one(6) {
+		return g.dimensionReport()
+	}
 	kinds := []kind{kInt, kInt, g.kind()}
 	with, shared := seq(), g.one(2)
 	if shared {
@@ -67,4 +70,14 @@ func (g *grammar) reportInput(kinds []kind) *Syntax {
 // keyFilter compares an integer column with constants.
 func (g *grammar) keyFilter(column string) *Syntax {
 	return seq(column, oneOf(g.r, " IS NULL", " IS NULL", " = 1", " < 3", " >= 2", " > 0", " <> 2", " IN (0, 2, 4)"))
+}
+
+// dimensionReport aggregates one table by the text columns of another.
+func (g *grammar) dimensionReport() *Syntax {
+	fact, dim := oneOf(g.r, g.tables...), oneOf(g.r, g.tables...)
+	in := scope{}.with(qualified("f", fact.cols))
+	key := oneOf(g.r, "f.k", "f.v", "f.w", "d.v")
+	return seq("SELECT d.s, d.t, d.u, ", key, " + ", oneOf(g.r, "sum", "count", "min", "max"), "(", g.expr(in, kInt, 1), "), sum(f.n) FROM ",
+		fact.name, " f JOIN ", dim.name, " d ON d.k = f.k", g.where(in), " GROUP BY d.s, d.t, d.u, ", key,
+		oneOf(g.r, "", " HAVING count(f.v) > "+key))
 }

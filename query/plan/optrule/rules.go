@@ -55,6 +55,10 @@ const (
 	// EagerKeyAggregation aggregates by a join key before an inner join that adds several text
 	// columns to the group key. Only count, sum, min and max read the aggregated tables.
 	EagerKeyAggregation
+	// LateDimensionJoin is like EagerKeyAggregation for a query that does not group by the join key,
+	// or also groups by columns of the aggregated tables. The table with the text columns is
+	// unfiltered, and the aggregation is estimated to remove most rows.
+	LateDimensionJoin
 	// SplitAggregation moves the aggregation of a query into a subquery, so that correlated
 	// subqueries over its groups can be decorrelated. There are no grouping sets or gap filling.
 	SplitAggregation
@@ -155,7 +159,7 @@ const (
 
 // Speculative is the set of rules that may evaluate an expression for rows that the query as
 // written never reaches, and so raise a spurious error. Options.KeepSubqueries disables them.
-const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | SplitAggregation |
+const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | SplitAggregation |
 	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray |
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
 
@@ -170,6 +174,7 @@ var ruleNames = map[Set]string{
 	SimplifyExists:        "simplify_exists",
 	EagerAggregation:      "eager_aggregation",
 	EagerKeyAggregation:   "eager_key_aggregation",
+	LateDimensionJoin:     "late_dimension_join",
 	SplitAggregation:      "split_aggregation",
 	DecorrelateScalar:     "decorrelate_scalar",
 	DecorrelateExists:     "decorrelate_exists",

@@ -41,3 +41,9 @@ func (t *TrialPlanner) CheaperToRepeat(q *logical.Query, readers int) bool {
 	rows, nanos := t.estimate(q)
 	return float64(readers)*rows*rowNanos-float64(readers-1)*nanos > minSavedNanos
 }
+
+// Rows implements rewrite.Estimator.
+func (t *TrialPlanner) Rows(q *logical.Query) float64 {
+	rows, _ := t.estimate(q)
+	return rows
+}

@@ -12,6 +12,7 @@ type correlation struct {
 	own      []plan.Expr // uncorrelated predicates
 	keys     []keyPair
 	residual []plan.Expr // correlated predicates other than keys
+	groupBy  []plan.Expr // group keys that precede the join keys in the derived table
 	// inside holds all relations of the subquery.
 	inside logical.RelSet
 }

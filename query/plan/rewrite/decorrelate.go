@@ -25,6 +25,7 @@ import (
 type unnester struct {
 	dialect    fn.Dialect
 	statistics plan.StatisticsOf
+	estimator  Estimator
 	rules      optrule.Config
 	seen       map[*logical.Query]bool
 	changed    bool
@@ -32,8 +33,8 @@ type unnester struct {
 
 // Decorrelate applies decorrelation and eager aggregation to q and all nested queries. It reports
 // whether anything changed.
-func Decorrelate(q *logical.Query, d fn.Dialect, s plan.StatisticsOf, rules optrule.Config) bool {
-	u := unnester{dialect: d, statistics: s, rules: rules, seen: map[*logical.Query]bool{}}
+func Decorrelate(q *logical.Query, d fn.Dialect, s plan.StatisticsOf, est Estimator, rules optrule.Config) bool {
+	u := unnester{dialect: d, statistics: s, estimator: est, rules: rules, seen: map[*logical.Query]bool{}}
 	u.query(q)
 	return u.changed
 }
@@ -65,6 +66,9 @@ func (u *unnester) query(q *logical.Query) {
 		}
 		if u.rules.Enabled(optrule.EagerKeyAggregation) {
 			u.aggregateByJoinKey(b)
+		}
+		if u.rules.Enabled(optrule.LateDimensionJoin) {
+			u.joinDimensionLate(q, b)
 		}
 	}
 	if !found || len(b.From.Items) == 0 {
@@ -211,7 +215,7 @@ func (j *subJoins) add(s subJoin) {
 // grouped builds a derived table that groups the subquery by its keys. The outputs start at column
 // first, and on holds the join predicates.
 func (c *correlation) grouped(outputs []plan.Expr) (rel *logical.Relation, on []plan.Expr, first int) {
-	b := &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}, Grouped: true}
+	b := &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}, Grouped: true, GroupBy: slices.Clone(c.groupBy)}
 	q := &logical.Query{Body: b}
 	var groups logical.ExprIndex
 	at := make([]int, len(c.keys))

@@ -177,7 +177,13 @@ func (u *unnester) decomposeAggregates(b *logical.SelectBody, right logical.RelS
 	}
 	clean := true
 	look := func(e plan.Expr) {
-		clean = clean && !outsideAggs(e, func(x plan.Expr) bool { return len(right.Used(x)) > 0 })
+		clean = clean && !outsideAggs(e, func(x plan.Expr) bool {
+			switch x.(type) {
+			case *logical.ColumnVar, *logical.SubqueryExpr:
+				return !right.UnusedBy(x)
+			}
+			return false
+		})
 	}
 	b.EachOutput(look)
 	if b.Having != nil {

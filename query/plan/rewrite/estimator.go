@@ -7,4 +7,6 @@ import "github.com/alluviumdb/alluvium/query/plan/logical"
 type Estimator interface {
 	// CheaperToRepeat reports whether running q once per reader costs less than materializing it.
 	CheaperToRepeat(q *logical.Query, readers int) bool
+	// Rows estimates the number of rows that q returns.
+	Rows(q *logical.Query) float64
 }

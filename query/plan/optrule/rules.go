@@ -19,6 +19,10 @@ const (
 	// InlineCTE replaces a reference to a CTE by its query. The CTE is referenced once, and is
 	// not recursive, MATERIALIZED or volatile.
 	InlineCTE Set = 1 << iota
+	// InlineSharedCTE gives each reference to a CTE its own copy of the query, if that is estimated
+	// to be cheaper than materializing the rows. The CTE is not MATERIALIZED or correlated, and
+	// only filters and joins stored tables, with cheap expressions.
+	InlineSharedCTE
 	// PullUpSubquery merges a subquery in FROM into its parent. The subquery only filters and
 	// projects, is not volatile, and defines no correlated CTE. On the nullable side of an outer
 	// join it outputs only columns of its own relations. See subqueryPuller.mergeable for the conditions on
@@ -31,6 +35,13 @@ const (
 	// most MaxCopiedNodes. If the subquery matches rows by equality, the predicate treats equal
 	// values, such as 1 and 1.0, alike.
 	PushPredicate
+	// PushImpliedFilter copies into a subquery the filters that the enclosing joins imply for it,
+	// including constant bounds on the other side of an equi-join. The conditions of PushPredicate
+	// apply, and the filter cannot fail.
+	PushImpliedFilter
+	// FilterSharedCTE filters a CTE by the disjunction of the filters of its references, under the
+	// conditions of PushImpliedFilter. The CTE is not recursive, MATERIALIZED or volatile.
+	FilterSharedCTE
 	// PruneColumns replaces unused outputs of a subquery by NULL. The output is not volatile or
 	// set-returning, is no sort key of a set operation, and no duplicates are removed by it.
 	PruneColumns
@@ -44,6 +55,10 @@ const (
 	// EagerKeyAggregation aggregates by a join key before an inner join that adds several text
 	// columns to the group key. Only count, sum, min and max read the aggregated tables.
 	EagerKeyAggregation
+	// LateDimensionJoin is like EagerKeyAggregation for a query that does not group by the join key,
+	// or also groups by columns of the aggregated tables. The table with the text columns is
+	// unfiltered, and the aggregation is estimated to remove most rows.
+	LateDimensionJoin
 	// SplitAggregation moves the aggregation of a query into a subquery, so that correlated
 	// subqueries over its groups can be decorrelated. There are no grouping sets or gap filling.
 	SplitAggregation
@@ -70,6 +85,9 @@ const (
 	// ReduceOuterJoin turns an outer join into an inner or one-sided join under a predicate that
 	// rejects its NULL-extended rows.
 	ReduceOuterJoin
+	// LeftToAntiJoin turns a LEFT JOIN under IS NULL on a right join key into an anti join. The
+	// join is not lateral, and nothing else above it reads the right side.
+	LeftToAntiJoin
 	// PushJoinPredicate moves WHERE predicates to the preserved side of an outer join, and ON
 	// predicates to its nullable side. The predicate is not volatile.
 	PushJoinPredicate
@@ -112,9 +130,12 @@ const (
 	// PartialAggregation aggregates in leaves. Servers can evaluate all keys and arguments, and
 	// no aggregate has ORDER BY.
 	PartialAggregation
-	// PushIntoUnion applies projections, partial aggregation and limits to each branch of a
+	// PushIntoUnion applies filters, projections, partial aggregation and limits to each branch of a
 	// UNION ALL whose branches are all plain scans with the same column types.
 	PushIntoUnion
+	// JoinIntoUnion applies LeafJoin to each branch of a UNION ALL that PushIntoUnion accepts. The
+	// branches share one evaluation of the build side, which is small compared with the union.
+	JoinIntoUnion
 	// PushLimit passes a constant LIMIT to the sort, scan or aggregation below it, through
 	// projections without set-returning functions.
 	PushLimit
@@ -138,18 +159,22 @@ const (
 
 // Speculative is the set of rules that may evaluate an expression for rows that the query as
 // written never reaches, and so raise a spurious error. Options.KeepSubqueries disables them.
-const Speculative = EagerAggregation | EagerKeyAggregation | SplitAggregation |
+const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | SplitAggregation |
 	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray |
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
 
 var ruleNames = map[Set]string{
 	InlineCTE:             "inline_cte",
+	InlineSharedCTE:       "inline_shared_cte",
 	PullUpSubquery:        "pull_up_subquery",
 	PushPredicate:         "push_predicate",
+	PushImpliedFilter:     "push_implied_filter",
+	FilterSharedCTE:       "filter_shared_cte",
 	PruneColumns:          "prune_columns",
 	SimplifyExists:        "simplify_exists",
 	EagerAggregation:      "eager_aggregation",
 	EagerKeyAggregation:   "eager_key_aggregation",
+	LateDimensionJoin:     "late_dimension_join",
 	SplitAggregation:      "split_aggregation",
 	DecorrelateScalar:     "decorrelate_scalar",
 	DecorrelateExists:     "decorrelate_exists",
@@ -158,6 +183,7 @@ var ruleNames = map[Set]string{
 	WrapSubquery:          "wrap_subquery",
 	FlattenJoins:          "flatten_joins",
 	ReduceOuterJoin:       "reduce_outer_join",
+	LeftToAntiJoin:        "left_to_anti_join",
 	PushJoinPredicate:     "push_join_predicate",
 	FactorOr:              "factor_or",
 	SemiJoin:              "semi_join",
@@ -173,6 +199,7 @@ var ruleNames = map[Set]string{
 	ShareSums:             "share_sums",
 	PartialAggregation:    "partial_aggregation",
 	PushIntoUnion:         "push_into_union",
+	JoinIntoUnion:         "join_into_union",
 	PushLimit:             "push_limit",
 	PushHaving:            "push_having",
 	WindowTopN:            "window_top_n",

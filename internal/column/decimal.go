@@ -2,11 +2,11 @@ package column
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"math"
 	"math/big"
 	"math/bits"
-	"strconv"
 	"strings"
 )
 
@@ -110,25 +110,14 @@ var ErrNumericOverflow = errors.New("numeric field overflow")
 
 var maxCoef = new(big.Int).Sub(new(big.Int).Exp(big.NewInt(10), big.NewInt(38), nil), big.NewInt(1))
 
-// max38Digits is the largest number of 38 digits.
-var max38Digits = Int128{Hi: 0x4B3B4CA85A86C47A, Lo: 0x098A223FFFFFFFFF}
-
 // Int128FromBig returns b as an Int128, or ErrNumericOverflow beyond 38 digits.
 func Int128FromBig(b *big.Int) (Int128, error) {
 	if b.CmpAbs(maxCoef) > 0 {
 		return Int128{}, ErrNumericOverflow
 	}
-	m := new(big.Int).Set(b)
-	if b.Sign() < 0 {
-		m.Neg(m)
-	}
-	lo := new(big.Int).And(m, new(big.Int).SetUint64(math.MaxUint64)).Uint64()
-	hi := new(big.Int).Rsh(m, 64).Uint64()
-	v := Int128{Hi: int64(hi), Lo: lo}
-	if b.Sign() < 0 {
-		v = v.Neg()
-	}
-	return v, nil
+	var buf [16]byte
+	b.FillBytes(buf[:])
+	return uint128{binary.BigEndian.Uint64(buf[:]), binary.BigEndian.Uint64(buf[8:])}.signed(b.Sign() < 0), nil
 }
 
 // Decimal is a NUMERIC value Coef × 10^-Scale of at most 38 digits. The scale DecimalSpecial marks
@@ -143,7 +132,7 @@ func DecimalFromInt64(x int64, scale uint8) Decimal {
 	return Decimal{Coef: Int128From(x), Scale: scale}
 }
 
-// Float64 returns the nearest float64.
+// Float64 returns an approximation of d. See also NearestFloat64.
 func (d Decimal) Float64() float64 {
 	if d.IsSpecial() {
 		return NumericOf(d).Sign()
@@ -178,10 +167,8 @@ func (d Decimal) String() string {
 	if d.IsSpecial() {
 		return NumericOf(d).String()
 	}
-	if d.Coef.IsInt64() {
-		return insertPoint(strconv.FormatInt(int64(d.Coef.Lo), 10), int(d.Scale))
-	}
-	return insertPoint(d.Coef.Big().String(), int(d.Scale))
+	var buf [maxDigits + 2]byte
+	return insertPoint(string(d.Coef.AppendDigits(buf[:0])), int(d.Scale))
 }
 
 // ErrNumericSyntax is returned by ParseDecimal for malformed input.
@@ -260,8 +247,8 @@ func (d Decimal) Rescale(scale uint8) (Decimal, error) {
 	if d.IsSpecial() || d.Scale == scale {
 		return d, nil
 	}
-	if c, ok := d.rescaled(int(scale) - int(d.Scale)); ok {
-		return Decimal{Coef: c, Scale: scale}, nil
+	if r, ok := d.Round(int(scale), RoundHalfAway); ok {
+		return r, nil
 	}
 	b := d.Coef.Big()
 	if scale > d.Scale {
@@ -271,27 +258,6 @@ func (d Decimal) Rescale(scale uint8) (Decimal, error) {
 	}
 	c, err := Int128FromBig(b)
 	return Decimal{Coef: c, Scale: scale}, err
-}
-
-// rescaled is the fast path for coefficient × 10^up, rounded. It fails if a dividend exceeds 64
-// bits or a product exceeds 38 digits.
-func (d Decimal) rescaled(up int) (Int128, bool) {
-	if up >= 0 {
-		c, ok := d.Coef.scaledUp(up)
-		return c, ok && c.Cmp(max38Digits) <= 0 && c.Cmp(max38Digits.Neg()) >= 0
-	}
-	if -up >= len(PowersOfTen) || !d.Coef.IsInt64() {
-		return d.Coef, false
-	}
-	x, by := int64(d.Coef.Lo), PowersOfTen[-up]
-	q, r := x/by, x%by
-	switch {
-	case r >= by-r:
-		q++
-	case -r >= by+r:
-		q--
-	}
-	return Int128From(q), true
 }
 
 func divRoundHalfAway(a, b *big.Int) *big.Int {

@@ -2,7 +2,6 @@ package kernel
 
 import (
 	"math/big"
-	"math/bits"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -40,10 +39,8 @@ func AddDecimal(a, b column.Decimal) (column.Decimal, error) {
 	case a.Scale > b.Scale:
 		a, b = b, a
 	}
-	if up := int(b.Scale - a.Scale); up < len(column.PowersOfTen) && small(b.Coef) {
-		if x, ok := a.Coef.Mul(column.PowersOfTen[up]); ok && small(x) {
-			return column.Decimal{Coef: x.Add(b.Coef), Scale: b.Scale}, nil
-		}
+	if x, ok := a.Round(int(b.Scale), column.RoundHalfAway); ok && small(x.Coef) && small(b.Coef) {
+		return column.Decimal{Coef: x.Coef.Add(b.Coef), Scale: b.Scale}, nil
 	}
 	scale := max(int(a.Scale), int(b.Scale))
 	x := ScaledBig(a, scale)
@@ -61,23 +58,10 @@ func MulDecimal(a, b column.Decimal) (column.Decimal, error) {
 	if a.IsSpecial() || b.IsSpecial() {
 		return special(sign(a) * sign(b))
 	}
-	if a.Coef.IsInt64() {
-		a, b = b, a
+	if p, ok := a.Mul(b); ok {
+		return p, nil
 	}
-	if b.Coef.IsInt64() && int(a.Scale)+int(b.Scale) <= column.MaxDecimalScale {
-		if p, ok := a.Coef.Mul(int64(b.Coef.Lo)); ok && small(p) {
-			return column.Decimal{Coef: p, Scale: a.Scale + b.Scale}, nil
-		}
-	}
-	x := a.Coef.Big()
-	return fromBig(x.Mul(x, b.Coef.Big()), int(a.Scale)+int(b.Scale))
-}
-
-func abs64(x int64) uint64 {
-	if x < 0 {
-		return -uint64(x)
-	}
-	return uint64(x)
+	return column.Decimal{}, column.ErrNumericOverflow
 }
 
 func fromBig(b *big.Int, scale int) (column.Decimal, error) {
@@ -93,7 +77,9 @@ func DivDecimal(a, b column.Decimal) (column.Decimal, error) {
 	if a.IsSpecial() || b.IsSpecial() {
 		return special(sign(a) / sign(b))
 	}
-	if q, ok := divSmall(a, b); ok {
+	wa, fa := decimalWeight(a)
+	wb, fb := decimalWeight(b)
+	if q, ok := a.Quo(b, divScale(wa, fa, wb, fb, int(a.Scale), int(b.Scale))); ok {
 		return q, nil
 	}
 	q, ok := DivNumeric(column.NumericOf(a), column.NumericOf(b)).Decimal()
@@ -103,53 +89,19 @@ func DivDecimal(a, b column.Decimal) (column.Decimal, error) {
 	return q, nil
 }
 
-// divSmall is the fast path of DivDecimal. It returns false if the division needs big integers.
-func divSmall(a, b column.Decimal) (column.Decimal, bool) {
-	if !a.Coef.IsInt64() || !b.Coef.IsInt64() {
-		return column.Decimal{}, false
-	}
-	x, y := abs64(int64(a.Coef.Lo)), abs64(int64(b.Coef.Lo))
-	wa, fa := weightOfUint(x, int(a.Scale))
-	wb, fb := weightOfUint(y, int(b.Scale))
-	scale := divScale(wa, fa, wb, fb, int(a.Scale), int(b.Scale))
-	up := scale + int(b.Scale) - int(a.Scale)
-	if up < 0 || up >= len(column.PowersOfTen) || y >= 1<<62 || scale > column.MaxDecimalScale {
-		return column.Decimal{}, false
-	}
-	hi, lo := bits.Mul64(x, uint64(column.PowersOfTen[up]))
-	q1, r := bits.Div64(0, hi, y)
-	q0, r := bits.Div64(r, lo, y)
-	q := column.Int128{Hi: int64(q1), Lo: q0}
-	if 2*r >= y {
-		q = q.AddInt64(1)
-	}
-	if !small(q) {
-		return column.Decimal{}, false
-	}
-	if (a.Coef.Hi < 0) != (b.Coef.Hi < 0) {
-		q = q.Neg()
-	}
-	return column.Decimal{Coef: q, Scale: uint8(scale)}, true
-}
-
-func weightOfUint(x uint64, scale int) (w, first int) {
-	if x == 0 {
+// decimalWeight is weight for a finite Decimal.
+func decimalWeight(d column.Decimal) (w, first int) {
+	n := d.Coef.DigitCount()
+	if n == 0 {
 		return 0, 0
 	}
-	n := 0
-	for y := x; y > 0; y /= 10 {
-		n++
+	exp := n - 1 - int(d.Scale) // power of ten of the leading digit
+	keep := exp&3 + 1           // digits in the leading group
+	if n > keep {
+		return exp >> 2, int(d.Coef.DropDigits(n - keep).Lo)
 	}
-	exp := n - 1 - scale // power of ten of the leading digit
-	w = floorDiv(exp, 4)
-	keep := exp - 4*w + 1 // digits in the leading group
-	for ; n > keep; n-- {
-		x /= 10
-	}
-	for ; n < keep; n++ {
-		x *= 10
-	}
-	return w, int(x)
+	x := int64(d.Coef.Lo)
+	return exp >> 2, int(max(x, -x) * column.PowersOfTen[keep-n])
 }
 
 func floorDiv(a, b int) int {

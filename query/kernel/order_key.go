@@ -1,9 +1,9 @@
 package kernel
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -105,7 +105,8 @@ func appendOrderedDecimal(dst []byte, d column.Decimal) []byte {
 	case d.Coef == (column.Int128{}):
 		return append(dst, 1)
 	}
-	return appendOrderedNumeric(dst, column.NumericOf(d))
+	var buf [40]byte
+	return appendOrderedDigits(dst, d.Coef.AppendDigits(buf[:0]), int(d.Scale))
 }
 
 // farPoint is the escape code for a decimal exponent that needs more than 16 bits.
@@ -118,20 +119,25 @@ func appendOrderedNumeric(dst []byte, n column.Numeric) []byte {
 	if n.Coef.Sign() == 0 {
 		return append(dst, 1)
 	}
-	digits, neg := strings.CutPrefix(n.Coef.String(), "-")
+	return appendOrderedDigits(dst, n.Coef.Append(nil, 10), n.Scale)
+}
+
+// appendOrderedDigits is appendOrderedNumeric for a nonzero coefficient in base 10.
+func appendOrderedDigits(dst, coef []byte, scale int) []byte {
+	digits, neg := bytes.CutPrefix(coef, []byte("-"))
 	class := byte(2)
 	if neg {
 		class = 0
 	}
 	dst = append(dst, class)
 	at := len(dst)
-	if point := len(digits) - n.Scale + 1<<14; point < farPoint {
+	if point := len(digits) - scale + 1<<14; point < farPoint {
 		dst = binary.BigEndian.AppendUint16(dst, uint16(point))
 	} else {
 		dst = binary.BigEndian.AppendUint16(dst, farPoint)
 		dst = binary.BigEndian.AppendUint32(dst, uint32(point))
 	}
-	dst = append(append(dst, strings.TrimRight(digits, "0")...), 0)
+	dst = append(append(dst, bytes.TrimRight(digits, "0")...), 0)
 	if neg {
 		for j := at; j < len(dst); j++ {
 			dst[j] = ^dst[j]

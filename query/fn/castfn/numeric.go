@@ -187,14 +187,10 @@ func FloatAt(v *column.Vector, i int) float64 {
 
 // decimalToFloat returns the nearest float64.
 func decimalToFloat(d column.Decimal) float64 {
-	if d.IsSpecial() {
-		return d.Float64()
-	}
 	if x := int64(d.Coef.Lo); d.Coef.IsInt64() && x > -1<<53 && x < 1<<53 && int(d.Scale) < len(pgtype.PowersOfTen) {
 		return float64(x) / pgtype.PowersOfTen[d.Scale]
 	}
-	f, _ := strconv.ParseFloat(d.String(), 64) // a decimal always parses
-	return f
+	return d.NearestFloat64()
 }
 
 // decimalAt reads row i of an integer or numeric vector as a Decimal.

@@ -14,8 +14,8 @@ import (
 
 // registerNumericMath registers the functions on numeric.
 func registerNumericMath(r *fn.Registry) {
-	plain := func(name string, f func(column.Numeric) column.Numeric) {
-		r.Row(name+"(numeric) numeric", func(c *fn.Call, i int) error {
+	general := func(name string, f func(column.Numeric) column.Numeric) fn.RowFunc {
+		return func(c *fn.Call, i int) error {
 			n := c.Numeric(0, i)
 			if n.IsSpecial() {
 				if name == "sign" {
@@ -24,17 +24,26 @@ func registerNumericMath(r *fn.Registry) {
 				return c.PutNumeric(n, nil)
 			}
 			return c.PutNumeric(f(n), nil)
+		}
+	}
+	rounding := func(name string, mode column.Rounding, f func(column.Numeric) column.Numeric) {
+		fallback := general(name, f)
+		r.Row(name+"(numeric) numeric", func(c *fn.Call, i int) error {
+			if d, ok := c.Decimal(0, i).Round(0, mode); ok {
+				return c.PutDecimal(d)
+			}
+			return fallback(c, i)
 		})
 	}
-	plain("round", func(n column.Numeric) column.Numeric { return roundNumeric(n, 0) })
-	plain("trunc", func(n column.Numeric) column.Numeric { return truncNumeric(n, 0) })
-	plain("floor", func(n column.Numeric) column.Numeric { return floorNumeric(n, -1) })
-	plain("ceil", func(n column.Numeric) column.Numeric { return floorNumeric(n, 1) })
-	plain("ceiling", func(n column.Numeric) column.Numeric { return floorNumeric(n, 1) })
-	plain("sign", func(n column.Numeric) column.Numeric {
+	rounding("round", column.RoundHalfAway, func(n column.Numeric) column.Numeric { return roundNumeric(n, 0) })
+	rounding("trunc", column.RoundTowardZero, func(n column.Numeric) column.Numeric { return truncNumeric(n, 0) })
+	rounding("floor", column.RoundFloor, func(n column.Numeric) column.Numeric { return floorNumeric(n, -1) })
+	rounding("ceil", column.RoundCeiling, func(n column.Numeric) column.Numeric { return floorNumeric(n, 1) })
+	rounding("ceiling", column.RoundCeiling, func(n column.Numeric) column.Numeric { return floorNumeric(n, 1) })
+	r.Row("sign(numeric) numeric", general("sign", func(n column.Numeric) column.Numeric {
 		return column.Numeric{Coef: big.NewInt(int64(n.Coef.Sign()))}
-	})
-	plain("trim_scale", column.Numeric.Trimmed)
+	}))
+	r.Row("trim_scale(numeric) numeric", general("trim_scale", column.Numeric.Trimmed))
 	registerNumericScale(r)
 	registerNumericSeries(r)
 }
@@ -78,8 +87,11 @@ func registerNumericSeries(r *fn.Registry) {
 }
 
 func registerNumericScale(r *fn.Registry) {
-	digits := func(name string, f func(column.Numeric, int) column.Numeric) {
+	digits := func(name string, mode column.Rounding, f func(column.Numeric, int) column.Numeric) {
 		r.Row(name+"(numeric,int4) numeric", func(c *fn.Call, i int) error {
+			if d, ok := c.Decimal(0, i).Round(int(c.Int32(1, i)), mode); ok {
+				return c.PutDecimal(d)
+			}
 			n := c.Numeric(0, i)
 			if n.IsSpecial() {
 				return c.PutNumeric(n, nil)
@@ -87,8 +99,8 @@ func registerNumericScale(r *fn.Registry) {
 			return c.PutNumeric(f(n, int(c.Int32(1, i))), nil)
 		})
 	}
-	digits("round", roundNumeric)
-	digits("trunc", truncNumeric)
+	digits("round", column.RoundHalfAway, roundNumeric)
+	digits("trunc", column.RoundTowardZero, truncNumeric)
 	scale := func(name string, of func(column.Numeric) column.Numeric) {
 		r.Row(name+"(numeric) int4", func(c *fn.Call, i int) error {
 			n := c.Numeric(0, i)

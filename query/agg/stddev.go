@@ -46,7 +46,7 @@ func varianceDef(id accum.ID, sp varianceKind, names ...string) definition {
 			if isFloat(s.Args[0]) {
 				return &floatVariance{spec: s, varianceKind: sp}
 			}
-			return &exactVariance{spec: s, varianceKind: sp}
+			return newExactVariance(s, sp)
 		},
 	}
 }
@@ -217,24 +217,28 @@ func exactValue(x column.Value) column.Decimal {
 	return column.DecimalFromInt64(x.I, 0)
 }
 
+// Reset implements Resetter.
+func (a *exactVariance) Reset() { a.st, a.wide = a.st[:0], 0 }
+
 func (a *exactVariance) add(g uint32, o exactSums) {
 	s := &a.st[g]
+	a.wide -= s.wide.bytes()
+	*s = s.plus(o)
+	a.wide += s.wide.bytes()
+}
+
+func (s exactSums) plus(o exactSums) exactSums {
 	if s.sum.IsSpecial() || o.sum.IsSpecial() {
-		a.wide -= s.wide.bytes()
-		*s = exactSums{n: s.n + o.n, sum: column.NaN, sq: column.NaN}
-		return
+		return exactSums{n: s.n + o.n, sum: column.NaN, sq: column.NaN}
 	}
 	if s.wide == nil && o.wide == nil {
 		sum, err1 := kernel.AddDecimal(s.sum, o.sum)
 		sq, err2 := kernel.AddDecimal(s.sq, o.sq)
 		if err1 == nil && err2 == nil {
-			*s = exactSums{n: s.n + o.n, sum: sum, sq: sq}
-			return
+			return exactSums{n: s.n + o.n, sum: sum, sq: sq}
 		}
 	}
-	sums := s.widened().plus(o.widened())
-	a.wide += sums.bytes() - s.wide.bytes()
-	*s = exactSums{n: s.n + o.n, wide: sums}
+	return exactSums{n: s.n + o.n, wide: s.widened().plus(o.widened())}
 }
 
 func (a *exactVariance) Merge(groups []uint32, n int, states []*column.Vector) error {
@@ -246,50 +250,109 @@ func (a *exactVariance) Merge(groups []uint32, n int, states []*column.Vector) e
 		if count.Int64s[i] < 0 {
 			return fmt.Errorf("%w: invalid count %d", accum.ErrCorruptState, count.Int64s[i])
 		}
-		o := exactSums{n: count.Int64s[i], sum: sum.Decimals[i], sq: sq.Decimals[i]}
-		if o.sum.IsWide() || o.sq.IsWide() {
-			o.sum, o.sq, o.wide = column.Decimal{}, column.Decimal{}, sumsFrom(sum.Numeric(i), sq.Numeric(i))
-		}
-		a.add(accum.Group(groups, i), o)
+		a.add(accum.Group(groups, i), readSums(count.Int64s[i], sum, sq, i))
 	}
 	return nil
+}
+
+// readSums decodes row i of the state vectors.
+func readSums(n int64, sum, sq *column.Vector, i int) exactSums {
+	if sum.Decimals[i].IsWide() || sq.Decimals[i].IsWide() {
+		return exactSums{n: n, wide: sumsFrom(sum.Numeric(i), sq.Numeric(i))}
+	}
+	return exactSums{n: n, sum: sum.Decimals[i], sq: sq.Decimals[i]}
 }
 
 func (a *exactVariance) State(from, to int, dst []*column.Vector) error {
 	for _, s := range a.st[from:to] {
-		dst[0].Append(column.IntValue(dst[0].Type, s.n))
-		if s.wide == nil {
-			dst[1].Append(column.DecimalValue(s.sum))
-			dst[2].Append(column.DecimalValue(s.sq))
-			continue
+		if err := s.appendState(dst); err != nil {
+			return err
 		}
-		sum, sq, err := s.wide.states()
-		if err != nil {
-			return overflow(err)
-		}
-		dst[1].AppendNumeric(sum)
-		dst[2].AppendNumeric(sq)
 	}
 	return nil
 }
 
+func (s exactSums) appendState(dst []*column.Vector) error {
+	dst[0].Int64s = append(dst[0].Int64s, s.n)
+	dst[0].N++
+	if s.wide == nil {
+		appendDecimal(dst[1], s.sum)
+		appendDecimal(dst[2], s.sq)
+		return nil
+	}
+	sum, sq, err := s.wide.states()
+	if err != nil {
+		return overflow(err)
+	}
+	dst[1].AppendNumeric(sum)
+	dst[2].AppendNumeric(sq)
+	return nil
+}
+
+// appendDecimal appends d, which must not be wide, converted to dst's kind.
+func appendDecimal(dst *column.Vector, d column.Decimal) {
+	if dst.Kind() == schema.KindFloat64 {
+		dst.Float64s = append(dst.Float64s, d.NearestFloat64())
+	} else {
+		dst.Decimals = append(dst.Decimals, d)
+	}
+	dst.N++
+}
+
 func (a *exactVariance) Final(from, to int, dst *column.Vector) error {
 	for _, s := range a.st[from:to] {
-		if !a.enough(s.n) {
-			dst.AppendNull()
-			continue
+		if err := a.appendMeasure(dst, s); err != nil {
+			return err
 		}
-		d, err := a.exactMeasure(s).Checked()
-		if err != nil {
-			return overflow(err)
-		}
-		if dst.Kind() == schema.KindFloat64 {
-			appendFloat(dst, d.Float64(), 1)
-			continue
-		}
+	}
+	return nil
+}
+
+// appendMeasure appends the final result of one group.
+func (sp varianceKind) appendMeasure(dst *column.Vector, s exactSums) error {
+	if !sp.enough(s.n) {
+		dst.AppendNull()
+		return nil
+	}
+	if d, ok := sp.decimalMeasure(s); ok {
+		appendDecimal(dst, d)
+		return nil
+	}
+	d, err := sp.exactMeasure(s).Checked()
+	switch {
+	case err != nil:
+		return overflow(err)
+	case dst.Kind() == schema.KindFloat64:
+		appendFloat(dst, d.Float64(), 1)
+	default:
 		dst.AppendNumeric(d)
 	}
 	return nil
+}
+
+// decimalMeasure is exactMeasure in fixed-width arithmetic. It returns false if an intermediate
+// result does not fit.
+func (sp varianceKind) decimalMeasure(s exactSums) (column.Decimal, bool) {
+	n := column.DecimalFromInt64(s.n, 0)
+	num, ok1 := s.sq.Mul(n)
+	squaredSum, ok2 := s.sum.Mul(s.sum)
+	if s.wide != nil || !ok1 || !ok2 || num.Scale != squaredSum.Scale {
+		return column.Decimal{}, false
+	}
+	if num.Coef.Cmp(squaredSum.Coef) <= 0 {
+		return column.Decimal{}, true
+	}
+	num.Coef = num.Coef.Add(squaredSum.Coef.Neg())
+	degrees := s.n
+	if sp.sample {
+		degrees--
+	}
+	den, _ := n.Coef.Mul(degrees) // below 2^126
+	variance, err := kernel.DivDecimal(num, column.Decimal{Coef: den})
+	if err != nil || !sp.root {
+		return variance, err == nil
+	}
+	return variance.Sqrt(int(variance.Scale))
 }
 
 // exactMeasure is (n·Σx² − (Σx)²) / (n·n or n·(n−1)), or its root, with

@@ -45,7 +45,7 @@ func (w *wideSums) bytes() int64 {
 }
 
 // widened returns the sums with arbitrary precision.
-func (s *exactSums) widened() *wideSums {
+func (s exactSums) widened() *wideSums {
 	if s.wide != nil {
 		return s.wide
 	}

@@ -20,10 +20,10 @@ var (
 	regrSlopeDef     = pairDef(idRegrSlope, "regr_slope", 1, pairSums.slope)
 	regrInterceptDef = pairDef(idRegrIntercept, "regr_intercept", 1, pairSums.intercept)
 	regrR2Def        = pairDef(idRegrR2, "regr_r2", 1, pairSums.r2)
-	regrAvgXDef      = pairDef(idRegrAvgX, "regr_avgx", 1, func(p pairSums) (float64, bool) { return p.x.sx / p.count(), true })
-	regrAvgYDef      = pairDef(idRegrAvgY, "regr_avgy", 1, func(p pairSums) (float64, bool) { return p.y.sx / p.count(), true })
-	regrSXXDef       = pairDef(idRegrSXX, "regr_sxx", 1, func(p pairSums) (float64, bool) { return p.x.sxx, true })
-	regrSYYDef       = pairDef(idRegrSYY, "regr_syy", 1, func(p pairSums) (float64, bool) { return p.y.sxx, true })
+	regrAvgXDef      = pairDef(idRegrAvgX, "regr_avgx", 1, func(p pairSums) (float64, bool) { return p.x.Sx / p.count(), true })
+	regrAvgYDef      = pairDef(idRegrAvgY, "regr_avgy", 1, func(p pairSums) (float64, bool) { return p.y.Sx / p.count(), true })
+	regrSXXDef       = pairDef(idRegrSXX, "regr_sxx", 1, func(p pairSums) (float64, bool) { return p.x.Sxx, true })
+	regrSYYDef       = pairDef(idRegrSYY, "regr_syy", 1, func(p pairSums) (float64, bool) { return p.y.Sxx, true })
 	regrSXYDef       = pairDef(idRegrSXY, "regr_sxy", 1, func(p pairSums) (float64, bool) { return p.sxy, true })
 	regrCountDef     = regrCount()
 )
@@ -38,7 +38,7 @@ func pairDef(id accum.ID, name string, least int64, measure func(pairSums) (floa
 		states: fixedStates(schema.Int64, schema.Float64, schema.Float64, schema.Float64, schema.Float64, schema.Float64),
 		open: func(s *Spec) accum.Accumulator {
 			return &regression{spec: s, append: func(dst *column.Vector, p pairSums) {
-				x, ok := 0.0, p.x.n >= least
+				x, ok := 0.0, p.x.N >= least
 				if ok {
 					x, ok = measure(p)
 				}
@@ -58,7 +58,7 @@ func regrCount() definition {
 	d.result = fixed(schema.Int64)
 	d.open = func(s *Spec) accum.Accumulator {
 		return &regression{spec: s, append: func(dst *column.Vector, p pairSums) {
-			dst.Append(column.IntValue(schema.Int64, p.x.n))
+			dst.Append(column.IntValue(schema.Int64, p.x.N))
 		}}
 	}
 	return d
@@ -71,56 +71,56 @@ func bindPair(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
 // pairSums holds the moments of x and y over the same rows, and the sum of the products of their
 // deviations from the means.
 type pairSums struct {
-	x, y moments
+	x, y Moments
 	sxy  float64
 }
 
-func (p *pairSums) count() float64 { return float64(p.x.n) }
+func (p *pairSums) count() float64 { return float64(p.x.N) }
 
 // add adds a pair using the numerically stable update of Youngs and Cramer.
 func (p *pairSums) add(y, x float64) {
-	if p.x.n == 0 {
+	if p.x.N == 0 {
 		p.sxy = x * 0 * y // 0, or NaN if x or y is not finite
 	}
-	p.x.add(x)
-	p.y.add(y)
+	p.x.Add(x)
+	p.y.Add(y)
 	if n := p.count(); n > 1 {
-		p.sxy += (x*n - p.x.sx) * (y*n - p.y.sx) / (n * (n - 1))
+		p.sxy += (x*n - p.x.Sx) * (y*n - p.y.Sx) / (n * (n - 1))
 	}
 }
 
 func (p *pairSums) merge(o pairSums) {
-	if o.x.n > 0 && p.x.n > 0 {
+	if o.x.N > 0 && p.x.N > 0 {
 		n1, n2 := p.count(), o.count()
-		dx, dy := p.x.sx/n1-o.x.sx/n2, p.y.sx/n1-o.y.sx/n2
+		dx, dy := p.x.Sx/n1-o.x.Sx/n2, p.y.Sx/n1-o.y.Sx/n2
 		o.sxy += n1 * n2 * dx * dy / (n1 + n2)
 	}
 	p.sxy += o.sxy
-	p.x.merge(o.x)
-	p.y.merge(o.y)
+	p.x.Merge(o.x)
+	p.y.Merge(o.y)
 }
 
 func (p pairSums) corr() (float64, bool) {
-	if p.x.sxx == 0 || p.y.sxx == 0 {
+	if p.x.Sxx == 0 || p.y.Sxx == 0 {
 		return 0, false
 	}
-	return p.sxy / math.Sqrt(p.x.sxx*p.y.sxx), true
+	return p.sxy / math.Sqrt(p.x.Sxx*p.y.Sxx), true
 }
 
-func (p pairSums) slope() (float64, bool) { return p.sxy / p.x.sxx, p.x.sxx != 0 }
+func (p pairSums) slope() (float64, bool) { return p.sxy / p.x.Sxx, p.x.Sxx != 0 }
 
 func (p pairSums) intercept() (float64, bool) {
-	return (p.y.sx - p.x.sx*p.sxy/p.x.sxx) / p.count(), p.x.sxx != 0
+	return (p.y.Sx - p.x.Sx*p.sxy/p.x.Sxx) / p.count(), p.x.Sxx != 0
 }
 
 func (p pairSums) r2() (float64, bool) {
 	switch {
-	case p.x.sxx == 0:
+	case p.x.Sxx == 0:
 		return 0, false
-	case p.y.sxx == 0: // a horizontal line fits
+	case p.y.Sxx == 0: // a horizontal line fits
 		return 1, true
 	}
-	return p.sxy * p.sxy / (p.x.sxx * p.y.sxx), true
+	return p.sxy * p.sxy / (p.x.Sxx * p.y.Sxx), true
 }
 
 // regression holds the sums of pairs per group.
@@ -158,8 +158,8 @@ func (a *regression) Merge(groups []uint32, n int, states []*column.Vector) erro
 			return fmt.Errorf("%w: invalid count %d", accum.ErrCorruptState, count[i])
 		}
 		a.st[accum.Group(groups, i)].merge(pairSums{
-			x:   moments{n: count[i], sx: f[0][i], sxx: f[2][i]},
-			y:   moments{n: count[i], sx: f[1][i], sxx: f[3][i]},
+			x:   Moments{N: count[i], Sx: f[0][i], Sxx: f[2][i]},
+			y:   Moments{N: count[i], Sx: f[1][i], Sxx: f[3][i]},
 			sxy: f[4][i],
 		})
 	}
@@ -168,8 +168,8 @@ func (a *regression) Merge(groups []uint32, n int, states []*column.Vector) erro
 
 func (a *regression) State(from, to int, dst []*column.Vector) error {
 	for _, p := range a.st[from:to] {
-		dst[0].Int64s = append(dst[0].Int64s, p.x.n)
-		for k, x := range [5]float64{p.x.sx, p.y.sx, p.x.sxx, p.y.sxx, p.sxy} {
+		dst[0].Int64s = append(dst[0].Int64s, p.x.N)
+		for k, x := range [5]float64{p.x.Sx, p.y.Sx, p.x.Sxx, p.y.Sxx, p.sxy} {
 			dst[k+1].Float64s = append(dst[k+1].Float64s, x)
 		}
 	}

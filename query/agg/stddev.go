@@ -54,45 +54,47 @@ func varianceDef(id accum.ID, sp varianceKind, names ...string) definition {
 // enough reports whether the statistic is defined for n values.
 func (sp varianceKind) enough(n int64) bool { return n > 1 || n == 1 && !sp.sample }
 
-// moments are the running count, sum and sum of squared deviations from the
+// Moments are the running count, sum and sum of squared deviations from the
 // mean (Youngs and Cramer), which stay accurate where a sum of squares would
 // cancel.
-type moments struct {
-	n       int64
-	sx, sxx float64
+type Moments struct {
+	N       int64
+	Sx, Sxx float64
 }
 
-func (m *moments) add(x float64) {
-	if m.n == 0 {
-		*m = moments{n: 1, sx: x, sxx: x * 0} // sxx is NaN if x is not finite
+// Add adds one value.
+func (m *Moments) Add(x float64) {
+	if m.N == 0 {
+		*m = Moments{N: 1, Sx: x, Sxx: x * 0} // Sxx is NaN if x is not finite
 		return
 	}
-	n := float64(m.n)
-	m.sx += x
-	m.n++
-	d := x*(n+1) - m.sx
-	m.sxx += d * d / (n * (n + 1))
+	n := float64(m.N)
+	m.Sx += x
+	m.N++
+	d := x*(n+1) - m.Sx
+	m.Sxx += d * d / (n * (n + 1))
 }
 
-func (m *moments) merge(o moments) {
+// Merge adds the values that o summarizes.
+func (m *Moments) Merge(o Moments) {
 	switch {
-	case o.n == 0:
-	case m.n == 0:
+	case o.N == 0:
+	case m.N == 0:
 		*m = o
 	default:
-		n1, n2 := float64(m.n), float64(o.n)
-		d := m.sx/n1 - o.sx/n2
-		m.sxx += o.sxx + n1*n2*d*d/(n1+n2)
-		m.sx += o.sx
-		m.n += o.n
+		n1, n2 := float64(m.N), float64(o.N)
+		d := m.Sx/n1 - o.Sx/n2
+		m.Sxx += o.Sxx + n1*n2*d*d/(n1+n2)
+		m.Sx += o.Sx
+		m.N += o.N
 	}
 }
 
-func addMoments[T float32 | float64](st []moments, groups []uint32, v *column.Vector, vals []T) {
+func addMoments[T float32 | float64](st []Moments, groups []uint32, v *column.Vector, vals []T) {
 	nulls := v.HasNulls()
 	for i, x := range vals {
 		if !nulls || !v.IsNull(i) {
-			st[accum.Group(groups, i)].add(float64(x))
+			st[accum.Group(groups, i)].Add(float64(x))
 		}
 	}
 }
@@ -100,11 +102,14 @@ func addMoments[T float32 | float64](st []moments, groups []uint32, v *column.Ve
 type floatVariance struct {
 	varianceKind
 	spec *Spec
-	st   []moments
+	st   []Moments
 }
 
 func (a *floatVariance) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *floatVariance) Bytes() int64 { return int64(cap(a.st)) * 24 }
+
+// Reset implements Resetter.
+func (a *floatVariance) Reset() { a.st = a.st[:0] }
 
 func (a *floatVariance) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := flat(args[0])
@@ -125,16 +130,16 @@ func (a *floatVariance) Merge(groups []uint32, n int, states []*column.Vector) e
 		if count.Int64s[i] < 0 {
 			return fmt.Errorf("%w: invalid count %d", accum.ErrCorruptState, count.Int64s[i])
 		}
-		a.st[accum.Group(groups, i)].merge(moments{n: count.Int64s[i], sx: sx.Float64s[i], sxx: sxx.Float64s[i]})
+		a.st[accum.Group(groups, i)].Merge(Moments{N: count.Int64s[i], Sx: sx.Float64s[i], Sxx: sxx.Float64s[i]})
 	}
 	return nil
 }
 
 func (a *floatVariance) State(from, to int, dst []*column.Vector) error {
 	for _, m := range a.st[from:to] {
-		dst[0].Int64s = append(dst[0].Int64s, m.n)
-		dst[1].Float64s = append(dst[1].Float64s, m.sx)
-		dst[2].Float64s = append(dst[2].Float64s, m.sxx)
+		dst[0].Int64s = append(dst[0].Int64s, m.N)
+		dst[1].Float64s = append(dst[1].Float64s, m.Sx)
+		dst[2].Float64s = append(dst[2].Float64s, m.Sxx)
 	}
 	for _, v := range dst {
 		v.N += to - from
@@ -144,11 +149,11 @@ func (a *floatVariance) State(from, to int, dst []*column.Vector) error {
 
 func (a *floatVariance) Final(from, to int, dst *column.Vector) error {
 	for _, m := range a.st[from:to] {
-		if !a.enough(m.n) {
+		if !a.enough(m.N) {
 			dst.AppendNull()
 			continue
 		}
-		appendFloat(dst, a.measure(m.sxx, float64(m.n)), 1)
+		appendFloat(dst, a.measure(m.Sxx, float64(m.N)), 1)
 	}
 	return nil
 }

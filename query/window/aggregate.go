@@ -58,6 +58,8 @@ func (r *run) method() method {
 		case schema.KindFloat32, schema.KindFloat64:
 			return method{floatSums, true}
 		}
+	case "stddev_samp", "stddev_pop", "var_samp", "var_pop":
+		return method{variances, true}
 	case "min", "max":
 		return method{extremes, true}
 	}

@@ -87,3 +87,40 @@ func Run(t *testing.T, register func(*fn.Registry), cases string) {
 		}
 	}
 }
+
+// CheckBatch checks that the vectorized paths of the strict function f return the same values, or
+// fail, like one call per row with constant arguments.
+func CheckBatch(t *testing.T, ctx *fn.Context, f *fn.Func, args ...*column.Vector) {
+	t.Helper()
+	n, results := args[0].N, []*column.Vector{{}}
+	batchErr := f.Eval(ctx, args, n, nil, results[0])
+	if scaled := new(column.Vector); f.Scaled != nil && f.Scaled(args, n, scaled) {
+		results = append(results, scaled)
+	}
+	for i := range n {
+		if !fn.IsLive(args, nil, i) {
+			continue
+		}
+		row, out := make([]*column.Vector, len(args)), &column.Vector{}
+		for k, v := range args {
+			row[k] = column.NewConst(v.Value(i), 1)
+		}
+		if err := f.Eval(ctx, row, 1, nil, out); err != nil {
+			if batchErr == nil || batchErr.Error() != err.Error() || len(results) > 1 {
+				t.Fatalf("%s%v: got error %v, want %v", f.Name, f.Args, batchErr, err)
+			}
+			return
+		}
+		if batchErr != nil {
+			continue
+		}
+		for _, v := range results {
+			if got, want := textio.FormatValue(ctx, v.Value(i)), textio.FormatValue(ctx, out.Value(0)); got != want || v.IsNull(i) != out.IsNull(0) {
+				t.Fatalf("%s%v, row %d: got %s, want %s", f.Name, f.Args, i, got, want)
+			}
+		}
+	}
+	if batchErr != nil {
+		t.Fatalf("%s%v fails only for the batch: %v", f.Name, f.Args, batchErr)
+	}
+}

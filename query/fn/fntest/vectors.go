@@ -1,6 +1,8 @@
 package fntest
 
 import (
+	"math/rand/v2"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -39,4 +41,16 @@ func Selection(n int, set ...int) column.Bitmap {
 		b.Set(i)
 	}
 	return b
+}
+
+// ClusteredTimes returns n timestamps, some NULL, at distances of all magnitudes from the Unix epoch
+// and from the end of daylight saving time on Lord Howe Island in 2024.
+func ClusteredTimes(r *rand.Rand, t schema.Type, n int) *column.Vector {
+	v := column.New(t, n)
+	for range n {
+		x := column.IntValue(t, r.Int64N(2)*1712415600e6+(r.Int64N(4e17)-2e17)>>r.IntN(58))
+		x.Null = r.IntN(20) == 0
+		v.Append(x)
+	}
+	return v
 }

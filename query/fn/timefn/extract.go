@@ -34,10 +34,10 @@ func registerExtract(r *fn.Registry) {
 			}
 			return c.PutDecimal(column.DecimalFromInt64(x, scale))
 		})
-		if t == "timestamp" {
+		if t == "timestamp" || t == "date" {
 			extract.Scaled = scaledField
 		}
-		r.Row("date_part(text,"+t+") float8"+flags, func(c *fn.Call, i int) error {
+		datePart := r.Row("date_part(text,"+t+") float8"+flags, func(c *fn.Call, i int) error {
 			x, scale, state, err := get(c, i)
 			switch {
 			case err != nil:
@@ -49,6 +49,10 @@ func registerExtract(r *fn.Registry) {
 			}
 			return c.PutFloat64(float64(x) / pgtype.PowersOfTen[scale])
 		})
+		if t == "date" || t == "timestamp" || t == "timestamptz" {
+			vectorizeField(extract)
+			vectorizeField(datePart)
+		}
 	}
 }
 
@@ -84,35 +88,6 @@ func FieldRange(field string, t schema.Type) (least, most int64, scale uint8, ok
 		return 1, 366, 0, true
 	}
 	return 0, 0, 0, false
-}
-
-// scaledField is Func.Scaled of EXTRACT. It handles cyclic fields of finite timestamps.
-func scaledField(args []*column.Vector, n int, out *column.Vector) bool {
-	times := args[1]
-	if !args[0].Const || times.Const || times.Type.ID != schema.TypeTimestamp {
-		return false
-	}
-	f, err := fieldOf(string(args[0].Bytes(0)), times.Type)
-	_, _, scale, ok := FieldRange(string(args[0].Bytes(0)), times.Type)
-	if err != nil || !ok {
-		return false
-	}
-	out.Reset(schema.ScaledNumeric(scale))
-	out.Resize(n)
-	for i, ts := range times.Int64s[:n] {
-		if !pgtime.Finite(ts) {
-			return false
-		}
-		switch f {
-		case pgtime.FieldMinute:
-			out.Int64s[i] = pgtime.FloorMod(ts, pgtime.MicrosPerHour) / pgtime.MicrosPerMinute
-		case pgtime.FieldHour:
-			out.Int64s[i] = pgtime.FloorMod(ts, 24*pgtime.MicrosPerHour) / pgtime.MicrosPerHour
-		default:
-			out.Int64s[i], _ = pgtime.TimestampField(f, ts, 0)
-		}
-	}
-	return true
 }
 
 // fieldState describes a field of an infinite timestamp: stateNull, or ±1 for an infinity. It is 0

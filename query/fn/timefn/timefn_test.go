@@ -1,6 +1,7 @@
 package timefn
 
 import (
+	"math"
 	"math/rand/v2"
 	"testing"
 
@@ -71,4 +72,25 @@ func TestFunctions(t *testing.T) {
 		timestamp(timestamp,int4) -infinity; 0 => -infinity
 		overlaps(time,time,time,time) 01:00; 02:00; 02:00; 03:00 => f
 	`)
+}
+
+func TestExtractBatch(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for _, times := range []*column.Vector{
+		fntest.ClusteredTimes(r, schema.Timestamp, 300),
+		fntest.ClusteredTimes(r, schema.TimestampTZ, 300),
+		fntest.Ints(schema.TimestampTZ, 0, pgtime.TimestampInfinity),
+		fntest.Ints(schema.Date, 0, 0, -1, 20000, -800000),
+		fntest.Ints(schema.Date, 0, math.MaxInt32),
+		fntest.Ints(schema.Date, 0, 2e9),
+	} {
+		for _, name := range []string{"extract", "date_part"} {
+			f := fntest.Find(t, Register, name, schema.Text, times.Type)
+			for field := range pgtime.FieldsByName {
+				for _, zone := range []string{"UTC", "Australia/Lord_Howe"} {
+					fntest.CheckBatch(t, &fn.Context{Zone: zone}, f, column.NewConst(column.TextValue(field), times.N), times)
+				}
+			}
+		}
+	}
 }

@@ -3,22 +3,14 @@
 package formatfn
 
 import (
-	"time"
-
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtime"
 )
 
 // Register registers to_char, to_timestamp, to_date and to_number.
 func Register(r *fn.Registry) {
-	r.Row("to_char(timestamp,text) text", func(c *fn.Call, i int) error { return putFormattedTime(c, c.Int64(0, i), c.Str(1, i), time.UTC, false) })
-	r.Row("to_char(timestamptz,text) text stable", func(c *fn.Call, i int) error {
-		loc, err := fn.SessionZone(c.Ctx)
-		if err != nil {
-			return err
-		}
-		return putFormattedTime(c, c.Int64(0, i), c.Str(1, i), loc, true)
-	})
+	r.Row("to_char(timestamp,text) text", func(c *fn.Call, i int) error { return putFormattedTime(c, i, false) })
+	r.Row("to_char(timestamptz,text) text stable", func(c *fn.Call, i int) error { return putFormattedTime(c, i, true) })
 	r.Row("to_char(interval,text) text", func(c *fn.Call, i int) error {
 		p := fieldsOfInterval(c.Interval(0, i))
 		return putTemplate(c, p, c.Str(1, i))

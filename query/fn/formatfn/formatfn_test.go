@@ -1,8 +1,8 @@
 package formatfn
 
 import (
+	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -17,10 +17,8 @@ func FuzzTemplate(f *testing.F) {
 	f.Add("FMDay, DDth Month BC", "x", int64(-1))
 	f.Fuzz(func(t *testing.T, template, text string, ts int64) {
 		_, _, _ = readTemplate(text, template) // must not panic
-		out := column.New(schema.Text, 1)
-		c := fn.Call{Ctx: &fn.Context{}, Out: out}
 		if ts > pgtime.MinTimestamp && ts < pgtime.MaxTimestamp {
-			if err := putFormattedTime(&c, ts, template, time.UTC, true); err != nil {
+			if _, err := fntest.Call(t, Register, "to_char", column.IntValue(schema.TimestampTZ, ts), column.TextValue(template)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -42,4 +40,17 @@ func TestFunctions(t *testing.T) {
 		to_date(text,text) 20230229; YYYYMMDD => ERROR 22008
 		to_timestamp(text,text) 2024-01-02 03 PM +02; YYYY-MM-DD HH AM TZH => 2024-01-02 13:00:00+00
 	`)
+}
+
+// TestFormatBatch checks that reusing the text of a period does not change any field.
+func TestFormatBatch(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for _, typ := range []schema.Type{schema.Timestamp, schema.TimestampTZ} {
+		f := fntest.Find(t, Register, "to_char", typ, schema.Text)
+		for _, field := range tplFields {
+			times := fntest.ClusteredTimes(r, typ, 1000)
+			fntest.CheckBatch(t, &fn.Context{Zone: "Australia/Lord_Howe"}, f, times, column.NewConst(column.TextValue("YY "+field), times.N))
+		}
+		fntest.CheckBatch(t, &fn.Context{}, f, fntest.Ints(typ, 1, 1, 1), fntest.Texts("YY", "", "MM"))
+	}
 }

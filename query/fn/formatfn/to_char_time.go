@@ -3,7 +3,6 @@ package formatfn
 import (
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -22,21 +21,6 @@ type timeParts struct {
 	interval bool
 }
 
-func putFormattedTime(c *fn.Call, ts int64, template string, loc *time.Location, zoned bool) error {
-	if !pgtime.Finite(ts) || template == "" {
-		return c.PutNull()
-	}
-	p := timeParts{}
-	if zoned {
-		p.offset = pgtime.OffsetAt(loc, ts)
-		p.zone, _ = time.Unix(pgtime.FloorDiv(ts, pgtime.MicrosPerSecond), 0).In(loc).Zone()
-		ts += p.offset * pgtime.MicrosPerSecond
-	}
-	p.day, p.us = pgtime.DayOf(ts)
-	p.y, p.m, p.d = pgtime.CivilDate(p.day)
-	return putTemplate(c, &p, template)
-}
-
 // putTemplate appends a time formatted according to a template.
 func putTemplate(c *fn.Call, p *timeParts, template string) error {
 	tokens, err := parseTemplate(template)
@@ -52,6 +36,7 @@ func fieldsOfInterval(iv column.Interval) *timeParts {
 
 func (p *timeParts) print(tokens []tplToken) string {
 	var b strings.Builder
+	b.Grow(32)
 	for _, t := range tokens {
 		if t.field == "" {
 			b.WriteString(t.written)
@@ -91,6 +76,9 @@ func ordinal(number string) string {
 
 // padNumber zero-pads x to a width, unless the token has the FM modifier.
 func padNumber(x int64, width int, t tplToken) string {
+	if width == 2 && x >= 0 && x < 10 && !t.fill { // avoids an allocation
+		return "00010203040506070809"[2*x:][:2]
+	}
 	s := strconv.FormatInt(max(x, -x), 10)
 	if !t.fill {
 		for len(s) < width {
@@ -194,7 +182,7 @@ func (p *timeParts) shownYear() int64 {
 func (p *timeParts) dateField(t tplToken) string {
 	y := p.shownYear()
 	isoYear, week := int64(0), 0
-	if !p.interval {
+	if !p.interval && t.field[0] == 'I' { // only the ISO fields need the week
 		if isoYear, week = pgtime.ISOWeek(p.day); isoYear <= 0 {
 			isoYear = 1 - isoYear // BC
 		}

@@ -24,14 +24,13 @@ type arith struct {
 	name  string
 	int32 func(x, y int64) (int64, error) // also int2: checked against the type's bounds
 	int64 func(x, y int64) (int64, error)
-	float func(x, y float64) (float64, error)
 	dec   numericOp
 }
 
 func registerArith(r *fn.Registry) {
 	registerFastArith(r)
 	ops := []arith{
-		{name: "/", int32: divInt, int64: divInt, float: divFloat, dec: divNumeric},
+		{name: "/", int32: divInt, int64: divInt, dec: divNumeric},
 		{name: "%", int32: ModInt, int64: ModInt, dec: modNumeric},
 	}
 	for _, op := range ops {
@@ -66,27 +65,26 @@ func (a arith) register(r *fn.Registry) {
 		c.PutInt64(x)
 		return err
 	})
+	vectorizeIntDiv[int32](same[schema.Int16])
+	vectorizeIntDiv[int32](same[schema.Int32])
+	vectorizeIntDiv[int64](same[schema.Int64])
 	same[schema.Numeric] = r.Row(a.name+"(numeric,numeric) numeric", a.dec.row)
-	if a.float != nil {
-		a.registerFloats(r, same)
+	if a.name == "/" {
+		registerFloatDiv(r, same)
 	}
 	registerCrossPairs(r, same)
 }
 
-func (a arith) registerFloats(r *fn.Registry, same map[schema.Type]*fn.Func) {
-	same[schema.Float32] = r.Row(a.name+"(float4,float4) float4", func(c *fn.Call, i int) error {
-		x, err := a.float(float64(c.Float32(0, i)), float64(c.Float32(1, i)))
+func registerFloatDiv(r *fn.Registry, same map[schema.Type]*fn.Func) {
+	same[schema.Float32] = r.Row("/(float4,float4) float4", func(c *fn.Call, i int) error {
+		x, err := divFloat(float64(c.Float32(0, i)), float64(c.Float32(1, i)))
 		if err == nil && math.IsInf(float64(float32(x)), 0) && !math.IsInf(x, 0) {
 			err = errFloatOverflow
 		}
 		c.PutFloat32(float32(x))
 		return err
 	})
-	same[schema.Float64] = r.Row(a.name+"(float8,float8) float8", func(c *fn.Call, i int) error {
-		x, err := a.float(c.Float64(0, i), c.Float64(1, i))
-		c.PutFloat64(x)
-		return err
-	})
+	same[schema.Float64] = r.Vec("/(float8,float8) float8", divFloat64s)
 }
 
 func registerCrossPairs(r *fn.Registry, same map[schema.Type]*fn.Func) {

@@ -1,6 +1,9 @@
 package mathfn
 
 import (
+	"errors"
+	"math"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -55,4 +58,32 @@ func TestFunctions(t *testing.T) {
 		|/(float8) 9 => 3
 		@(int4) -3 => 3
 	`)
+}
+
+func TestDivisionByConstant(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for typ, most := range map[schema.Type]int64{schema.Int16: math.MaxInt16, schema.Int32: math.MaxInt32, schema.Int64: math.MaxInt64} {
+		for _, op := range []string{"/", "%"} {
+			f := fntest.Find(t, Register, op, typ, typ)
+			for range 1000 {
+				d := []int64{r.Int64N(most), most, most/2 + 1, -3}[r.IntN(4)] >> r.IntN(64)
+				multiple := most - most%max(d, 1)
+				x := fntest.Ints(typ, 0, -1, most, -most-1, multiple, multiple-1, -multiple, 1-multiple, r.Int64N(most))
+				fntest.CheckBatch(t, &fn.Context{}, f, x, column.NewConst(column.IntValue(typ, d), x.N))
+			}
+		}
+	}
+}
+
+func TestFloatDivisionErrors(t *testing.T) {
+	values := []float64{0, 1, -3, 1e-300, 1e300, math.Inf(1), math.Inf(-1), math.NaN()}
+	for _, x := range values {
+		for _, y := range values {
+			args := []*column.Vector{fntest.Floats(1, x), fntest.Floats(0, y)}
+			_, want := divFloat(x, y)
+			if err := divFloat64s(nil, args, 2, fntest.Selection(2, 1), &column.Vector{}); !errors.Is(err, want) {
+				t.Errorf("%v / %v: got %v, want %v", x, y, err, want)
+			}
+		}
+	}
 }

@@ -76,9 +76,13 @@ func registerDatePlus(r *fn.Registry) {
 }
 
 func registerTimestampPlus(r *fn.Registry) {
-	r.Row("+(timestamp,interval) timestamp", func(c *fn.Call, i int) error { return putShifted(c, time.UTC, c.Int64(0, i), c.Interval(1, i), 1) })
+	vectorizeShift(r.Row("+(timestamp,interval) timestamp", func(c *fn.Call, i int) error {
+		return putShifted(c, time.UTC, c.Int64(0, i), c.Interval(1, i), 1)
+	}), 1)
 	r.Row("+(interval,timestamp) timestamp", func(c *fn.Call, i int) error { return putShifted(c, time.UTC, c.Int64(1, i), c.Interval(0, i), 1) })
-	r.Row("-(timestamp,interval) timestamp", func(c *fn.Call, i int) error { return putShifted(c, time.UTC, c.Int64(0, i), c.Interval(1, i), -1) })
+	vectorizeShift(r.Row("-(timestamp,interval) timestamp", func(c *fn.Call, i int) error {
+		return putShifted(c, time.UTC, c.Int64(0, i), c.Interval(1, i), -1)
+	}), -1)
 	zoned := func(k, iv int, sign int64) fn.RowFunc {
 		return func(c *fn.Call, i int) error {
 			loc, err := fn.SessionZone(c.Ctx)
@@ -88,9 +92,9 @@ func registerTimestampPlus(r *fn.Registry) {
 			return putShifted(c, loc, c.Int64(k, i), c.Interval(iv, i), sign)
 		}
 	}
-	r.Row("+(timestamptz,interval) timestamptz stable", zoned(0, 1, 1))
+	vectorizeShift(r.Row("+(timestamptz,interval) timestamptz stable", zoned(0, 1, 1)), 1)
 	r.Row("+(interval,timestamptz) timestamptz stable", zoned(1, 0, 1))
-	r.Row("-(timestamptz,interval) timestamptz stable", zoned(0, 1, -1))
+	vectorizeShift(r.Row("-(timestamptz,interval) timestamptz stable", zoned(0, 1, -1)), -1)
 	clock := func(c *fn.Call, us int64, iv column.Interval, sign int64) error {
 		us = (us + sign*(iv.Micros%pgtime.MicrosPerDay)) % pgtime.MicrosPerDay
 		if us < 0 {

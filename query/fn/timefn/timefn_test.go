@@ -94,3 +94,19 @@ func TestExtractBatch(t *testing.T) {
 		}
 	}
 }
+
+func TestShiftBatch(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for _, typ := range []schema.Type{schema.Timestamp, schema.TimestampTZ} {
+		for _, op := range []string{"+", "-"} {
+			f := fntest.Find(t, Register, op, typ, schema.Interval)
+			for range 500 {
+				times := fntest.ClusteredTimes(r, typ, 10)
+				times.Int64s[0] = []int64{0, 1, 2, pgtime.MinTimestamp, pgtime.MaxTimestamp, pgtime.TimestampInfinity}[r.IntN(6)]
+				iv := column.Interval{Months: r.Int32N(5) / 4, Days: int32(r.Uint32()) >> r.IntN(50), Micros: int64(r.Uint64()) >> r.IntN(64)}
+				ctx := &fn.Context{Zone: []string{"UTC", "Australia/Lord_Howe"}[r.IntN(2)]}
+				fntest.CheckBatch(t, ctx, f, times, &column.Vector{Type: schema.Interval, N: times.N, Const: true, Intervals: []column.Interval{iv}})
+			}
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package timefn
+
+import (
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtime"
+	"github.com/alluviumdb/alluvium/query/pgtype"
+)
+
+// vectorizeShift gives f, which computes timestamp + sign·interval, a fast path for a constant
+// interval of fixed length.
+func vectorizeShift(f *fn.Func, sign int64) {
+	rowwise := f.Eval
+	f.Eval = func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+		if !args[0].Const && args[1].Const && !args[1].IsNull(0) {
+			micros, ok := fixedLength(ctx, args[1].Intervals[0], f.Ret)
+			if ok && shiftTimestamps(fn.ResetValues[int64](out, f.Ret, n), args[0].Int64s, sign*micros) {
+				return nil
+			}
+		}
+		return rowwise(ctx, args, n, sel, out)
+	}
+}
+
+// maxShift bounds the days and the time of an interval in the fast path, in microseconds each.
+const maxShift = 100_000 * pgtime.MicrosPerDay
+
+// fixedLength returns the microseconds that iv adds to every value of type t, or false if they vary
+// or exceed maxShift.
+func fixedLength(ctx *fn.Context, iv column.Interval, t schema.Type) (int64, bool) {
+	if t.ID == schema.TypeTimestampTZ {
+		if zone, err := fn.SessionZone(ctx); err != nil || zone != time.UTC && iv.Days != 0 {
+			return 0, false
+		}
+	}
+	days := int64(iv.Days)
+	return days*pgtime.MicrosPerDay + iv.Micros,
+		iv.Months == 0 && pgtype.AbsUint64(days) <= uint64(maxShift/pgtime.MicrosPerDay) && pgtype.AbsUint64(iv.Micros) <= uint64(maxShift)
+}
+
+// shiftTimestamps adds micros to src. It returns false if a timestamp is infinite or so close to
+// the end of the range that the addition might fail.
+func shiftTimestamps(dst, src []int64, micros int64) bool {
+	for i, ts := range src[:len(dst)] {
+		if ts < pgtime.MinTimestamp+2*maxShift || ts > pgtime.MaxTimestamp-2*maxShift {
+			return false
+		}
+		dst[i] = ts + micros
+	}
+	return true
+}

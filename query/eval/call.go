@@ -26,6 +26,11 @@ func compileCall(e *plan.Call, h scope) (node, error) {
 	if e.Fn.Set {
 		return nil, sqlerr.Unsupported("set-returning function " + e.Fn.Name + " in this context")
 	}
+	if e.Fn.Fused != nil {
+		if inner, ok := e.Args[0].(*plan.Call); ok && e.Fn.Fused[inner.Fn] != nil {
+			e = &plan.Call{Fn: e.Fn.Fused[inner.Fn], Args: inner.Args, Typ: e.Typ}
+		}
+	}
 	args, err := compileAll(e.Args, h)
 	if err != nil {
 		return nil, err

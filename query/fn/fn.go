@@ -59,6 +59,9 @@ type Func struct {
 	// constant NULL. If Scaled returns false, for example on overflow, out is undefined and the
 	// caller falls back to Eval with Decimals.
 	Scaled func(args []*column.Vector, n int, out *column.Vector) bool
+	// Fused is optional for a unary function f. Fused[g] takes the arguments of g and computes
+	// f(g(…)) in one step, with the same results and errors.
+	Fused map[*Func]*Func
 	// Set marks a set-returning function. EvalSet is called instead of Eval, and returns the rows
 	// for one row of arguments.
 	Set     bool

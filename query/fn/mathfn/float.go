@@ -25,7 +25,7 @@ var (
 func registerMath(r *fn.Registry) {
 	registerAbs(r)
 	plainFuncs := map[string]func(float64) float64{
-		"floor": math.Floor, "ceil": math.Ceil, "ceiling": math.Ceil, "round": math.RoundToEven, "trunc": math.Trunc,
+		"ceil": math.Ceil, "ceiling": math.Ceil, "round": math.RoundToEven, "trunc": math.Trunc,
 		"cbrt": math.Cbrt, "atan": math.Atan, "tanh": math.Tanh, "asinh": math.Asinh,
 		"degrees": func(x float64) float64 { return x * (180 / math.Pi) },
 		"radians": func(x float64) float64 { return x * (math.Pi / 180) },
@@ -42,6 +42,7 @@ func registerMath(r *fn.Registry) {
 	for name, f := range plainFuncs {
 		r.Vec(name+"(float8) float8", mapFloat(f))
 	}
+	r.Vec("floor(float8) float8", floorFloats)
 	checked := map[string]func(float64) (float64, error){
 		"sqrt": func(x float64) (float64, error) { return math.Sqrt(x), errIf(x < 0, errSqrt) },
 		"exp":  func(x float64) (float64, error) { return checkFloat(math.Exp(x), x, x, math.IsInf(x, -1)) },
@@ -100,6 +101,15 @@ func mapFloat(f func(float64) float64) fn.EvalFunc {
 		}
 		return nil
 	}
+}
+
+// floorFloats is mapFloat(math.Floor) with a direct call, which compiles to one instruction.
+func floorFloats(_ *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
+	dst, src, s := fn.ResetValues[float64](out, schema.Float64, n), args[0].Float64s, fn.Stride(args[0])
+	for i := range dst {
+		dst[i] = math.Floor(src[i*s])
+	}
+	return nil
 }
 
 func registerMiscMath(r *fn.Registry) {

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/fntest"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 func TestPowerNearOneWithHugeExponent(t *testing.T) {
@@ -85,5 +86,46 @@ func TestFloatDivisionErrors(t *testing.T) {
 				t.Errorf("%v / %v: got %v, want %v", x, y, err, want)
 			}
 		}
+	}
+}
+
+// TestRoundedQuotient compares both forms of a fused function with dividing and then rounding. The
+// quotients are next to multiples of 1/2, where rounding twice matters.
+func TestRoundedQuotient(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	scaledRuns := 0
+	for _, name := range []string{"floor", "ceil", "round", "trunc"} {
+		round := fntest.Find(t, Register, name, schema.Numeric)
+		for division, fused := range round.Fused {
+			for range 20_000 {
+				d, scale := r.Int64()>>r.IntN(64)-r.Int64N(2), uint8(r.IntN(4))
+				n := int64(r.Uint64()) >> r.IntN(1+r.IntN(64))
+				n = (n-n%max(d, 1))/2 + r.Int64N(3) - 1
+				x, y := column.DecimalFromInt64(n, scale), column.DecimalFromInt64(d, []uint8{scale, scale, 0, 2, 60}[r.IntN(5)])
+				if r.IntN(100) == 0 {
+					x = column.NaN
+				}
+				args := []*column.Vector{column.NewConst(column.DecimalValue(x), 1), column.NewConst(column.DecimalValue(y), 1)}
+				var quotient, want, got column.Vector
+				wantErr := division.Eval(nil, args, 1, nil, &quotient)
+				if wantErr == nil {
+					wantErr = round.Eval(nil, []*column.Vector{&quotient}, 1, nil, &want)
+				}
+				check := func(err error) {
+					if !errors.Is(err, wantErr) || err == nil && got.Numeric(0).String() != want.Numeric(0).String() {
+						t.Fatalf("%s(%v / %v) differs as %v: errors %v and %v", name, x, y, got.Type, err, wantErr)
+					}
+				}
+				check(fused.Eval(nil, args, 1, nil, &got))
+				args[0].Const = false
+				if fused.Scaled([]*column.Vector{kernel.Scaled(args[0]), kernel.Scaled(args[1])}, 1, &got) {
+					scaledRuns++
+					check(nil)
+				}
+			}
+		}
+	}
+	if scaledRuns == 0 {
+		t.Error("the scaled form never ran")
 	}
 }

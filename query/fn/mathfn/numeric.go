@@ -28,12 +28,13 @@ func registerNumericMath(r *fn.Registry) {
 	}
 	rounding := func(name string, mode column.Rounding, f func(column.Numeric) column.Numeric) {
 		fallback := general(name, f)
-		r.Row(name+"(numeric) numeric", func(c *fn.Call, i int) error {
+		overload := r.Row(name+"(numeric) numeric", func(c *fn.Call, i int) error {
 			if d, ok := c.Decimal(0, i).Round(0, mode); ok {
 				return c.PutDecimal(d)
 			}
 			return fallback(c, i)
 		})
+		fuseWithDivision(r, overload, mode, f)
 	}
 	rounding("round", column.RoundHalfAway, func(n column.Numeric) column.Numeric { return roundNumeric(n, 0) })
 	rounding("trunc", column.RoundTowardZero, func(n column.Numeric) column.Numeric { return truncNumeric(n, 0) })

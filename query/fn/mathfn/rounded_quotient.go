@@ -1,0 +1,73 @@
+package mathfn
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// fuseWithDivision lets f, which rounds a numeric to an integer, compute f(x / y) in one step. Numeric
+// division has no scaled form because each quotient has its own scale, but the rounded quotient has.
+func fuseWithDivision(r *fn.Registry, f *fn.Func, mode column.Rounding, round func(column.Numeric) column.Numeric) {
+	op := numericOp{
+		narrow: func(x, y column.Decimal) (column.Decimal, error) {
+			q, err := divDecimal(x, y)
+			if err != nil {
+				return q, err
+			}
+			q, ok := q.Round(0, mode)
+			return q, errIf(!ok, column.ErrNumericOverflow)
+		},
+		wide: func(x, y column.Numeric) (column.Numeric, error) {
+			q, err := divNumeric.wide(x, y)
+			if err != nil || q.IsSpecial() {
+				return q, err
+			}
+			return round(q), nil
+		},
+	}
+	i := slices.IndexFunc(r.Base["/"], func(o fn.Overload) bool { return o.Func.Ret == schema.Numeric })
+	division := r.Base["/"][i].Func
+	fused := *division
+	fused.Eval = fn.Rowwise(&fused, op.row)
+	fused.Scaled = func(args []*column.Vector, n int, out *column.Vector) bool {
+		return scaledRoundedQuotient(args[0], args[1], mode, fn.ResetValues[int64](out, schema.ScaledNumeric(0), n))
+	}
+	f.Fused = map[*fn.Func]*fn.Func{division: &fused}
+}
+
+// maxExactOperand bounds the integers n and d for which rounding n/d twice, first as numeric division
+// does, equals rounding it once. The division errs by at most n/d × 10^-16 / 2, which is less than
+// 1/(2d), the least distance between n/d and any other multiple of 1/2.
+const maxExactOperand = 1e16 - 1
+
+// scaledRoundedQuotient sets dst to the rounded quotients of scaled integers. It returns false unless
+// y is a positive constant and the operands, at a common scale, are within maxExactOperand.
+func scaledRoundedQuotient(x, y *column.Vector, mode column.Rounding, dst []int64) bool {
+	up := int(y.Type.Scale) - int(x.Type.Scale)
+	if x.Const || !y.Const || !x.Type.IsScaled() || !y.Type.IsScaled() || max(up, -up) >= len(column.PowersOfTen) {
+		return false
+	}
+	xFactor, yFactor := column.PowersOfTen[max(up, 0)], column.PowersOfTen[max(-up, 0)]
+	if y.Int64s[0] <= 0 || y.Int64s[0] > maxExactOperand/yFactor {
+		return false
+	}
+	d, limit := y.Int64s[0]*yFactor, maxExactOperand/xFactor
+	// Adding bias[sign bit] to the dividend turns truncation into the rounding mode.
+	bias := [...][2]int64{
+		column.RoundHalfAway: {d / 2, -d / 2}, column.RoundTowardZero: {},
+		column.RoundFloor: {0, 1 - d}, column.RoundCeiling: {d - 1, 0},
+	}[mode]
+	for i, n := range x.Int64s[:len(dst)] {
+		if n < -limit || n > limit {
+			return false
+		}
+		dst[i] = n*xFactor + bias[uint64(n)>>63]
+	}
+	if d > 1 {
+		divideByConstant(dst, dst, uint64(d), false)
+	}
+	return true
+}

@@ -33,6 +33,8 @@ type Dict struct {
 	hashes []uint32 // hashes of byte values, indexed by code-1
 	seed   maphash.Seed
 	buf    []byte
+	// recent is a direct-mapped cache of the codes of numerics, indexed by their low bits.
+	recent []uint32
 }
 
 // NewDict returns an empty dictionary of values of a type.
@@ -67,7 +69,7 @@ func (d *Dict) Bytes() int64 {
 	if d.borrowed && !d.held {
 		return 0
 	}
-	n := d.Values.MemoryBytes() + int64(len(d.slots))*4 + int64(cap(d.words))*8 + int64(cap(d.hashes))*4
+	n := d.Values.MemoryBytes() + int64(len(d.slots)+len(d.recent))*4 + int64(cap(d.words))*8 + int64(cap(d.hashes))*4
 	if d.enc != nil && d.enc != d.Values {
 		n += d.enc.MemoryBytes()
 	}
@@ -129,6 +131,39 @@ func (d *Dict) Code(v *column.Vector, i int) uint32 {
 		d.enc.AppendBytes(key)
 	}
 	return d.add(at, v, i)
+}
+
+// maxRecent bounds the length of Dict.recent.
+const maxRecent = 1 << 13
+
+// recentSize returns the length that recent should have, a power of two or 0.
+func (d *Dict) recentSize() int {
+	if d.Values.Kind() != schema.KindDecimal {
+		return 0
+	}
+	return min(len(d.slots), maxRecent)
+}
+
+// Codes sets codes[i] to Code(v, i). v must not be constant. A numeric with the same representation
+// as a recent one skips normalization and hashing.
+func (d *Dict) Codes(v *column.Vector, codes []uint64) {
+	size := d.recentSize()
+	if size == 0 {
+		for i := range codes {
+			codes[i] = uint64(d.Code(v, i))
+		}
+		return
+	}
+	if len(d.recent) != size {
+		d.recent = make([]uint32, size)
+	}
+	for i, x := range v.Decimals[:len(codes)] {
+		code := &d.recent[(x.Coef.Lo+x.Coef.Lo/maxRecent)&uint64(size-1)]
+		if *code == 0 || d.Values.Decimals[*code-1] != x || x.IsWide() || v.Nulls.Get(i) {
+			*code = d.Code(v, i)
+		}
+		codes[i] = uint64(*code)
+	}
 }
 
 // key returns the bytes by which a value is compared.
@@ -218,6 +253,9 @@ func (d *Dict) Growth(values int) int64 {
 	n := kernel.VectorGrowth(d.Values, values) +
 		kernel.AppendGrowth(len(d.words), cap(d.words), values, 8) +
 		kernel.AppendGrowth(len(d.hashes), cap(d.hashes), values, 4)
+	if size := d.recentSize(); size != len(d.recent) {
+		n += int64(size) * 4
+	}
 	if used := (d.Values.N + values) * 4; used >= len(d.slots)*3 {
 		n += 4 << bits.Len(uint(used/3))
 	}

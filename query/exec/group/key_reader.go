@@ -204,9 +204,7 @@ func (kr *keyReader) intern(v *column.Vector, codes []uint64) {
 		}
 		return
 	}
-	for i := range codes {
-		codes[i] = uint64(kr.dict.Code(v, i))
-	}
+	kr.dict.Codes(v, codes)
 }
 
 // wordCodes encodes v for keyWord. NULL rows get code 0 and are marked in kr.nulls.

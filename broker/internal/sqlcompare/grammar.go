@@ -209,7 +209,7 @@ func (g *grammar) recursiveCTE(s scope, name string, kinds []kind) *Syntax {
 func (g *grammar) body(s scope, kinds []kind) *Syntax {
 	switch {
 	case g.one(3) && g.spend(featureSetOperation):
-		left, right := g.query(s.empty(), kinds), g.query(s.empty(), kinds)
+		left, right := g.setOperand(s.empty(), kinds), g.setOperand(s.empty(), kinds)
 		op := oneOf(g.r, "UNION ALL", "UNION ALL", "UNION ALL", "UNION", "INTERSECT", "INTERSECT ALL", "EXCEPT", "EXCEPT ALL")
 		operand := func(q *Syntax) *Syntax { return seq("SELECT * FROM (", q, ") ", g.alias("q")) }
 		return seq("(", left, ") ", op, " (", right, ")", g.tail(len(kinds), false)).or(operand(left), operand(right))
@@ -221,6 +221,15 @@ func (g *grammar) body(s scope, kinds []kind) *Syntax {
 		return seq("SELECT * FROM (VALUES ", commaList(rows), ") ", g.alias("q"), "(", columnNames(outputs(kinds)), ")")
 	}
 	return g.selectQuery(s, kinds)
+}
+
+// setOperand is a query, often one that selects bare columns, which distinct_set_inputs requires.
+func (g *grammar) setOperand(s scope, kinds []kind) *Syntax {
+	if !g.one(3) {
+		return g.query(s, kinds)
+	}
+	from, in := g.from(s)
+	return seq("SELECT ", selectList(g.exprs(in, kinds, 0)), from, g.where(in))
 }
 
 func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {

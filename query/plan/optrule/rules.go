@@ -106,6 +106,9 @@ const (
 	// DistinctToGroup turns SELECT DISTINCT over tables into GROUP BY. The query has no
 	// aggregation or window function, and its outputs are not volatile, set-returning or subqueries.
 	DistinctToGroup
+	// DistinctSetInputs removes duplicates in the scans below INTERSECT and EXCEPT without ALL. The
+	// scan is uncorrelated and outputs only scalar columns whose values mostly repeat.
+	DistinctSetInputs
 	// ShareSums computes sum(a + c) from sum(a) and count(a). a is a smallint column and c is
 	// small enough to rule out an overflow.
 	ShareSums
@@ -170,6 +173,7 @@ var ruleNames = map[Set]string{
 	PrecomputeSubquery:    "precompute_subquery",
 	ParameterizeScan:      "parameterize_scan",
 	DistinctToGroup:       "distinct_to_group",
+	DistinctSetInputs:     "distinct_set_inputs",
 	ShareSums:             "share_sums",
 	PartialAggregation:    "partial_aggregation",
 	PushIntoUnion:         "push_into_union",

@@ -121,6 +121,10 @@ func scaledField(args []*column.Vector, n int, out *column.Vector) bool {
 func vectorizeField(f *fn.Func) {
 	rowwise := f.Eval
 	f.Eval = func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+		// batchExtractor also computes unselected rows, which is slower if only a few are selected.
+		if sel != nil && sel.Count() < n/4 {
+			return rowwise(ctx, args, n, sel, out)
+		}
 		e, ok := newBatchExtractor(args)
 		if ok && f.Args[1].ID == schema.TypeTimestampTZ {
 			zone, err := fn.SessionZone(ctx)

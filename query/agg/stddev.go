@@ -46,7 +46,7 @@ func varianceDef(id accum.ID, sp varianceKind, names ...string) definition {
 			if isFloat(s.Args[0]) {
 				return &floatVariance{spec: s, varianceKind: sp}
 			}
-			return &exactVariance{spec: s, varianceKind: sp}
+			return newExactVariance(s, sp)
 		},
 	}
 }
@@ -54,45 +54,47 @@ func varianceDef(id accum.ID, sp varianceKind, names ...string) definition {
 // enough reports whether the statistic is defined for n values.
 func (sp varianceKind) enough(n int64) bool { return n > 1 || n == 1 && !sp.sample }
 
-// moments are the running count, sum and sum of squared deviations from the
+// Moments are the running count, sum and sum of squared deviations from the
 // mean (Youngs and Cramer), which stay accurate where a sum of squares would
 // cancel.
-type moments struct {
-	n       int64
-	sx, sxx float64
+type Moments struct {
+	N       int64
+	Sx, Sxx float64
 }
 
-func (m *moments) add(x float64) {
-	if m.n == 0 {
-		*m = moments{n: 1, sx: x, sxx: x * 0} // sxx is NaN if x is not finite
+// Add adds one value.
+func (m *Moments) Add(x float64) {
+	if m.N == 0 {
+		*m = Moments{N: 1, Sx: x, Sxx: x * 0} // Sxx is NaN if x is not finite
 		return
 	}
-	n := float64(m.n)
-	m.sx += x
-	m.n++
-	d := x*(n+1) - m.sx
-	m.sxx += d * d / (n * (n + 1))
+	n := float64(m.N)
+	m.Sx += x
+	m.N++
+	d := x*(n+1) - m.Sx
+	m.Sxx += d * d / (n * (n + 1))
 }
 
-func (m *moments) merge(o moments) {
+// Merge adds the values that o summarizes.
+func (m *Moments) Merge(o Moments) {
 	switch {
-	case o.n == 0:
-	case m.n == 0:
+	case o.N == 0:
+	case m.N == 0:
 		*m = o
 	default:
-		n1, n2 := float64(m.n), float64(o.n)
-		d := m.sx/n1 - o.sx/n2
-		m.sxx += o.sxx + n1*n2*d*d/(n1+n2)
-		m.sx += o.sx
-		m.n += o.n
+		n1, n2 := float64(m.N), float64(o.N)
+		d := m.Sx/n1 - o.Sx/n2
+		m.Sxx += o.Sxx + n1*n2*d*d/(n1+n2)
+		m.Sx += o.Sx
+		m.N += o.N
 	}
 }
 
-func addMoments[T float32 | float64](st []moments, groups []uint32, v *column.Vector, vals []T) {
+func addMoments[T float32 | float64](st []Moments, groups []uint32, v *column.Vector, vals []T) {
 	nulls := v.HasNulls()
 	for i, x := range vals {
 		if !nulls || !v.IsNull(i) {
-			st[accum.Group(groups, i)].add(float64(x))
+			st[accum.Group(groups, i)].Add(float64(x))
 		}
 	}
 }
@@ -100,11 +102,14 @@ func addMoments[T float32 | float64](st []moments, groups []uint32, v *column.Ve
 type floatVariance struct {
 	varianceKind
 	spec *Spec
-	st   []moments
+	st   []Moments
 }
 
 func (a *floatVariance) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *floatVariance) Bytes() int64 { return int64(cap(a.st)) * 24 }
+
+// Reset implements Resetter.
+func (a *floatVariance) Reset() { a.st = a.st[:0] }
 
 func (a *floatVariance) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := flat(args[0])
@@ -125,16 +130,16 @@ func (a *floatVariance) Merge(groups []uint32, n int, states []*column.Vector) e
 		if count.Int64s[i] < 0 {
 			return fmt.Errorf("%w: invalid count %d", accum.ErrCorruptState, count.Int64s[i])
 		}
-		a.st[accum.Group(groups, i)].merge(moments{n: count.Int64s[i], sx: sx.Float64s[i], sxx: sxx.Float64s[i]})
+		a.st[accum.Group(groups, i)].Merge(Moments{N: count.Int64s[i], Sx: sx.Float64s[i], Sxx: sxx.Float64s[i]})
 	}
 	return nil
 }
 
 func (a *floatVariance) State(from, to int, dst []*column.Vector) error {
 	for _, m := range a.st[from:to] {
-		dst[0].Int64s = append(dst[0].Int64s, m.n)
-		dst[1].Float64s = append(dst[1].Float64s, m.sx)
-		dst[2].Float64s = append(dst[2].Float64s, m.sxx)
+		dst[0].Int64s = append(dst[0].Int64s, m.N)
+		dst[1].Float64s = append(dst[1].Float64s, m.Sx)
+		dst[2].Float64s = append(dst[2].Float64s, m.Sxx)
 	}
 	for _, v := range dst {
 		v.N += to - from
@@ -144,11 +149,11 @@ func (a *floatVariance) State(from, to int, dst []*column.Vector) error {
 
 func (a *floatVariance) Final(from, to int, dst *column.Vector) error {
 	for _, m := range a.st[from:to] {
-		if !a.enough(m.n) {
+		if !a.enough(m.N) {
 			dst.AppendNull()
 			continue
 		}
-		appendFloat(dst, a.measure(m.sxx, float64(m.n)), 1)
+		appendFloat(dst, a.measure(m.Sxx, float64(m.N)), 1)
 	}
 	return nil
 }
@@ -217,24 +222,28 @@ func exactValue(x column.Value) column.Decimal {
 	return column.DecimalFromInt64(x.I, 0)
 }
 
+// Reset implements Resetter.
+func (a *exactVariance) Reset() { a.st, a.wide = a.st[:0], 0 }
+
 func (a *exactVariance) add(g uint32, o exactSums) {
 	s := &a.st[g]
+	a.wide -= s.wide.bytes()
+	*s = s.plus(o)
+	a.wide += s.wide.bytes()
+}
+
+func (s exactSums) plus(o exactSums) exactSums {
 	if s.sum.IsSpecial() || o.sum.IsSpecial() {
-		a.wide -= s.wide.bytes()
-		*s = exactSums{n: s.n + o.n, sum: column.NaN, sq: column.NaN}
-		return
+		return exactSums{n: s.n + o.n, sum: column.NaN, sq: column.NaN}
 	}
 	if s.wide == nil && o.wide == nil {
 		sum, err1 := kernel.AddDecimal(s.sum, o.sum)
 		sq, err2 := kernel.AddDecimal(s.sq, o.sq)
 		if err1 == nil && err2 == nil {
-			*s = exactSums{n: s.n + o.n, sum: sum, sq: sq}
-			return
+			return exactSums{n: s.n + o.n, sum: sum, sq: sq}
 		}
 	}
-	sums := s.widened().plus(o.widened())
-	a.wide += sums.bytes() - s.wide.bytes()
-	*s = exactSums{n: s.n + o.n, wide: sums}
+	return exactSums{n: s.n + o.n, wide: s.widened().plus(o.widened())}
 }
 
 func (a *exactVariance) Merge(groups []uint32, n int, states []*column.Vector) error {
@@ -246,50 +255,109 @@ func (a *exactVariance) Merge(groups []uint32, n int, states []*column.Vector) e
 		if count.Int64s[i] < 0 {
 			return fmt.Errorf("%w: invalid count %d", accum.ErrCorruptState, count.Int64s[i])
 		}
-		o := exactSums{n: count.Int64s[i], sum: sum.Decimals[i], sq: sq.Decimals[i]}
-		if o.sum.IsWide() || o.sq.IsWide() {
-			o.sum, o.sq, o.wide = column.Decimal{}, column.Decimal{}, sumsFrom(sum.Numeric(i), sq.Numeric(i))
-		}
-		a.add(accum.Group(groups, i), o)
+		a.add(accum.Group(groups, i), readSums(count.Int64s[i], sum, sq, i))
 	}
 	return nil
+}
+
+// readSums decodes row i of the state vectors.
+func readSums(n int64, sum, sq *column.Vector, i int) exactSums {
+	if sum.Decimals[i].IsWide() || sq.Decimals[i].IsWide() {
+		return exactSums{n: n, wide: sumsFrom(sum.Numeric(i), sq.Numeric(i))}
+	}
+	return exactSums{n: n, sum: sum.Decimals[i], sq: sq.Decimals[i]}
 }
 
 func (a *exactVariance) State(from, to int, dst []*column.Vector) error {
 	for _, s := range a.st[from:to] {
-		dst[0].Append(column.IntValue(dst[0].Type, s.n))
-		if s.wide == nil {
-			dst[1].Append(column.DecimalValue(s.sum))
-			dst[2].Append(column.DecimalValue(s.sq))
-			continue
+		if err := s.appendState(dst); err != nil {
+			return err
 		}
-		sum, sq, err := s.wide.states()
-		if err != nil {
-			return overflow(err)
-		}
-		dst[1].AppendNumeric(sum)
-		dst[2].AppendNumeric(sq)
 	}
 	return nil
 }
 
+func (s exactSums) appendState(dst []*column.Vector) error {
+	dst[0].Int64s = append(dst[0].Int64s, s.n)
+	dst[0].N++
+	if s.wide == nil {
+		appendDecimal(dst[1], s.sum)
+		appendDecimal(dst[2], s.sq)
+		return nil
+	}
+	sum, sq, err := s.wide.states()
+	if err != nil {
+		return overflow(err)
+	}
+	dst[1].AppendNumeric(sum)
+	dst[2].AppendNumeric(sq)
+	return nil
+}
+
+// appendDecimal appends d, which must not be wide, converted to dst's kind.
+func appendDecimal(dst *column.Vector, d column.Decimal) {
+	if dst.Kind() == schema.KindFloat64 {
+		dst.Float64s = append(dst.Float64s, d.NearestFloat64())
+	} else {
+		dst.Decimals = append(dst.Decimals, d)
+	}
+	dst.N++
+}
+
 func (a *exactVariance) Final(from, to int, dst *column.Vector) error {
 	for _, s := range a.st[from:to] {
-		if !a.enough(s.n) {
-			dst.AppendNull()
-			continue
+		if err := a.appendMeasure(dst, s); err != nil {
+			return err
 		}
-		d, err := a.exactMeasure(s).Checked()
-		if err != nil {
-			return overflow(err)
-		}
-		if dst.Kind() == schema.KindFloat64 {
-			appendFloat(dst, d.Float64(), 1)
-			continue
-		}
+	}
+	return nil
+}
+
+// appendMeasure appends the final result of one group.
+func (sp varianceKind) appendMeasure(dst *column.Vector, s exactSums) error {
+	if !sp.enough(s.n) {
+		dst.AppendNull()
+		return nil
+	}
+	if d, ok := sp.decimalMeasure(s); ok {
+		appendDecimal(dst, d)
+		return nil
+	}
+	d, err := sp.exactMeasure(s).Checked()
+	switch {
+	case err != nil:
+		return overflow(err)
+	case dst.Kind() == schema.KindFloat64:
+		appendFloat(dst, d.Float64(), 1)
+	default:
 		dst.AppendNumeric(d)
 	}
 	return nil
+}
+
+// decimalMeasure is exactMeasure in fixed-width arithmetic. It returns false if an intermediate
+// result does not fit.
+func (sp varianceKind) decimalMeasure(s exactSums) (column.Decimal, bool) {
+	n := column.DecimalFromInt64(s.n, 0)
+	num, ok1 := s.sq.Mul(n)
+	squaredSum, ok2 := s.sum.Mul(s.sum)
+	if s.wide != nil || !ok1 || !ok2 || num.Scale != squaredSum.Scale {
+		return column.Decimal{}, false
+	}
+	if num.Coef.Cmp(squaredSum.Coef) <= 0 {
+		return column.Decimal{}, true
+	}
+	num.Coef = num.Coef.Add(squaredSum.Coef.Neg())
+	degrees := s.n
+	if sp.sample {
+		degrees--
+	}
+	den, _ := n.Coef.Mul(degrees) // below 2^126
+	variance, err := kernel.DivDecimal(num, column.Decimal{Coef: den})
+	if err != nil || !sp.root {
+		return variance, err == nil
+	}
+	return variance.Sqrt(int(variance.Scale))
 }
 
 // exactMeasure is (n·Σx² − (Σx)²) / (n·n or n·(n−1)), or its root, with

@@ -344,9 +344,20 @@ type orderer interface {
 	orderMorsels(m []morsel)
 }
 
+// sortKeys returns the sort key expressions if the operator is a top-N of either kind.
+func (q *query) sortKeys() []int {
+	switch op := q.op.(type) {
+	case *topN:
+		return op.keys
+	case *partitionTopN:
+		return op.keys
+	}
+	return nil
+}
+
 func (q *query) morsels(segs []*segPlan) ([]morsel, float64) {
 	var out []morsel
-	_, picks := q.op.(*topN) // top-N skips individual blocks
+	picks := len(q.sortKeys()) > 0 // top-N skips individual blocks
 	work := 0.0
 	for _, sp := range segs {
 		work += sp.work()

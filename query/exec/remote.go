@@ -76,8 +76,8 @@ func (q *query) newRemoteLeaf(r segment.Remote) *remoteLeaf {
 	}
 	add(&far.joined, q.Leaf.After)
 	far.joined = append(far.joined, far.keys...)
-	if op, ok := q.op.(*topN); ok {
-		far.ordered = q.Exprs[op.keys[0]].Cols
+	if keys := q.sortKeys(); len(keys) > 0 {
+		far.ordered = q.Exprs[keys[0]].Cols
 	}
 	far.opened = slices.Clone(far.joined)
 	if _, rows := q.op.(*rows); !rows {
@@ -230,7 +230,7 @@ func (q *query) uncharge() {
 			note(s.rows)
 		case *partitionTopSink:
 			for i := range s.parts {
-				note(s.parts[i].rows)
+				note(s.parts[i])
 			}
 		}
 	}

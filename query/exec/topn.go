@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"container/heap"
+	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -124,11 +125,52 @@ func isInteger(k schema.Kind) bool { return k == schema.KindInt32 || k == schema
 
 // topRow is a top-N candidate: its byte-comparable sort key and its location.
 type topRow struct {
-	key []byte
-	sp  *scan.Segment
-	doc uint32
+	abbrev uint64 // see abbreviateKeys
+	key    []byte
+	sp     *scan.Segment
+	doc    uint32
 	// buildRows holds the matching row of each join's build side.
 	buildRows []uint32
+}
+
+// compare compares the row's sort key with another one.
+func (r *topRow) compare(abbrev uint64, key []byte) int {
+	if r.abbrev != abbrev {
+		return cmp.Compare(r.abbrev, abbrev)
+	}
+	return bytes.Compare(r.key, key)
+}
+
+// abbreviateKeys overwrites dst with a 64-bit abbreviation of each value of the sort key v. A row
+// with a smaller abbreviation sorts first. If exact is true, equal abbreviations imply equal values,
+// except for 0 and math.MaxUint64, which also stand for NULL.
+func abbreviateKeys(dst []uint64, v *column.Vector, k *plan.SortKey) (abbrevs []uint64, exact bool) {
+	dst, exact = kernel.OrderWords(dst[:0], v, nil)
+	if k.Desc {
+		for i := range dst {
+			dst[i] = ^dst[i]
+		}
+	}
+	if v.HasNulls() {
+		null := uint64(math.MaxUint64)
+		if k.NullsFirst {
+			null = 0
+		}
+		for i := range dst {
+			if v.IsNull(i) {
+				dst[i] = null
+			}
+		}
+	}
+	return dst, exact
+}
+
+// appendKey appends the byte-comparable form of row i of the sort keys.
+func (op *topN) appendKey(dst []byte, keys []*column.Vector, i int) []byte {
+	for k, v := range keys {
+		dst = kernel.AppendOrderKey(dst, v, i, op.order[k].Desc, op.order[k].NullsFirst)
+	}
+	return dst
 }
 
 // topSink is one worker's heap; the worst row is on top.
@@ -279,11 +321,7 @@ func notWorse[T int32 | int64](v []T, worst T, desc bool, pos []uint32) []uint32
 
 // offer adds row i of c to the heap if it is in the top N so far.
 func (s *topSink) offer(c *scan.Chunk, i int) {
-	s.key = s.key[:0]
-	for k, v := range s.vecs {
-		o := &s.op.order[k]
-		s.key = kernel.AppendOrderKey(s.key, v, i, o.Desc, o.NullsFirst)
-	}
+	s.key = s.op.appendKey(s.key[:0], s.vecs, i)
 	if !s.full() {
 		row := topRow{key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
 		if s.op.q.joins != nil {
@@ -354,9 +392,13 @@ func (op *topN) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error 
 	if len(all) > op.limit {
 		all = all[:op.limit]
 	}
-	r := scan.NewReader(q.Task, q.Exprs)
-	for from := 0; from < len(all); from += batchRows {
-		b, err := op.fetch(r, all[from:min(from+batchRows, len(all))])
+	return op.emitRows(scan.NewReader(q.Task, q.Exprs), all, emit)
+}
+
+// emitRows materializes rows and emits them in order.
+func (op *topN) emitRows(r *scan.Reader, rows []topRow, emit func(*column.Batch) error) error {
+	for batch := range slices.Chunk(rows, batchRows) {
+		b, err := op.fetch(r, batch)
 		if err != nil {
 			return err
 		}

@@ -1,20 +1,20 @@
 package exec
 
 import (
-	"bytes"
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
-	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// partitionTopN retains the top N rows of each partition for a Window above the leaf
+// partitionTopN retains the top N rows of each partition for a Window or DISTINCT ON
 // (plan.PartitionTopN). Like topN, it reads only the keys during the scan and materializes the output
-// late. Each worker emits its own candidates, and the Window makes the final selection.
+// late. Each worker emits its own candidates, and the broker makes the final selection.
 //
-// A worker that eliminates few rows, because partitions are tiny, passes its remaining rows
-// through.
+// A worker passes its remaining rows through if it eliminates few of them, or if it exceeds
+// its memory budget. Unlike the leaf, the operators above it can spill.
 type partitionTopN struct {
 	*topN
 	partition []int // expression indexes
@@ -37,13 +37,27 @@ func newPartitionTopN(q *query, emit func(*column.Batch) error) *partitionTopN {
 // Method implements operator.
 func (op *partitionTopN) Method() string { return "top-N per partition" }
 
-// orderMorsels does nothing, because a per-partition top-N cannot skip blocks.
-func (op *partitionTopN) orderMorsels([]morsel) {}
+// orderMorsels scans the most promising morsels first. Without zone maps, it assumes that the sort
+// key grows with the document number, as time does.
+func (op *partitionTopN) orderMorsels(m []morsel) {
+	if len(op.order) == 0 {
+		return
+	}
+	if op.order[0].Desc {
+		slices.Reverse(m)
+	}
+	op.topN.orderMorsels(m)
+}
 
 // NewSink implements operator.
 func (op *partitionTopN) NewSink(r *scan.Reader) (scan.Sink, error) {
+	budget := int64(maxCandidateBytes)
+	if limit := op.q.Mem.Limit; limit > 0 {
+		budget = min(budget, limit/4)
+	}
 	rest, err := op.rows.NewSink(r)
-	return &partitionTopSink{op: op, r: r, ids: kernel.NewKeyTable(), rest: rest.(*rowSink)}, err
+	return &partitionTopSink{op: op, r: r, ids: newPartitionIDs(op.q, r, op.partition), rest: rest.(*rowSink),
+		budget: budget / int64(len(op.q.workers))}, err
 }
 
 const (
@@ -52,110 +66,164 @@ const (
 	passThroughRows = 1 << 17
 	// A worker switches to pass-through if it drops fewer than one in minDropRatio rows.
 	minDropRatio = 4
-	// partitionBytes is the approximate overhead of a partition.
-	partitionBytes = 64
+	// maxCandidateBytes is the memory budget of all workers together.
+	maxCandidateBytes = 512 << 20
+	// partitionBytes is the size of a partition without its key and rows.
+	partitionBytes = 32
+	// noCutoff is the cutoff of a partition with fewer than N rows.
+	noCutoff = math.MaxUint64
 )
 
 // partitionTopSink is the per-worker state of partitionTopN.
 type partitionTopSink struct {
-	op          *partitionTopN
-	r           *scan.Reader
-	ids         *kernel.KeyTable
-	parts       []partitionRows
+	op  *partitionTopN
+	r   *scan.Reader
+	ids *partitionIDs
+	// parts holds the candidates by partition ID. Once a partition has N rows, they form a heap with
+	// the worst row on top. Any further rows are ties of that row.
+	parts [][]topRow
+	// cutoffs holds the abbreviated key of each partition's Nth row. It rejects most rows.
+	cutoffs     []uint64
+	segment     segmentCutoff
+	held        int // number of candidates
 	seen        int
-	held        int
-	mem         int64 // bytes of row keys
+	mem         int64 // bytes of the candidates
+	budget      int64 // in bytes
 	key         []byte
-	vecs        []*column.Vector // partition keys, then sort keys
+	abbrevs     []uint64
+	vecs        []*column.Vector // sort keys
 	passThrough bool
 	rest        *rowSink
 }
 
-// partitionRows holds about 2N candidates of a partition. After the first trim, worst is the sort
-// key of the Nth row.
-type partitionRows struct {
-	rows  []topRow
-	worst []byte
+func (s *partitionTopSink) Open(sp *scan.Segment) error {
+	s.ids.open(sp)
+	s.segment = segmentCutoff{}
+	return nil
 }
 
-func (s *partitionTopSink) Open(*scan.Segment) error { return nil }
-func (s *partitionTopSink) Done() bool               { return s.op.limit <= 0 }
+func (s *partitionTopSink) Done() bool { return s.op.limit <= 0 }
 
 func (s *partitionTopSink) Bytes() int64 {
-	return s.mem + int64(s.held)*2*topRowBytes + int64(cap(s.parts))*partitionBytes + s.ids.Bytes() + s.rest.Bytes()
+	return s.mem + int64(cap(s.parts))*partitionBytes + s.ids.bytes() + s.rest.Bytes()
 }
 
 func (s *partitionTopSink) Consume(c *scan.Chunk) error {
 	if s.passThrough {
 		return s.rest.Consume(c)
 	}
-	s.vecs = s.vecs[:0]
-	for _, list := range [][]int{s.op.partition, s.op.keys} {
-		for _, e := range list {
-			v, err := s.r.Vector(e, c)
-			if err != nil {
-				return err
-			}
-			s.vecs = append(s.vecs, v)
-		}
+	ids, err := s.ids.assign(c)
+	if err != nil {
+		return err
 	}
-	part, keys := s.vecs[:len(s.op.partition)], s.vecs[len(s.op.partition):]
-	for i := range c.N {
+	for len(s.parts) < s.ids.table.Len() {
+		s.parts, s.cutoffs = append(s.parts, nil), append(s.cutoffs, noCutoff)
+	}
+	if s.vecs, err = appendVectors(s.vecs[:0], s.r, s.op.keys, c); err != nil {
+		return err
+	}
+	exact := true
+	if len(s.vecs) == 0 {
+		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
+	} else {
+		s.abbrevs, exact = abbreviateKeys(s.abbrevs, s.vecs[0], &s.op.order[0])
+	}
+	exact = exact && len(s.vecs) <= 1
+	for i, abbrev := range s.abbrevs[:c.N] {
+		if abbrev > s.cutoffs[ids[i]] {
+			continue
+		}
 		s.key = s.key[:0]
-		for _, v := range part {
-			s.key = kernel.AppendKey(s.key, v, i)
+		if !exact || abbrev == 0 || abbrev == math.MaxUint64 { // otherwise abbrev decides alone
+			s.key = s.op.appendKey(s.key, s.vecs, i)
 		}
-		id, isNew := s.ids.Find(s.key)
-		if isNew {
-			s.parts = append(s.parts, partitionRows{})
-		}
-		s.key = s.key[:0]
-		for k, v := range keys {
-			o := &s.op.order[k]
-			s.key = kernel.AppendOrderKey(s.key, v, i, o.Desc, o.NullsFirst)
-		}
-		s.offer(&s.parts[id], c, i)
+		s.offer(ids[i], c, i)
 	}
 	s.seen += c.N
-	s.passThrough = s.held > passThroughRows && s.held > s.seen-s.seen/minDropRatio
+	s.passThrough = s.Bytes() > s.budget || s.op.q.Mem.UnderPressure() ||
+		s.held > max(passThroughRows, s.seen-s.seen/minDropRatio)
 	return nil
 }
 
-// offer retains row i of c if it can be in the top N of its partition.
-func (s *partitionTopSink) offer(p *partitionRows, c *scan.Chunk, i int) {
-	if p.worst != nil {
-		if d := bytes.Compare(s.key, p.worst); d > 0 || d == 0 && !s.op.q.Leaf.First.Ties {
-			return
+// offer retains row i of c, whose full key is s.key, if it is in the top N of partition id so far.
+func (s *partitionTopSink) offer(id uint32, c *scan.Chunk, i int) {
+	n, ties := s.op.limit, s.op.q.Leaf.First.Ties
+	if len(s.parts[id]) < n {
+		s.store(s.extend(id), c, i)
+		if rows := s.parts[id]; len(rows) == n {
+			for k := n/2 - 1; k >= 0; k-- {
+				siftDown(rows, k)
+			}
+			s.cutoffs[id] = rows[0].abbrev
 		}
+		return
 	}
-	row := topRow{key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
-	if s.op.q.joins != nil {
-		row.buildRows = c.AppendBuildRows(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
+	top := s.parts[id][:n]
+	if d := top[0].compare(s.abbrevs[i], s.key); d <= 0 {
+		if d == 0 && ties {
+			s.store(s.extend(id), c, i)
+		}
+		return
 	}
-	p.rows = append(p.rows, row)
-	s.mem += row.bytes()
-	s.held++
-	if len(p.rows) >= 2*s.op.limit+2 {
-		s.trim(p)
+	// If the evicted row has a tie in the heap, then one of its children is a tie.
+	if ties && slices.ContainsFunc(top[1:min(n, 3)], func(r topRow) bool { return r.compare(top[0].abbrev, top[0].key) == 0 }) {
+		last := s.extend(id)
+		top = s.parts[id][:n]
+		*last, top[0] = top[0], *last
+	} else if len(s.parts[id]) > n {
+		for k := n; k < len(s.parts[id]); k++ {
+			s.mem -= s.parts[id][k].bytes()
+		}
+		s.held -= len(s.parts[id]) - n
+		clear(s.parts[id][n:])
+		s.parts[id] = top
 	}
+	s.store(&top[0], c, i)
+	siftDown(top, 0)
+	s.cutoffs[id] = top[0].abbrev
 }
 
-func (r *topRow) bytes() int64 { return int64(len(r.key)) + allocSlack + 4*int64(len(r.buildRows)) }
+// extend appends an empty row to a partition and returns it.
+func (s *partitionTopSink) extend(id uint32) *topRow {
+	rows := append(s.parts[id], topRow{})
+	s.mem += int64(cap(rows)-cap(s.parts[id])) * topRowBytes
+	s.parts[id] = rows
+	s.held++
+	return &rows[len(rows)-1]
+}
 
-// trim drops all but the top N rows of a partition and, if requested, their ties.
-func (s *partitionTopSink) trim(p *partitionRows) {
-	slices.SortFunc(p.rows, func(a, b topRow) int { return bytes.Compare(a.key, b.key) })
-	n := s.op.limit
-	p.worst = p.rows[n-1].key
-	for s.op.q.Leaf.First.Ties && n < len(p.rows) && bytes.Equal(p.rows[n].key, p.worst) {
-		n++
+// store overwrites dst with row i of c, reusing its buffers.
+func (s *partitionTopSink) store(dst *topRow, c *scan.Chunk, i int) {
+	s.mem -= dst.bytes()
+	dst.abbrev, dst.key, dst.sp, dst.doc = s.abbrevs[i], append(dst.key[:0], s.key...), s.r.Segment, c.Doc(i)
+	if s.op.q.joins != nil {
+		dst.buildRows = c.AppendBuildRows(dst.buildRows[:0], i)
 	}
-	for i := n; i < len(p.rows); i++ {
-		s.mem -= p.rows[i].bytes()
+	s.mem += dst.bytes()
+}
+
+// bytes returns the size of the row's buffers.
+func (r *topRow) bytes() int64 { return int64(cap(r.key)) + 4*int64(cap(r.buildRows)) }
+
+// compareCandidates orders rows by their sort keys, and ties by document.
+func compareCandidates(a, b *topRow) int {
+	if d := a.compare(b.abbrev, b.key); d != 0 {
+		return d
 	}
-	s.held -= len(p.rows) - n
-	clear(p.rows[n:])
-	p.rows = p.rows[:n]
+	return cmp.Compare(a.doc, b.doc)
+}
+
+// siftDown restores a max-heap after row i has changed.
+func siftDown(rows []topRow, i int) {
+	for child := 2*i + 1; child < len(rows); i, child = child, 2*child+1 {
+		if child+1 < len(rows) && compareCandidates(&rows[child+1], &rows[child]) > 0 {
+			child++
+		}
+		if compareCandidates(&rows[child], &rows[i]) <= 0 {
+			return
+		}
+		rows[i], rows[child] = rows[child], rows[i]
+	}
 }
 
 // Finish materializes and emits the retained rows.
@@ -166,20 +234,16 @@ func (op *partitionTopN) Finish(sinks []scan.Sink, emit func(*column.Batch) erro
 		s := x.(*partitionTopSink)
 		rest[i] = s.rest
 		var held []topRow
-		for k := range s.parts {
-			held = append(held, s.parts[k].rows...)
-			s.parts[k].rows = nil
-		}
-		for len(held) > 0 {
-			n := min(len(held), batchRows)
-			b, err := op.fetch(r, held[:n])
-			if err != nil {
+		for k, rows := range s.parts {
+			slices.SortFunc(rows, func(a, b topRow) int { return compareCandidates(&a, &b) })
+			held, s.parts[k] = append(held, rows...), nil
+			if len(held) < batchRows && k+1 < len(s.parts) {
+				continue
+			}
+			if err := op.emitRows(r, held, emit); err != nil {
 				return err
 			}
-			if err := emit(b); err != nil {
-				return err
-			}
-			held = held[n:]
+			held = held[:0]
 		}
 	}
 	return op.rows.Finish(rest, emit)

@@ -2,12 +2,16 @@ package exec
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // TestPartitionTopNMetamorphic checks that a leaf emits the top rows of each partition and no
@@ -17,7 +21,7 @@ func TestPartitionTopNMetamorphic(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 10, 40**seeds) {
 		x := newJoinFixture(t, uint64(seed)+9000)
 		f := &plan.PartitionTopN{Rows: int64(1 + x.g.r.IntN(4)), Ties: x.g.chance(0.5)}
-		for range 1 + x.g.r.IntN(2) {
+		for range x.g.r.IntN(3) {
 			k := plan.SortKey{Expr: x.shift(x.g.key()), Desc: x.g.chance(0.5), NullsFirst: x.g.chance(0.5)}
 			f.OrderBy = append(f.OrderBy, k)
 			x.leaf.Output = append(x.leaf.Output, k.Expr)
@@ -87,6 +91,95 @@ func checkPartitionTopN(t *testing.T, name string, f *plan.PartitionTopN, sorted
 		text := texts([][]column.Value{row})[0]
 		if need[text]++; need[text] > got[text] {
 			t.Fatalf("%s: first %d (ties %v): no row %s", name, f.Rows, f.Ties, text)
+		}
+	}
+}
+
+// TestPartitionTopNSkipsBlocks uses roughly time-ordered rows with ties, in which some keys, NULL
+// among them, occur only once.
+func TestPartitionTopNSkipsBlocks(t *testing.T) {
+	const n = 2*segment.BlockRows + 5000
+	r := rand.New(rand.NewPCG(1, 1))
+	cols := leafCols()
+	var segs []segment.Segment
+	byKey := map[int64][]int64{} // -1 is NULL
+	for k := range 4 {
+		keys, times := column.New(schema.Int32, n), column.New(schema.Timestamp, n)
+		for i := range n {
+			key, at := r.Int64N(300), int64((k-2)*n+i+r.IntN(9000))/500
+			if i == n/2 && k == 1 {
+				key = 300
+			}
+			if i == n/2 && k == 2 {
+				key = -1
+				keys.AppendNull()
+			} else {
+				keys.Append(column.IntValue(schema.Int32, key))
+			}
+			times.Append(column.IntValue(schema.Timestamp, at))
+			byKey[key] = append(byKey[key], at)
+		}
+		segs = append(segs, testseg.New(fmt.Sprint("s", k), n,
+			testseg.Col{ID: cols[colInt].ID, Name: "key", Vec: keys, Dict: true, Sorted: k%2 == 0},
+			testseg.Col{ID: cols[colTime].ID, Name: "at", Vec: times, Zones: true}))
+	}
+	for variant := range 12 {
+		desc := variant&1 != 0
+		f := &plan.PartitionTopN{Rows: []int64{1, 2, 20}[variant/4], Ties: variant&2 != 0,
+			PartitionBy: []plan.Expr{ref(colInt)}, OrderBy: []plan.SortKey{{Expr: ref(colTime), Desc: desc}}}
+		leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{ref(colInt), ref(colTime)}, First: f}
+		top := func(times []int64) []int64 {
+			if slices.Sort(times); desc {
+				slices.Reverse(times)
+			}
+			end := min(int(f.Rows), len(times))
+			for f.Ties && end < len(times) && times[end] == times[end-1] {
+				end++
+			}
+			return times[:end]
+		}
+		for i, e := range joinEngines() {
+			batches, st, err := runLeaf(t, e, leaf, segs, Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := map[int64][]int64{}
+			for _, row := range batchRowsOf(batches) {
+				if row[0].Null {
+					row[0].I = -1
+				}
+				got[row[0].I] = append(got[row[0].I], row[1].I)
+			}
+			for key, times := range byKey {
+				if got, want := top(got[key]), top(times); !slices.Equal(got, want) {
+					t.Fatalf("variant %d, key %d: got %v, want %v", variant, key, got, want)
+				}
+			}
+			if serial := i == 0; serial && st.DocsScanned > 3*n {
+				t.Errorf("variant %d: scanned %d of %d rows", variant, st.DocsScanned, 4*n)
+			}
+		}
+	}
+}
+
+// TestPartitionTopNWithManyTies checks that ties take linear time and respect the memory limit.
+func TestPartitionTopNWithManyTies(t *testing.T) {
+	const n = 300_000
+	v := column.New(schema.Int32, n)
+	for range n {
+		v.Append(column.IntValue(schema.Int32, 7))
+	}
+	leaf := &plan.Leaf{Cols: leafCols(), Limit: -1, Output: []plan.Expr{ref(colInt)},
+		First: &plan.PartitionTopN{Rows: 1, Ties: true, OrderBy: []plan.SortKey{{Expr: ref(colInt)}}}}
+	segs := []segment.Segment{testseg.New("s", n, testseg.Col{ID: leaf.Cols[colInt].ID, Name: "v", Vec: v})}
+	for _, limit := range []int64{0, 8 << 20} {
+		batches, _, err := runLeaf(t, New(Config{Workers: -1}), leaf, segs, Options{MemoryLimit: limit})
+		rows := 0
+		for _, b := range batches {
+			rows += b.N
+		}
+		if err != nil || rows != n {
+			t.Errorf("memory limit %d: %d rows, error %v", limit, rows, err)
 		}
 	}
 }

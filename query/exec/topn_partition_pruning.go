@@ -1,0 +1,64 @@
+package exec
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
+
+// segmentCutoff records that the partitions of a segment's first checked dictionary values have
+// cutoffs of at most worst. It stays true because cutoffs only decrease.
+type segmentCutoff struct {
+	checked int
+	worst   uint64
+}
+
+// cutoffBatch is the number of dictionary values that SkipBlock looks up at a time.
+const cutoffBatch = 256
+
+// SkipBlock reports whether every partition in the segment's dictionary already has N rows that
+// sort before all rows of b. It requires a single partition column. Under a row policy it skips
+// nothing, because the number of scanned rows would depend on the keys of hidden rows.
+func (s *partitionTopSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
+	if sp != s.r.Segment || len(s.op.partition) != 1 || len(s.op.keys) == 0 || s.op.q.Leaf.HasPolicy {
+		return false
+	}
+	key := sp.Exprs[s.op.partition[0]]
+	lo, hi, ok := zone(sp, s.op.keys[0], b)
+	if !ok || key.Mode != scan.ModeColumn {
+		return false
+	}
+	col := sp.Cols[key.Col]
+	if !col.IsDict() || col.Values.N > maxPartitionCodes {
+		return false
+	}
+	best := uint64(lo) ^ 1<<63 // as in abbreviateKeys
+	if s.op.order[0].Desc {
+		best = ^(uint64(hi) ^ 1<<63)
+	}
+	if s.segment.worst >= best {
+		s.segment = segmentCutoff{}
+	}
+	for s.segment.checked < col.Values.N {
+		part, first := col.Values.Part(s.segment.checked)
+		end := min(s.segment.checked+cutoffBatch, first+part.N, col.Values.N)
+		worst := s.worstCutoff(part.Slice(s.segment.checked-first, end-first))
+		if worst >= best {
+			return false
+		}
+		s.segment = segmentCutoff{checked: end, worst: max(worst, s.segment.worst)}
+	}
+	return !col.HasNulls() || s.worstCutoff(column.NewConst(column.NullValue(col.Type), 1)) < best
+}
+
+// worstCutoff returns the largest cutoff of the partitions with the given keys.
+func (s *partitionTopSink) worstCutoff(keys *column.Vector) uint64 {
+	var worst uint64
+	for _, id := range s.ids.find(keys) {
+		if id == kernel.NoRow {
+			return noCutoff
+		}
+		worst = max(worst, s.cutoffs[id])
+	}
+	return worst
+}

@@ -133,6 +133,10 @@ func (f *finalizer) node(n plan.Node) (plan.Node, error) {
 		if f.z.Rules.Enabled(optrule.WindowTopN) {
 			pushRankFilter(x, f.z.Dialect)
 		}
+	case *plan.Distinct:
+		if f.z.Rules.Enabled(optrule.DistinctOnTopN) {
+			pushDistinctOn(x, f.z.Dialect)
+		}
 	case *plan.MergeAgg:
 		x.Aggs = plan.PartialAggs(x.Input, x.Aggs)
 	case *plan.Limit:

@@ -10,16 +10,36 @@ import (
 
 // pushPartitionTopN pushes the top-N of a Window into the leaf below it.
 func pushPartitionTopN(n *plan.Window, d fn.Dialect) {
-	leaf, ok := n.Input.(*plan.Leaf)
 	c := &n.Calls[n.Top.Call]
-	if !ok || leaf.Aggregate || leaf.Limit >= 0 || c.Func == "dense_rank" || n.Top.Limit < 1 || n.Top.Limit > plan.MaxPartitionTopN {
+	if c.Func != "dense_rank" && n.Top.Limit >= 1 && n.Top.Limit <= plan.MaxPartitionTopN {
+		setPartitionTopN(n.Input, plan.PartitionTopN{PartitionBy: c.PartitionBy, OrderBy: c.OrderBy, Rows: n.Top.Limit, Ties: c.Func == "rank"}, d)
+	}
+}
+
+// pushDistinctOn lets the leaf below a DISTINCT ON return only the first row of each key.
+func pushDistinctOn(n *plan.Distinct, d fn.Dialect) {
+	// Without a sort, DISTINCT ON streams its rows, and a LIMIT can stop the scan early.
+	s, ok := n.Input.(*plan.Sort)
+	if !ok || s.Limit >= 0 || len(n.On) == 0 {
 		return
 	}
-	f := &plan.PartitionTopN{Rows: n.Top.Limit, Ties: c.Func == "rank"}
-	for _, e := range c.PartitionBy {
+	keys := slices.DeleteFunc(slices.Clone(s.Keys), func(k plan.SortKey) bool {
+		return slices.ContainsFunc(n.On, func(e plan.Expr) bool { return plan.SameExpr(e, k.Expr) })
+	})
+	setPartitionTopN(s.Input, plan.PartitionTopN{PartitionBy: n.On, OrderBy: keys, Rows: 1}, d)
+}
+
+// setPartitionTopN applies top, whose expressions refer to the output of n, if n is a suitable leaf.
+func setPartitionTopN(n plan.Node, top plan.PartitionTopN, d fn.Dialect) {
+	leaf, ok := n.(*plan.Leaf)
+	if !ok || leaf.Aggregate || leaf.Limit >= 0 {
+		return
+	}
+	f := &plan.PartitionTopN{Rows: top.Rows, Ties: top.Ties}
+	for _, e := range top.PartitionBy {
 		f.PartitionBy = append(f.PartitionBy, plan.OverLeaf(leaf, e))
 	}
-	for _, k := range c.OrderBy {
+	for _, k := range top.OrderBy {
 		k.Expr = plan.OverLeaf(leaf, k.Expr)
 		f.OrderBy = append(f.OrderBy, k)
 		ok = ok && norm.LeafSafe(k.Expr, d)

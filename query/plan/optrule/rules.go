@@ -123,6 +123,9 @@ const (
 	// WindowTopN keeps only the first rows of each window partition under an upper bound on a
 	// rank. All window functions of the query are ranks over the same window.
 	WindowTopN
+	// DistinctOnTopN lets a scan return only the first row of each DISTINCT ON key. The query has
+	// ORDER BY, and servers can evaluate its select list and sort keys.
+	DistinctOnTopN
 	// UnwrapCast compares a column with a constant in the column's own type. The cast on the
 	// column preserves every value; see preservesValues.
 	UnwrapCast
@@ -176,6 +179,7 @@ var ruleNames = map[Set]string{
 	PushLimit:             "push_limit",
 	PushHaving:            "push_having",
 	WindowTopN:            "window_top_n",
+	DistinctOnTopN:        "distinct_on_top_n",
 	UnwrapCast:            "unwrap_cast",
 	PushNot:               "push_not",
 	MergeComparisons:      "merge_comparisons",

@@ -1,16 +1,12 @@
 package order
 
-import (
-	"cmp"
-	"slices"
-)
+import "math/bits"
 
 const (
-	// digitBits is the radix width, chosen so that a histogram fits in the L1 cache.
+	// digitBits is the largest radix width, chosen so that a histogram fits in the L1 cache.
 	digitBits = 11
-	digits    = (64 + digitBits - 1) / digitBits
-	// radixThreshold is the row count up to which a comparison sort is faster.
-	radixThreshold = 512
+	// insertionThreshold is the row count up to which an insertion sort is faster.
+	insertionThreshold = 24
 )
 
 // item is a row with the word by which it is being sorted.
@@ -19,25 +15,22 @@ type item struct {
 	row uint32
 }
 
+// radixSorter is a stable most-significant-digit radix sort. After the first pass, buckets tend to
+// fit in the CPU cache. Digits and words are read only as far as they are needed to break ties, and
+// a bucket that is already sorted, such as one key's rows of a time series, costs a single pass.
+type radixSorter struct {
+	spare  []item
+	counts []uint32 // a stack with one histogram per recursion level
+}
+
 // sortWords returns the sort permutation of n rows. words[0] is the most significant.
 func sortWords(words []word, n int) []uint32 {
-	items, spare := make([]item, n), []item(nil)
+	items := make([]item, n)
 	for i := range items {
 		items[i].row = uint32(i)
 	}
-	for k := len(words) - 1; k >= 0; k-- {
-		for i := range items {
-			items[i].val = words[k].vals[items[i].row]
-		}
-		if n <= radixThreshold {
-			slices.SortStableFunc(items, func(a, b item) int { return cmp.Compare(a.val, b.val) })
-			continue
-		}
-		if spare == nil {
-			spare = make([]item, n)
-		}
-		items, spare = sortDigits(items, spare, words[k].bits)
-	}
+	var s radixSorter
+	s.sortRows(items, words)
 	rows := make([]uint32, n)
 	for i, it := range items {
 		rows[i] = it.row
@@ -45,35 +38,93 @@ func sortWords(words []word, n int) []uint32 {
 	return rows
 }
 
-// sortDigits is a stable LSD radix sort. It returns the sorted slice and the scratch slice.
-func sortDigits(items, spare []item, bits int) (sorted, other []item) {
-	const mask = 1<<digitBits - 1
-	var counts [digits][1 << digitBits]uint32
-	used := (bits + digitBits - 1) / digitBits
+// sortRows sorts by the first word, and then each run of ties by the remaining words.
+func (s *radixSorter) sortRows(items []item, words []word) {
+	vals := words[0].vals
+	for i := range items {
+		items[i].val = vals[items[i].row]
+	}
+	s.sortValues(items)
+	for len(words) > 1 && len(items) > 1 {
+		n := 1
+		for n < len(items) && items[n].val == items[0].val {
+			n++
+		}
+		if n > 1 {
+			s.sortRows(items[:n], words[1:])
+		}
+		items = items[n:]
+	}
+}
+
+// sortValues sorts items by val.
+func (s *radixSorter) sortValues(items []item) {
+	if len(items) <= insertionThreshold {
+		insertionSort(items)
+		return
+	}
+	varying, sorted := varyingBits(items)
+	if sorted {
+		return
+	}
+	width := min(digitBits, bits.Len(uint(len(items)))-1, varying)
+	shift, base := uint(varying-width), len(s.counts)
+	s.counts = append(s.counts, make([]uint32, 1<<width)...)
+	ends := s.counts[base:]
+	s.distribute(items, shift, ends)
+	from := uint32(0)
+	for _, to := range ends {
+		if to-from > 1 && shift > 0 {
+			s.sortValues(items[from:to])
+		}
+		from = to
+	}
+	s.counts = s.counts[:base]
+}
+
+// distribute sorts items by the digit at shift. ends has one zero per digit value, and receives the
+// end of each bucket.
+func (s *radixSorter) distribute(items []item, shift uint, ends []uint32) {
+	if len(s.spare) < len(items) {
+		s.spare = make([]item, len(items))
+	}
+	mask, spare := uint64(len(ends)-1), s.spare
+	shift &= 63 // lets the compiler drop the range check of each shift
 	for _, it := range items {
-		v := it.val
-		for d := range used {
-			counts[d][v&mask]++
-			v >>= digitBits
-		}
+		ends[it.val>>shift&mask]++
 	}
-	for d := range used {
-		at := &counts[d]
-		shift := uint(d * digitBits)
-		if int(at[items[0].val>>shift&mask]) == len(items) {
-			continue // all have the same digit
-		}
-		sum := uint32(0)
-		for i, c := range at {
-			at[i] = sum
-			sum += c
-		}
-		for _, it := range items {
-			p := &at[it.val>>shift&mask]
-			spare[*p] = it
-			*p++
-		}
-		items, spare = spare, items
+	sum := uint32(0)
+	for i, n := range ends {
+		ends[i] = sum
+		sum += n
 	}
-	return items, spare
+	for _, it := range items {
+		at := &ends[it.val>>shift&mask]
+		spare[*at] = it
+		*at++
+	}
+	copy(items, spare)
+}
+
+// varyingBits returns the number of bits below the values' common prefix, and whether they ascend.
+func varyingBits(items []item) (n int, sorted bool) {
+	var diff, descends uint64
+	last := items[0].val
+	for _, it := range items {
+		_, borrow := bits.Sub64(it.val, last, 0)
+		descends |= borrow
+		diff |= it.val ^ last
+		last = it.val
+	}
+	return bits.Len64(diff), descends == 0
+}
+
+func insertionSort(items []item) {
+	for i := 1; i < len(items); i++ {
+		it, at := items[i], i
+		for ; at > 0 && items[at-1].val > it.val; at-- {
+			items[at] = items[at-1]
+		}
+		items[at] = it
+	}
 }

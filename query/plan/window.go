@@ -7,8 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// Window adds one column per call to its input. Its rows come in the order of one of
-// the windows.
+// Window adds one column per call to its input. The order of its rows is unspecified.
 type Window struct {
 	Input Node
 	Calls []WindowCall

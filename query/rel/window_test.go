@@ -1,6 +1,7 @@
 package rel
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -101,5 +102,25 @@ func TestPerPartitionTopNMemory(t *testing.T) {
 	const far = "select time_bucket_gapfill('1 sec', t, '1000-01-01', '9000-01-01'), count(*) from " + series + " group by 1"
 	if got := result(limited(12<<20), far, Env{}); got != "53200" {
 		t.Errorf("got %.80s", got)
+	}
+}
+
+// TestWindowBuckets compares parallel evaluation with a single sort, which a subquery among the
+// partition keys enforces. The sort keys have ties, so the test also checks stability.
+func TestWindowBuckets(t *testing.T) {
+	for _, key := range []string{
+		"nullif(r % 1000, 7)", "'key number ' || r % 3", "r % 50, r % 7 = 0", "r", "g / 50000",
+		"round(r % 90, g % 3)", "(r % 2)::float8 * (g % 3 - 1)", "array[r % 20, null]",
+	} {
+		run := func(keys string) string {
+			return result(limited(1<<30), `select count(*), sum(a * r), sum(b * r), sum(c * r), sum(length(d) * r) from (
+select r, lag(g) over w a, sum(g) filter (where g % 5 > 0) over (w range 3 preceding) b,
+rank() over (partition by g % 2, `+keys+` order by r desc) c, lead(g::text, 2, 'x') over w d
+from (select g, g::bigint * g % 1000003 r from generate_series(1, 140000) g) s
+window w as (partition by `+keys+` order by r % 977)) x`, Env{})
+		}
+		if got, want := run(key), run(key+", (select max(i) from generate_series(1, 2) i)"); got != want || !strings.HasPrefix(got, "140000 ") {
+			t.Errorf("partition by %s\n got %s\nwant %s", key, got, want)
+		}
 	}
 }

@@ -14,9 +14,11 @@ import (
 )
 
 // windows appends one column per window function. It buffers its input and sorts it once per
-// distinct ordering. The output is in the order of the last sort.
+// distinct ordering. The output is in the order of the last sort, except that the partitions of a
+// large input come in no particular order.
 type windows struct {
 	q      *flow.Runtime
+	node   *plan.Window
 	input  flow.Operator
 	types  []schema.Type
 	sorts  []windowSort
@@ -29,7 +31,8 @@ type windows struct {
 	top     *plan.WindowTop
 	ranking string
 	spill   windowSpill
-	chain   *windowChain // set when streaming over an external sort
+	chain   *windowChain   // set when streaming over an external sort
+	buckets *windowBuckets // set when evaluating in parallel
 }
 
 // windowSort groups the calls that share PARTITION BY and ORDER BY.
@@ -50,11 +53,19 @@ type windowCall struct {
 
 // NewWindow returns an operator that appends one column per window function to its input.
 func NewWindow(b flow.Builder, n *plan.Window) (flow.Operator, error) {
+	w, err := newWindows(b, n)
+	if err != nil {
+		return nil, err
+	}
+	return w, nil
+}
+
+func newWindows(b flow.Builder, n *plan.Window) (*windows, error) {
 	input, err := b.Build(n.Input)
 	if err != nil {
 		return nil, err
 	}
-	w := &windows{q: b.Runtime(), input: input, types: flow.TypesOf(n.Input.Columns()), limits: windowLimits{b.Runtime()}}
+	w := &windows{q: b.Runtime(), node: n, input: input, types: flow.TypesOf(n.Input.Columns()), limits: windowLimits{b.Runtime()}}
 	w.rows = flow.NewBatchAccumulator(b.Runtime(), w.types)
 	if w.top = n.Top; w.top != nil {
 		w.ranking = n.Calls[w.top.Call].Func
@@ -131,7 +142,8 @@ func (w *windows) free() {
 	w.held = 0
 	w.spill.close()
 	w.chain.close()
-	w.chain = nil
+	w.buckets.close()
+	w.chain, w.buckets = nil, nil
 	w.rows.Free()
 }
 
@@ -148,6 +160,9 @@ func (w *windows) Next() (*column.Batch, error) {
 		return b, flow.NameOperator(err, "window functions")
 	case w.spill.parts != nil:
 		return w.nextPart()
+	case w.buckets != nil:
+		b, err := w.buckets.next()
+		return b, flow.NameOperator(err, "window functions")
 	}
 	return w.out.Next(), nil
 }
@@ -162,11 +177,20 @@ func (w *windows) run() error {
 		return w.chain.first.finishInput()
 	case w.spill.parts != nil:
 		return w.spill.parts.Flush()
+	case w.canUseBuckets():
+		var err error
+		w.buckets, err = newWindowBuckets(w)
+		return err
 	}
 	in, err := w.rows.Batch()
 	if err != nil {
 		return err
 	}
+	return w.compute(in)
+}
+
+// compute sets w.out to the results for in, which holds whole partitions and is reordered.
+func (w *windows) compute(in *column.Batch) error {
 	r := windowResults{}
 	for i := range w.sorts {
 		if err := w.computeSort(&w.sorts[i], in, &r); err != nil {

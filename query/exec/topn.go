@@ -39,6 +39,33 @@ func newTopN(q *query) *topN {
 	return op
 }
 
+const (
+	// largeTopN is the limit from which the heaps outgrow the CPU cache.
+	largeTopN = 1 << 16
+	// heapRowCost is the cost of a row of a large top-N, relative to that of sending one value to
+	// the broker's sort.
+	heapRowCost = 32
+)
+
+// dropUnselectiveTopN returns leaf without its top-N if that would retain a large share of the rows,
+// as with a deep OFFSET. The Sort above the leaf is faster than large heaps, and it can spill.
+func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment) *plan.Leaf {
+	// The segment sizes do not bound the output of a join.
+	if leaf.Aggregate || len(leaf.OrderBy) == 0 || leaf.Limit < largeTopN || len(leaf.Joins) > 0 {
+		return leaf
+	}
+	var docs int64
+	for _, s := range segs {
+		docs += int64(s.NumDocs())
+	}
+	if min(docs/2, docs*int64(len(leaf.Output))/heapRowCost) > leaf.Limit {
+		return leaf
+	}
+	all := *leaf
+	all.OrderBy, all.Limit = nil, -1
+	return &all
+}
+
 func (op *topN) Prepare([]*filter.Filter) error { return nil }
 func (op *topN) Method() string                 { return "top-n" }
 
@@ -165,6 +192,12 @@ func abbreviateKeys(dst []uint64, v *column.Vector, k *plan.SortKey) (abbrevs []
 	return dst, exact
 }
 
+// abbreviates reports whether abbreviating the first sort key is cheaper than encoding it.
+func (op *topN) abbreviates() bool {
+	k := op.order[0].Expr.Type().Kind()
+	return isInteger(k) || k == schema.KindFloat32 || k == schema.KindFloat64
+}
+
 // appendKey appends the byte-comparable form of row i of the sort keys.
 func (op *topN) appendKey(dst []byte, keys []*column.Vector, i int) []byte {
 	for k, v := range keys {
@@ -175,13 +208,14 @@ func (op *topN) appendKey(dst []byte, keys []*column.Vector, i int) []byte {
 
 // topSink is one worker's heap; the worst row is on top.
 type topSink struct {
-	op   *topN
-	r    *scan.Reader
-	rows []topRow
-	mem  int64
-	key  []byte
-	pos  []uint32
-	vecs []*column.Vector
+	op      *topN
+	r       *scan.Reader
+	rows    []topRow
+	mem     int64
+	key     []byte
+	pos     []uint32
+	abbrevs []uint64
+	vecs    []*column.Vector
 	// worst is the first key of the worst row, if the heap is full and the key is an integer.
 	worst      int64
 	worstKnown bool
@@ -191,7 +225,7 @@ type topSink struct {
 // Len, Less, Swap, Push and Pop make topSink a heap whose top is the row that
 // sorts last.
 func (s *topSink) Len() int           { return len(s.rows) }
-func (s *topSink) Less(i, j int) bool { return bytes.Compare(s.rows[i].key, s.rows[j].key) > 0 }
+func (s *topSink) Less(i, j int) bool { return s.rows[i].compare(s.rows[j].abbrev, s.rows[j].key) > 0 }
 func (s *topSink) Swap(i, j int)      { s.rows[i], s.rows[j] = s.rows[j], s.rows[i] }
 func (s *topSink) Push(x any)         { s.rows = append(s.rows, x.(topRow)) }
 func (s *topSink) Pop() any {
@@ -265,8 +299,18 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 		}
 		s.vecs = append(s.vecs, v)
 	}
+	if len(s.pos) == 0 {
+		return nil
+	}
+	if s.op.abbreviates() {
+		s.abbrevs, _ = abbreviateKeys(s.abbrevs, first, &s.op.order[0])
+	} else {
+		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
+	}
 	for _, i := range s.pos {
-		s.offer(c, int(i))
+		if !s.full() || s.abbrevs[i] <= s.rows[0].abbrev {
+			s.offer(c, int(i))
+		}
 	}
 	s.noteWorst()
 	return nil
@@ -323,7 +367,7 @@ func notWorse[T int32 | int64](v []T, worst T, desc bool, pos []uint32) []uint32
 func (s *topSink) offer(c *scan.Chunk, i int) {
 	s.key = s.op.appendKey(s.key[:0], s.vecs, i)
 	if !s.full() {
-		row := topRow{key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
+		row := topRow{abbrev: s.abbrevs[i], key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
 		if s.op.q.joins != nil {
 			row.buildRows = c.AppendBuildRows(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
 		}
@@ -336,7 +380,7 @@ func (s *topSink) offer(c *scan.Chunk, i int) {
 		return
 	}
 	s.mem += int64(len(s.key) - len(top.key))
-	*top = topRow{key: append(top.key[:0], s.key...), sp: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendBuildRows(top.buildRows[:0], i)}
+	*top = topRow{abbrev: s.abbrevs[i], key: append(top.key[:0], s.key...), sp: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendBuildRows(top.buildRows[:0], i)}
 	heap.Fix(s, 0)
 }
 
@@ -388,7 +432,7 @@ func (op *topN) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error 
 	for _, s := range sinks {
 		all = append(all, s.(*topSink).rows...)
 	}
-	slices.SortStableFunc(all, func(a, b topRow) int { return bytes.Compare(a.key, b.key) })
+	slices.SortFunc(all, func(a, b topRow) int { return compareCandidates(&a, &b) })
 	if len(all) > op.limit {
 		all = all[:op.limit]
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -64,4 +65,28 @@ func TestTopNReadsTheBestSegmentsFirst(t *testing.T) {
 	f(5, true, false, 80, 8)
 	f(5, true, false, 1000, 8)
 	f(77, true, false, 1, 0)
+}
+
+func TestUnselectiveTopNReturnsAllRows(t *testing.T) {
+	const n = 2 * largeTopN
+	v := column.New(schema.Int32, n)
+	for i := range int64(n) {
+		v.Append(column.IntValue(schema.Int32, i))
+	}
+	seg := testseg.New("s", n, testseg.Col{ID: leafCols()[colInt].ID, Name: "v", Vec: v})
+	f := func(limit int64, segments, want int) {
+		t.Helper()
+		leaf := &plan.Leaf{Cols: leafCols(), Limit: limit, Output: []plan.Expr{ref(colInt)}, OrderBy: []plan.SortKey{{Expr: ref(colInt)}}}
+		batches, _, err := runLeaf(t, New(Config{Workers: -1}), leaf, slices.Repeat([]segment.Segment{seg}, segments), Options{})
+		rows := 0
+		for _, b := range batches {
+			rows += b.N
+		}
+		if err != nil || rows != want {
+			t.Errorf("limit %d, %d segments: %d rows, want %d; error %v", limit, segments, rows, want, err)
+		}
+	}
+	f(largeTopN-1, 1, largeTopN-1)
+	f(largeTopN, 1, n)
+	f(largeTopN, heapRowCost/2+1, largeTopN)
 }

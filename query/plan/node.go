@@ -45,7 +45,8 @@ type LeafCol struct {
 // expressions refer to Cols by index.
 //
 // If Aggregate is false, it returns Output for each row that passes Filter, limited to the first
-// Limit rows by OrderBy. Otherwise it returns one row per group: the GroupBy values, then the state
+// Limit rows by OrderBy. With OrderBy it may return more rows, unsorted, because a Sort follows.
+// If Aggregate is true, it returns one row per group: the GroupBy values, then the state
 // columns of each of Aggs (agg.Spec.StateTypes).
 type Leaf struct {
 	Table *schema.Table

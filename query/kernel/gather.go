@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"slices"
 	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -152,11 +153,26 @@ func appendLists(dst, src *column.Vector, pos []uint32) {
 	}
 }
 
+// shortCopy is the length up to which a fixed-size copy replaces a call to memmove.
+const shortCopy = 16
+
+// gatherBytes sizes dst first, because growing it by appending would copy the data several times.
 func gatherBytes(src *column.Vector, pos []uint32, dst *column.Vector) {
-	data, offs := dst.Data, dst.Offsets
+	offs, size := slices.Grow(dst.Offsets, len(pos)), len(dst.Data)
 	for _, p := range pos {
-		data = append(data, src.Data[src.Offsets[p]:src.Offsets[p+1]]...)
-		offs = append(offs, uint32(len(data)))
+		size += int(src.Offsets[p+1] - src.Offsets[p])
+		offs = append(offs, uint32(size))
+	}
+	at := len(dst.Data)
+	data := slices.Grow(dst.Data, size-at)[:size]
+	for _, p := range pos {
+		from, n := src.Data[src.Offsets[p]:], int(src.Offsets[p+1]-src.Offsets[p])
+		if to := data[at:]; n <= shortCopy && len(from) >= shortCopy && len(to) >= shortCopy {
+			*(*[shortCopy]byte)(to) = [shortCopy]byte(from) // later values overwrite the excess
+		} else {
+			copy(to, from[:n])
+		}
+		at += n
 	}
 	dst.Data, dst.Offsets, dst.N = data, offs, len(pos)
 }

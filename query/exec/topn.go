@@ -134,11 +134,18 @@ func zone(sp *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
 	if c.Source == nil || c.Cast || c.HasNulls() || !isInteger(c.Type.Kind()) {
 		return 0, 0, false
 	}
-	z := c.Source.Zones()
-	if z == nil || b.Index >= len(z.MinInt) || b.Index >= len(z.MaxInt) {
+	switch z := c.Source.Zones(); {
+	case z != nil && b.Index < len(z.MinInt) && b.Index < len(z.MaxInt):
+		lo, hi = z.MinInt[b.Index], z.MaxInt[b.Index]
+	case c.Meta != nil && c.Meta.Encoding == segment.EncodingSortedRuns && segment.RemoteOf(sp.Source) == nil:
+		// Sorted runs have no zone map, but a block's first and last rows are its bounds.
+		var ids [2]uint32
+		c.Source.ReadIDs(b.From, ids[:1])
+		c.Source.ReadIDs(b.From+uint32(b.N)-1, ids[1:])
+		lo, hi = int64(ids[0]), int64(ids[1])
+	default:
 		return 0, 0, false
 	}
-	lo, hi = z.MinInt[b.Index], z.MaxInt[b.Index]
 	if !c.IsDict() {
 		return lo, hi, lo <= hi
 	}

@@ -90,3 +90,28 @@ func TestUnselectiveTopNReturnsAllRows(t *testing.T) {
 	f(largeTopN, 1, n)
 	f(largeTopN, heapRowCost/2+1, largeTopN)
 }
+
+// TestTopNSkipsBlocksOfSortedRuns covers the encoding that has no zone map.
+func TestTopNSkipsBlocksOfSortedRuns(t *testing.T) {
+	g := newGen(4)
+	first := g.table(1)[0]
+	rows := make([][]column.Value, segment.BlockRows+1000)
+	for i := range rows {
+		rows[i] = slices.Clone(first)
+		rows[i][colTime] = column.IntValue(schema.Timestamp, int64(i/300))
+	}
+	segs := store(t, g.storedTable(), "s", rows)[1:]
+	if enc := segs[0].Metadata().Column(leafCols()[colTime].ID).Encoding; enc != segment.EncodingSortedRuns {
+		t.Fatalf("the encoding is %v", enc)
+	}
+	for limit, scanned := range map[int]int{10: 1000, 1500: len(rows)} {
+		leaf := &plan.Leaf{Cols: leafCols(), Limit: int64(limit), Output: []plan.Expr{ref(colTime)}, OrderBy: []plan.SortKey{{Expr: ref(colTime), Desc: true}}}
+		batches, st, err := runLeaf(t, New(Config{Workers: -1}), leaf, segs, Options{})
+		if err != nil || st.DocsScanned != int64(scanned) {
+			t.Fatalf("limit %d: scanned %d rows, want %d; error %v", limit, st.DocsScanned, scanned, err)
+		}
+		want := naiveOutput(t, leaf.Output, rows[len(rows)-limit:])
+		slices.Reverse(want)
+		compareTexts(t, fmt.Sprint("limit ", limit), texts(batchRowsOf(batches)), texts(want))
+	}
+}

@@ -63,7 +63,7 @@ func newQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, opt Options) *query {
 
 // runLeaf executes a leaf on segs and merges in the cached partial results of other segments.
 func (e *Engine) runLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, parts []*cacheEntry, opt Options, emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
-	q := newQuery(e, ctx, leaf, opt)
+	q := newQuery(e, ctx, dropUnselectiveTopN(leaf, segs), opt)
 	defer q.Release()
 	err := pool.Guard(func() error { return q.run(segs, parts, emit) })
 	q.stats.PeakBytes += q.Mem.Peak()
@@ -344,9 +344,20 @@ type orderer interface {
 	orderMorsels(m []morsel)
 }
 
+// sortKeys returns the sort key expressions if the operator is a top-N of either kind.
+func (q *query) sortKeys() []int {
+	switch op := q.op.(type) {
+	case *topN:
+		return op.keys
+	case *partitionTopN:
+		return op.keys
+	}
+	return nil
+}
+
 func (q *query) morsels(segs []*segPlan) ([]morsel, float64) {
 	var out []morsel
-	_, picks := q.op.(*topN) // top-N skips individual blocks
+	picks := len(q.sortKeys()) > 0 // top-N skips individual blocks
 	work := 0.0
 	for _, sp := range segs {
 		work += sp.work()

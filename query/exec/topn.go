@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"container/heap"
+	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -36,6 +37,33 @@ func newTopN(q *query) *topN {
 		op.keys = append(op.keys, q.AddExpr(k.Expr))
 	}
 	return op
+}
+
+const (
+	// largeTopN is the limit from which the heaps outgrow the CPU cache.
+	largeTopN = 1 << 16
+	// heapRowCost is the cost of a row of a large top-N, relative to that of sending one value to
+	// the broker's sort.
+	heapRowCost = 32
+)
+
+// dropUnselectiveTopN returns leaf without its top-N if that would retain a large share of the rows,
+// as with a deep OFFSET. The Sort above the leaf is faster than large heaps, and it can spill.
+func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment) *plan.Leaf {
+	// The segment sizes do not bound the output of a join.
+	if leaf.Aggregate || len(leaf.OrderBy) == 0 || leaf.Limit < largeTopN || len(leaf.Joins) > 0 {
+		return leaf
+	}
+	var docs int64
+	for _, s := range segs {
+		docs += int64(s.NumDocs())
+	}
+	if min(docs/2, docs*int64(len(leaf.Output))/heapRowCost) > leaf.Limit {
+		return leaf
+	}
+	all := *leaf
+	all.OrderBy, all.Limit = nil, -1
+	return &all
 }
 
 func (op *topN) Prepare([]*filter.Filter) error { return nil }
@@ -106,11 +134,18 @@ func zone(sp *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
 	if c.Source == nil || c.Cast || c.HasNulls() || !isInteger(c.Type.Kind()) {
 		return 0, 0, false
 	}
-	z := c.Source.Zones()
-	if z == nil || b.Index >= len(z.MinInt) || b.Index >= len(z.MaxInt) {
+	switch z := c.Source.Zones(); {
+	case z != nil && b.Index < len(z.MinInt) && b.Index < len(z.MaxInt):
+		lo, hi = z.MinInt[b.Index], z.MaxInt[b.Index]
+	case c.Meta != nil && c.Meta.Encoding == segment.EncodingSortedRuns && segment.RemoteOf(sp.Source) == nil:
+		// Sorted runs have no zone map, but a block's first and last rows are its bounds.
+		var ids [2]uint32
+		c.Source.ReadIDs(b.From, ids[:1])
+		c.Source.ReadIDs(b.From+uint32(b.N)-1, ids[1:])
+		lo, hi = int64(ids[0]), int64(ids[1])
+	default:
 		return 0, 0, false
 	}
-	lo, hi = z.MinInt[b.Index], z.MaxInt[b.Index]
 	if !c.IsDict() {
 		return lo, hi, lo <= hi
 	}
@@ -124,22 +159,70 @@ func isInteger(k schema.Kind) bool { return k == schema.KindInt32 || k == schema
 
 // topRow is a top-N candidate: its byte-comparable sort key and its location.
 type topRow struct {
-	key []byte
-	sp  *scan.Segment
-	doc uint32
+	abbrev uint64 // see abbreviateKeys
+	key    []byte
+	sp     *scan.Segment
+	doc    uint32
 	// buildRows holds the matching row of each join's build side.
 	buildRows []uint32
 }
 
+// compare compares the row's sort key with another one.
+func (r *topRow) compare(abbrev uint64, key []byte) int {
+	if r.abbrev != abbrev {
+		return cmp.Compare(r.abbrev, abbrev)
+	}
+	return bytes.Compare(r.key, key)
+}
+
+// abbreviateKeys overwrites dst with a 64-bit abbreviation of each value of the sort key v. A row
+// with a smaller abbreviation sorts first. If exact is true, equal abbreviations imply equal values,
+// except for 0 and math.MaxUint64, which also stand for NULL.
+func abbreviateKeys(dst []uint64, v *column.Vector, k *plan.SortKey) (abbrevs []uint64, exact bool) {
+	dst, exact = kernel.OrderWords(dst[:0], v, nil)
+	if k.Desc {
+		for i := range dst {
+			dst[i] = ^dst[i]
+		}
+	}
+	if v.HasNulls() {
+		null := uint64(math.MaxUint64)
+		if k.NullsFirst {
+			null = 0
+		}
+		for i := range dst {
+			if v.IsNull(i) {
+				dst[i] = null
+			}
+		}
+	}
+	return dst, exact
+}
+
+// abbreviates reports whether abbreviating the first sort key is cheaper than encoding it.
+func (op *topN) abbreviates() bool {
+	k := op.order[0].Expr.Type().Kind()
+	return isInteger(k) || k == schema.KindFloat32 || k == schema.KindFloat64
+}
+
+// appendKey appends the byte-comparable form of row i of the sort keys.
+func (op *topN) appendKey(dst []byte, keys []*column.Vector, i int) []byte {
+	for k, v := range keys {
+		dst = kernel.AppendOrderKey(dst, v, i, op.order[k].Desc, op.order[k].NullsFirst)
+	}
+	return dst
+}
+
 // topSink is one worker's heap; the worst row is on top.
 type topSink struct {
-	op   *topN
-	r    *scan.Reader
-	rows []topRow
-	mem  int64
-	key  []byte
-	pos  []uint32
-	vecs []*column.Vector
+	op      *topN
+	r       *scan.Reader
+	rows    []topRow
+	mem     int64
+	key     []byte
+	pos     []uint32
+	abbrevs []uint64
+	vecs    []*column.Vector
 	// worst is the first key of the worst row, if the heap is full and the key is an integer.
 	worst      int64
 	worstKnown bool
@@ -149,7 +232,7 @@ type topSink struct {
 // Len, Less, Swap, Push and Pop make topSink a heap whose top is the row that
 // sorts last.
 func (s *topSink) Len() int           { return len(s.rows) }
-func (s *topSink) Less(i, j int) bool { return bytes.Compare(s.rows[i].key, s.rows[j].key) > 0 }
+func (s *topSink) Less(i, j int) bool { return s.rows[i].compare(s.rows[j].abbrev, s.rows[j].key) > 0 }
 func (s *topSink) Swap(i, j int)      { s.rows[i], s.rows[j] = s.rows[j], s.rows[i] }
 func (s *topSink) Push(x any)         { s.rows = append(s.rows, x.(topRow)) }
 func (s *topSink) Pop() any {
@@ -223,8 +306,18 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 		}
 		s.vecs = append(s.vecs, v)
 	}
+	if len(s.pos) == 0 {
+		return nil
+	}
+	if s.op.abbreviates() {
+		s.abbrevs, _ = abbreviateKeys(s.abbrevs, first, &s.op.order[0])
+	} else {
+		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
+	}
 	for _, i := range s.pos {
-		s.offer(c, int(i))
+		if !s.full() || s.abbrevs[i] <= s.rows[0].abbrev {
+			s.offer(c, int(i))
+		}
 	}
 	s.noteWorst()
 	return nil
@@ -279,13 +372,9 @@ func notWorse[T int32 | int64](v []T, worst T, desc bool, pos []uint32) []uint32
 
 // offer adds row i of c to the heap if it is in the top N so far.
 func (s *topSink) offer(c *scan.Chunk, i int) {
-	s.key = s.key[:0]
-	for k, v := range s.vecs {
-		o := &s.op.order[k]
-		s.key = kernel.AppendOrderKey(s.key, v, i, o.Desc, o.NullsFirst)
-	}
+	s.key = s.op.appendKey(s.key[:0], s.vecs, i)
 	if !s.full() {
-		row := topRow{key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
+		row := topRow{abbrev: s.abbrevs[i], key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
 		if s.op.q.joins != nil {
 			row.buildRows = c.AppendBuildRows(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
 		}
@@ -298,7 +387,7 @@ func (s *topSink) offer(c *scan.Chunk, i int) {
 		return
 	}
 	s.mem += int64(len(s.key) - len(top.key))
-	*top = topRow{key: append(top.key[:0], s.key...), sp: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendBuildRows(top.buildRows[:0], i)}
+	*top = topRow{abbrev: s.abbrevs[i], key: append(top.key[:0], s.key...), sp: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendBuildRows(top.buildRows[:0], i)}
 	heap.Fix(s, 0)
 }
 
@@ -350,13 +439,17 @@ func (op *topN) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error 
 	for _, s := range sinks {
 		all = append(all, s.(*topSink).rows...)
 	}
-	slices.SortStableFunc(all, func(a, b topRow) int { return bytes.Compare(a.key, b.key) })
+	slices.SortFunc(all, func(a, b topRow) int { return compareCandidates(&a, &b) })
 	if len(all) > op.limit {
 		all = all[:op.limit]
 	}
-	r := scan.NewReader(q.Task, q.Exprs)
-	for from := 0; from < len(all); from += batchRows {
-		b, err := op.fetch(r, all[from:min(from+batchRows, len(all))])
+	return op.emitRows(scan.NewReader(q.Task, q.Exprs), all, emit)
+}
+
+// emitRows materializes rows and emits them in order.
+func (op *topN) emitRows(r *scan.Reader, rows []topRow, emit func(*column.Batch) error) error {
+	for batch := range slices.Chunk(rows, batchRows) {
+		b, err := op.fetch(r, batch)
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -64,4 +65,53 @@ func TestTopNReadsTheBestSegmentsFirst(t *testing.T) {
 	f(5, true, false, 80, 8)
 	f(5, true, false, 1000, 8)
 	f(77, true, false, 1, 0)
+}
+
+func TestUnselectiveTopNReturnsAllRows(t *testing.T) {
+	const n = 2 * largeTopN
+	v := column.New(schema.Int32, n)
+	for i := range int64(n) {
+		v.Append(column.IntValue(schema.Int32, i))
+	}
+	seg := testseg.New("s", n, testseg.Col{ID: leafCols()[colInt].ID, Name: "v", Vec: v})
+	f := func(limit int64, segments, want int) {
+		t.Helper()
+		leaf := &plan.Leaf{Cols: leafCols(), Limit: limit, Output: []plan.Expr{ref(colInt)}, OrderBy: []plan.SortKey{{Expr: ref(colInt)}}}
+		batches, _, err := runLeaf(t, New(Config{Workers: -1}), leaf, slices.Repeat([]segment.Segment{seg}, segments), Options{})
+		rows := 0
+		for _, b := range batches {
+			rows += b.N
+		}
+		if err != nil || rows != want {
+			t.Errorf("limit %d, %d segments: %d rows, want %d; error %v", limit, segments, rows, want, err)
+		}
+	}
+	f(largeTopN-1, 1, largeTopN-1)
+	f(largeTopN, 1, n)
+	f(largeTopN, heapRowCost/2+1, largeTopN)
+}
+
+// TestTopNSkipsBlocksOfSortedRuns covers the encoding that has no zone map.
+func TestTopNSkipsBlocksOfSortedRuns(t *testing.T) {
+	g := newGen(4)
+	first := g.table(1)[0]
+	rows := make([][]column.Value, segment.BlockRows+1000)
+	for i := range rows {
+		rows[i] = slices.Clone(first)
+		rows[i][colTime] = column.IntValue(schema.Timestamp, int64(i/300))
+	}
+	segs := store(t, g.storedTable(), "s", rows)[1:]
+	if enc := segs[0].Metadata().Column(leafCols()[colTime].ID).Encoding; enc != segment.EncodingSortedRuns {
+		t.Fatalf("the encoding is %v", enc)
+	}
+	for limit, scanned := range map[int]int{10: 1000, 1500: len(rows)} {
+		leaf := &plan.Leaf{Cols: leafCols(), Limit: int64(limit), Output: []plan.Expr{ref(colTime)}, OrderBy: []plan.SortKey{{Expr: ref(colTime), Desc: true}}}
+		batches, st, err := runLeaf(t, New(Config{Workers: -1}), leaf, segs, Options{})
+		if err != nil || st.DocsScanned != int64(scanned) {
+			t.Fatalf("limit %d: scanned %d rows, want %d; error %v", limit, st.DocsScanned, scanned, err)
+		}
+		want := naiveOutput(t, leaf.Output, rows[len(rows)-limit:])
+		slices.Reverse(want)
+		compareTexts(t, fmt.Sprint("limit ", limit), texts(batchRowsOf(batches)), texts(want))
+	}
 }

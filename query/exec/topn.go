@@ -54,6 +54,14 @@ func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment) *plan.Leaf {
 	if leaf.Aggregate || len(leaf.OrderBy) == 0 || leaf.Limit < largeTopN || len(leaf.Joins) > 0 {
 		return leaf
 	}
+	// A top-N computes other outputs only for the rows that it retains. They may be expensive, or
+	// fail on the remaining rows.
+	for _, e := range leaf.Output {
+		_, isColumn := e.(*plan.ColRef)
+		if !isColumn && !slices.ContainsFunc(leaf.OrderBy, func(k plan.SortKey) bool { return plan.SameExpr(e, k.Expr) }) {
+			return leaf
+		}
+	}
 	var docs int64
 	for _, s := range segs {
 		docs += int64(s.NumDocs())

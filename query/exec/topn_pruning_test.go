@@ -89,6 +89,12 @@ func TestUnselectiveTopNReturnsAllRows(t *testing.T) {
 	f(largeTopN-1, 1, largeTopN-1)
 	f(largeTopN, 1, n)
 	f(largeTopN, heapRowCost/2+1, largeTopN)
+
+	computed := &plan.Leaf{Cols: leafCols(), Limit: largeTopN, OrderBy: []plan.SortKey{{Expr: ref(colInt)}},
+		Output: []plan.Expr{ref(colInt), &plan.Cast{Arg: ref(colInt), Typ: schema.Int16}}}
+	if dropUnselectiveTopN(computed, []segment.Segment{seg}) != computed {
+		t.Error("dropped a top-N whose output can fail")
+	}
 }
 
 // TestTopNSkipsBlocksOfSortedRuns covers the encoding that has no zone map.

@@ -146,15 +146,17 @@ func (b *windowBuckets) evaluate(w *windows, k int) error {
 	var pieces []*column.Batch
 	for i, part := range b.parts {
 		if from, to := b.starts[i][k], b.starts[i][k+1]; from < to {
-			piece := part.Slice(int(from), int(to))
-			pieces = append(pieces, piece)
-			w.held += flow.BatchBytes(piece)
+			pieces = append(pieces, part.Slice(int(from), int(to)))
 		}
 	}
+	// Measure the copy, because a slice of an array column counts the elements of its whole part.
+	// canUseBuckets has checked that the copy fits.
+	in := reduce.Concat(pieces)
+	w.held = flow.BatchBytes(in)
 	if err := w.q.Mem.Reserve(w.held); err != nil {
 		return err
 	}
-	return w.compute(reduce.Concat(pieces))
+	return w.compute(in)
 }
 
 // close releases the workers' memory. b may be nil.

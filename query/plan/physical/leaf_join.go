@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
+	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
 // fuse pushes a join into the leaf or the UNION ALL of leaves on its left, if servers can run it. l
@@ -60,6 +61,10 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 	lj.Residual = f.expr(j.Residual)
 	for _, e := range append(slices.Clone(lj.Keys), lj.Residual) {
 		if e != nil && !norm.LeafSafe(e, p.dialect) {
+			return nil
+		}
+		// After runs after all joins, so it would no longer guard the rows that leave a union branch.
+		if e != nil && left.After != nil && !plan.IsPlainScan(j.Left) && !rls.Leakproof(e, norm.FoldsAtBind) {
 			return nil
 		}
 	}

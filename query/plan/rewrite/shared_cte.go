@@ -61,7 +61,7 @@ func filterSharedCTE(q *logical.Query, c *logical.CTEDef) {
 		}
 		var conds []plan.Expr
 		for _, cond := range filters[ref] {
-			if canCopyInto(c.Query, ref, cond) {
+			if canCopyInto(c.Query, ref, cond) && !mayFailAtBind(cond) {
 				conds = append(conds, logical.ReplaceRelations(cond, map[*logical.Relation]*logical.Relation{ref: output}))
 			}
 		}
@@ -83,6 +83,18 @@ func filterSharedCTE(q *logical.Query, c *logical.CTEDef) {
 			push(c.Query, output, cond)
 		}
 	}
+}
+
+// mayFailAtBind reports whether a parameter or session value can make cond fail, as in $1::int.
+// Such a filter must stay with its reference, which may be in a CASE arm that never runs.
+func mayFailAtBind(cond plan.Expr) bool {
+	return !rls.Leakproof(cond, func(fallible plan.Expr) bool {
+		return !plan.Contains(fallible, func(e plan.Expr) bool {
+			call, isCall := e.(*plan.Call)
+			_, isParam := e.(*plan.Param)
+			return isParam || isCall && call.Fn.NeedsSession
+		})
+	})
 }
 
 // maxCTECopies bounds the growth of a statement by InlineSharedCTEs.

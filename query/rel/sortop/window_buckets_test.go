@@ -1,0 +1,34 @@
+package sortop
+
+import (
+	"context"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+)
+
+// A slice of an array column shares the elements of its batch, including those of other buckets.
+func TestBucketReservesOnlyItsOwnArrayElements(t *testing.T) {
+	const rows, length = 1000, 100
+	elems := &column.Vector{Type: schema.Int64, N: rows * length, Int64s: make([]int64, rows*length)}
+	arrays := &column.Vector{Type: schema.Int64.AsList(), N: rows, Elems: elems}
+	for i := range uint32(rows + 1) {
+		arrays.Offsets = append(arrays.Offsets, i*length)
+	}
+	part := &column.Batch{N: rows, Cols: []*column.Vector{arrays}}
+	starts := []uint32{0, rows / 10, rows}
+	b := &windowBuckets{parts: []*column.Batch{part, part}, starts: [][]uint32{starts, starts}}
+
+	q := flow.NewRuntime(&fn.Context{Context: context.Background(), Memory: resource.NewAccount(64 << 20)}, nil)
+	if err := b.evaluate(&windows{q: q, rows: flow.NewBatchAccumulator(q, []schema.Type{arrays.Type})}, 0); err != nil {
+		t.Fatal(err)
+	}
+	want := 2 * flow.BatchBytes(part) / 10
+	if got := q.Mem.Used(); got < want/2 || got > 2*want {
+		t.Errorf("reserved %d bytes, want about %d", got, want)
+	}
+}

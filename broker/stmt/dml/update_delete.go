@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -296,24 +296,30 @@ func (x *updatePlan) forEachTarget(env *stmt.Env, r *stmt.Execution, query *stmt
 		}
 	}
 	var key []byte
-	seen, reserved := kernel.NewKeyTable(), int64(0)
+	seen, reserved := map[string]bool{}, int64(0)
 	defer func() { r.FnCtx.Memory.Release(reserved) }()
 	return env.ForEachBatch(r, query, params, func(b *column.Batch) error {
+		var cols []*column.Vector
+		for _, c := range identity {
+			cols = append(cols, b.Cols[c])
+		}
+		const entryOverhead = 48 // bytes per map entry, excluding the key
+		var added int64
 		first := b.Where(func(i int) bool {
-			key = key[:0]
-			for _, c := range identity {
-				key = kernel.AppendKey(key, b.Cols[c], i)
+			if key = rel.AppendRowKey(key[:0], cols, i); seen[string(key)] {
+				return false
 			}
-			_, isNew := seen.Find(key)
-			return isNew
+			seen[string(key)] = true
+			added += int64(len(key)) + entryOverhead
+			return true
 		})
 		if first.N == 0 {
 			return nil
 		}
-		if err := r.FnCtx.Memory.Reserve(seen.Bytes() - reserved); err != nil {
+		if err := r.FnCtx.Memory.Reserve(added); err != nil {
 			return err
 		}
-		reserved = seen.Bytes()
+		reserved += added
 		return f(first)
 	})
 }

@@ -113,7 +113,7 @@ func (r *tableReader) readEnrichment(o *object) {
 		if r.computes(column) {
 			functions.fail(column, "is specified more than once")
 		}
-		r.cfg.Ingestion.Transforms = append(r.cfg.Ingestion.Transforms, schema.Transform{column, functions.expression(column)})
+		r.cfg.Ingestion.Transforms = append(r.cfg.Ingestion.Transforms, schema.Transform{Column: column, Expression: functions.expression(column)})
 	}
 }
 

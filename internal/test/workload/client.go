@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgtype"
 )
+
+// textOID identifies PostgreSQL's type text.
+const textOID = 25
 
 // Conn is a SQL session on one broker. It is not safe for concurrent use.
 type Conn interface {
@@ -63,7 +65,7 @@ func (c pgConn) Exec(ctx context.Context, sql string) (Result, error) {
 			if value == nil {
 				continue
 			}
-			if last.FieldDescriptions[i].DataTypeOID == pgtype.TextOID {
+			if last.FieldDescriptions[i].DataTypeOID == textOID {
 				out.Text = append(out.Text, string(value))
 			} else if row[i], err = strconv.ParseInt(string(value), 10, 64); err != nil {
 				return Result{}, err

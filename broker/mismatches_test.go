@@ -57,7 +57,7 @@ func TestIngestionMismatchesSkipsOlderServers(t *testing.T) {
 			t.Fatal(err)
 		}
 		for code, wantError := range map[codes.Code]bool{codes.NotFound: false, codes.Unavailable: true} {
-			src := &source{b: b, servers: scatter.Local{S: failingServer{code: code}}, observer: observer{status: c.Status}}
+			src := &source{b: b, servers: scatter.Local{ID: "Server_1", S: failingServer{code: code}}, observer: observer{status: c.Status}}
 			if _, err := src.IngestionMismatches(t.Context()); (err != nil) != wantError {
 				t.Errorf("server status %v: got error %v", code, err)
 			}

@@ -132,6 +132,9 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
+// ID returns the server's instance ID.
+func (s *Server) ID() string { return s.env.Instance.Id }
+
 // View returns the server's copy of the cluster state.
 func (s *Server) View() *clusterview.View { return s.env.View }
 

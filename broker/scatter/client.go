@@ -269,12 +269,26 @@ func (r *remote) SystemTable(ctx context.Context, name string) (*column.Batch, e
 	return batchcodec.Decode(res.Batch)
 }
 
-// Local is the server of the same process, for standalone. It implements
-// Servers for every instance id.
-type Local struct{ S Server }
+// Local implements Servers for a standalone process. It calls the server in the same process
+// directly, and dials any other server that has joined the cluster.
+type Local struct {
+	ID     string // instance ID of S
+	S      Server
+	Others *Dialer
+}
 
 // Server implements Servers.
-func (l Local) Server(*clusterview.State, string) (Server, error) { return l.S, nil }
+func (l Local) Server(st *clusterview.State, instance string) (Server, error) {
+	if instance != l.ID {
+		return l.Others.Server(st, instance)
+	}
+	return l.S, nil
+}
 
 // Ping implements Servers.
-func (Local) Ping(context.Context, *clusterview.State, string) error { return peers.ErrNoPing }
+func (l Local) Ping(ctx context.Context, st *clusterview.State, instance string) error {
+	if instance != l.ID {
+		return l.Others.Ping(ctx, st, instance)
+	}
+	return peers.ErrNoPing
+}

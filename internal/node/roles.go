@@ -170,9 +170,14 @@ func StartBroker(_ context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return n.finishStart(nil, err)
 	}
-	d := scatter.NewDialer(cfg.Secret, api.WithDialer(n.dialer()))
+	return n.finishStart(n.startBroker(client, n.newServerDialer()))
+}
+
+// newServerDialer returns a broker's connections to servers. They are closed with the node.
+func (n *Node) newServerDialer() *scatter.Dialer {
+	d := scatter.NewDialer(n.cfg.Secret, api.WithDialer(n.dialer()))
 	n.onClose(func(context.Context) { d.Close() })
-	return n.finishStart(n.startBroker(client, d))
+	return d
 }
 
 func (n *Node) dialControllers() (*api.Client, error) {

@@ -33,7 +33,7 @@ func (n *Node) startStandalone(ctx context.Context) error {
 		return err
 	}
 	n.awaitServerRegistration(ctx, s)
-	if _, err := n.startBroker(c, scatter.Local{S: s}); err != nil {
+	if _, err := n.startBroker(c, scatter.Local{ID: s.ID(), S: s, Others: n.newServerDialer()}); err != nil {
 		return err
 	}
 	if _, err := n.startMinion(ctx, c, n.controllerHTTP); err != nil {

@@ -62,6 +62,7 @@ test("a table has an address, and the back button leads back", async () => {
 
 test("the palette goes to a table by keyboard", async () => {
   await page.keyboard.press("Control+k");
+  await page.waitForSelector(".palette input:focus");
   await page.keyboard.type("web_tr");
   await page.waitForSelector('[role=option]:has-text("web_transactions")');
   await ui.check("palette");

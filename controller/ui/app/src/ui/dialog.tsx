@@ -1,6 +1,6 @@
 // Modal dialogs. Mutations use act(), which describes and previews a change before applying it.
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { refreshAll } from "../lib/data";
 import { Fault } from "./fault";
 import { type Field, Fields, fieldOf, initialValues, type Values } from "./form";
@@ -39,7 +39,8 @@ export function Dialogs() {
 /** A modal dialog. The browser traps focus in it, and Escape closes it. */
 export function Dialog(p: { title: string; close?: () => void; wide?: boolean; children: ComponentChildren }) {
   const ref = useRef<HTMLDialogElement>(null);
-  useEffect(() => {
+  // useEffect would run a frame later, and keys typed in that frame would be lost.
+  useLayoutEffect(() => {
     const before = document.activeElement as HTMLElement | null;
     ref.current!.showModal();
     return () => before?.focus?.();

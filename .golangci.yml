@@ -8,8 +8,12 @@ issues:
   max-same-issues: 0
 linters:
   default: none
-  enable: [govet, staticcheck, errorlint, revive, unused, unconvert, godot, depguard]
+  enable: [govet, staticcheck, errorlint, revive, unused, unconvert, godot, depguard, forbidigo]
   settings:
+    forbidigo:
+      forbid:
+        - pattern: ^synctest\.Test$
+          msg: use testutil.Bubble, which is safe under the race detector
     staticcheck:
       # The defaults of the staticcheck command. QF checks are refactoring hints for editors, and
       # revive covers the naming and comment checks.

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // laggingWatch is a controller of a cluster with one broker. Its watch delivers the latest change late.
@@ -26,7 +27,7 @@ func (laggingWatch) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.Wa
 
 // The only broker of a cluster commits all writes itself, but definitions also change over HTTP.
 func TestSingleBrokerCatchesUpWithDefinitions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: laggingWatch{}, Logger: slog.New(slog.DiscardHandler)})
 		defer b.scatter.Close()
 		go b.view.Run(t.Context(), laggingWatch{})
@@ -56,7 +57,7 @@ func (unreachable) LatestIndex(ctx context.Context) (uint64, error) {
 
 // A broker that is cut off from the controllers serves stale reads, but must not write based on them.
 func TestCutOffBrokerRejectsWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: unreachable{}, Logger: slog.New(slog.DiscardHandler)})
 		defer b.scatter.Close()
 		defer b.cancel()

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // noQuorum retries every call until its context ends, as api.Client does.
@@ -27,7 +27,7 @@ func (noQuorum) Propose(ctx context.Context, _ *pb.Command) (*pb.ApplyResponse, 
 }
 
 func TestDefinerDoesNotWaitForStatementTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		d := &ddlApplier{src: &source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}}}

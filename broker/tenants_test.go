@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // scriptedController delivers a new table shortly after its creation.
@@ -70,7 +71,7 @@ func (silentController) LatestIndex(ctx context.Context) (uint64, error) {
 
 // A caller's own deadline applies while another caller's request is in flight.
 func TestLatestIndexHonorsDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		l := newLatestIndexFetcher()
 		patient, cancel := context.WithCancel(t.Context())
 		go l.get(patient, silentController{})
@@ -89,7 +90,7 @@ func TestLatestIndexHonorsDeadline(t *testing.T) {
 // An unknown name triggers a catch-up. The error for another tenant's table names that tenant's
 // brokers.
 func TestMissing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: scriptedController{}, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 		defer b.scatter.Close()
 		ctx, cancel := context.WithCancel(t.Context())

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -43,7 +42,7 @@ func TestCompletionSimulated(t *testing.T) {
 		first, runs = *simSeed, 1
 	}
 	for seed := first; seed < first+uint64(runs); seed++ {
-		synctest.Test(t, func(t *testing.T) {
+		testutil.Bubble(t, func(t *testing.T) {
 			defer func() {
 				if t.Failed() {
 					t.Logf("reproduce with -sim-seed %d", seed)

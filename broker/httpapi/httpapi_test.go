@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -343,7 +342,7 @@ func TestListAndCancel(t *testing.T) {
 
 // TestClientHangsUp checks that a statement ends with its request.
 func TestClientHangsUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		h := newHandler(t, testengine.New(t), nil)
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
 		defer cancel()

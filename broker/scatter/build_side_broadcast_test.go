@@ -3,11 +3,11 @@ package scatter
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -50,7 +50,7 @@ func TestFilterBuildRows(t *testing.T) {
 
 // TestSpansOfKeys checks that segment bounds filter a build side only if they bound all probe rows.
 func TestSpansOfKeys(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.seal("s1", "a", 10, 20)
 		st := g.sc.view.State()

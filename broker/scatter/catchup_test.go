@@ -3,16 +3,16 @@ package scatter
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // A failed catch-up fails the statement under every execution strategy. The transaction's next
 // statement retries the catch-up.
 func TestFailedCatchUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.exchangers()
 		behind := errors.New("nobody answers")

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exchange"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -75,7 +75,7 @@ func (g *rig) gather(ctx context.Context, o leaf.Options) (string, leaf.Stats, e
 }
 
 func TestGather(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		hubs := g.exchangers()
 		got, st, err := g.gather(t.Context(), leaf.Options{})
@@ -99,7 +99,7 @@ func TestGatherWithoutAServer(t *testing.T) {
 	f := func(name string, stage, node execute, ping func(context.Context) error) {
 		for _, replicas := range [][]string{{"a", "b"}, {"a"}} {
 			t.Run(name+" of "+strings.Join(replicas, ""), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				testutil.Bubble(t, func(t *testing.T) {
 					g := newRig(t, "a", "b")
 					g.place("s1", replicas...)
 					g.place("s2", replicas...)
@@ -136,7 +136,7 @@ func TestGatherWithoutAServer(t *testing.T) {
 
 // A server's own error takes precedence over other servers' errors on connections to it.
 func TestGatherReportsRootCause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -173,7 +173,7 @@ func TestGatherReportsRootCause(t *testing.T) {
 // TestGatherWithEmptyStage has a stage without input finish immediately while its receiver is slow
 // to start.
 func TestGatherWithEmptyStage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.seal("s1", "a", 1, 10)
 		g.seal("s2", "b", 1, 10)

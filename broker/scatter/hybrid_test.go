@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -78,7 +79,7 @@ func (g *hybridRig) ask(ctx context.Context, r leaf.Runner) (string, error) {
 }
 
 func TestHybridLeavesShareBoundary(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newHybridRig(t)
 		f := func(r leaf.Runner, segments string, asked ...string) {
 			t.Helper()
@@ -111,7 +112,7 @@ func TestHybridLeavesShareBoundary(t *testing.T) {
 func TestBoundaryMovesUnderAQuery(t *testing.T) {
 	f := func(name, want string, meanwhile ...*pb.Change) {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testutil.Bubble(t, func(t *testing.T) {
 				g := newHybridRig(t)
 				g.change(boundaryAt(50), segmentOf(1, "r2", "a"))
 				synctest.Wait()
@@ -143,7 +144,7 @@ func TestBoundaryMovesUnderAQuery(t *testing.T) {
 }
 
 func TestHalfThatFailsEndsTheOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newHybridRig(t)
 		g.change(boundaryAt(50))
 		synctest.Wait()

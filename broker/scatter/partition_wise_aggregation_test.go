@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -60,7 +61,7 @@ func TestServersFinishTheirGroups(t *testing.T) {
 		Aggregate: true, GroupBy: []plan.Expr{key}, Limit: -1}
 	f := func(name string, place func(g *rig), want ...string) {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testutil.Bubble(t, func(t *testing.T) {
 				g := newRig(t, "a", "b")
 				place(g)
 				var mu sync.Mutex
@@ -123,7 +124,7 @@ func TestServersFinishTheirGroups(t *testing.T) {
 // A server that runs out of memory is retried with partial aggregation. The other server's result
 // is kept.
 func TestOutOfMemoryFallsBackToPartialAggregation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.seal("s1", "a", 1, 50_000)
 		g.seal("s2", "b", 50_001, 90_000)

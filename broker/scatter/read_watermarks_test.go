@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -15,7 +15,7 @@ import (
 // Watermarks carry over to another replica, and drop if the stream loses rows. Tracking starts when
 // a partition is replicated and continues when it returns to one replica.
 func TestReadWatermarks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		asked := ""
 		has := func(rows uint64) func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -14,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -25,7 +25,7 @@ func refusing(context.Context, *plan.Fragment, func(*column.Batch) error) (stats
 
 // Failover is immediate, and later queries avoid the dead replica until it recovers.
 func TestImmediateFailover(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		for _, s := range []string{"s1", "s2", "s3", "s4", "s5"} {
 			g.place(s, "a", "b")
@@ -61,7 +61,7 @@ func TestImmediateFailover(t *testing.T) {
 
 // A partial result omits only segments without a live replica.
 func TestPartialAnswersUseOtherReplicas(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "a", "b")
@@ -76,7 +76,7 @@ func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 
 // If all replicas are down, they are retried until retryTimeout.
 func TestAllReplicasDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
 		g.servers["a"].execute, g.servers["b"].execute = refusing, refusing
@@ -99,7 +99,7 @@ func TestAllReplicasDown(t *testing.T) {
 
 // An error from the consumer of the rows does not affect the server's health.
 func TestReceiverErrorsArePassedOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "a")
 		gone := errors.New("client is gone")
@@ -116,7 +116,7 @@ func TestReceiverErrorsArePassedOn(t *testing.T) {
 
 // A server's own clock may reach the deadline first.
 func TestServerReachesTheDeadlineFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "slow")
 		g.place("s1", "a")
 		g.place("s2", "slow")
@@ -136,7 +136,7 @@ func TestServerReachesTheDeadlineFirst(t *testing.T) {
 
 // A server whose state is older than the plan's is skipped, or retried if it is the only replica.
 func TestFencedServersAreRetried(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
 		g.place("s2", "a")

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -172,7 +173,7 @@ func (g *rig) run(ctx context.Context, o leaf.Options) (string, leaf.Stats, erro
 }
 
 func TestAllPartsAreGathered(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b", "c")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -199,7 +200,7 @@ func (l lacks) MissingSegments() []string { return l }
 
 // A part is retried at its segments' new location. Other parts are not repeated.
 func TestMovedSegmentIsFollowed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b", "c")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -218,7 +219,7 @@ func TestMovedSegmentIsFollowed(t *testing.T) {
 }
 
 func TestRestartingServerIsWaitedFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -239,7 +240,7 @@ func TestRestartingServerIsWaitedFor(t *testing.T) {
 func TestOutageIsNamed(t *testing.T) {
 	f := func(name string, fault error, code, want string) {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testutil.Bubble(t, func(t *testing.T) {
 				g := newRig(t, "a", "b")
 				g.place("s1", "a")
 				g.place("s2", "b")
@@ -268,7 +269,7 @@ func TestOutageIsNamed(t *testing.T) {
 func TestTruncatedResponses(t *testing.T) {
 	f := func(name string, bytes int, want string, ok bool) {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testutil.Bubble(t, func(t *testing.T) {
 				g := newRig(t, "a", "b")
 				g.place("s1", "a", "b")
 				var broken atomic.Int32
@@ -296,7 +297,7 @@ func TestTruncatedResponses(t *testing.T) {
 }
 
 func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "nobody")
 		go func() {
@@ -316,7 +317,7 @@ func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
 
 // A leaf is rerouted if its segments are deleted while it runs.
 func TestDeletedSegmentCausesReroute(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "a")
 		g.place("s2", "a")
@@ -336,7 +337,7 @@ func TestDeletedSegmentCausesReroute(t *testing.T) {
 }
 
 func TestTimeoutNamesTheSlowServer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "slow")
 		g.place("s1", "a")
 		g.place("s2", "slow")
@@ -361,7 +362,7 @@ func TestTimeoutNamesTheSlowServer(t *testing.T) {
 
 // The first error ends the work of all servers.
 func TestErrorAndCancelReachAllServers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -390,7 +391,7 @@ func TestErrorAndCancelReachAllServers(t *testing.T) {
 }
 
 func TestPartialAnswersNameWhatIsMissing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -407,7 +408,7 @@ func TestPartialAnswersNameWhatIsMissing(t *testing.T) {
 }
 
 func TestUnknownTable(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t)
 		node := &plan.Leaf{Table: &schema.Table{ID: 9, Name: "nine"}}
 		err := g.sc.NewRunner(leaf.Options{}).RunLeaf(&fn.Context{Context: t.Context()}, node, nil)
@@ -420,7 +421,7 @@ func TestUnknownTable(t *testing.T) {
 // If an older server rejects a fragment, an upgraded replica runs it. Without one, the error names
 // the release.
 func TestOlderServerFailsOver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "old", "new")
 		old := &remote{inst: &pb.Instance{Id: "old", Build: "0.1"}}
 		g.servers["old"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {

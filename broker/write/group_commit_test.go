@@ -9,11 +9,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // While the first group hangs, later inserts still commit and are still batched.
 func TestGroupsPassOneThatIsStuck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var sizes []int
 		stuck := make(chan struct{})
@@ -60,7 +61,7 @@ func TestGroupsPassOneThatIsStuck(t *testing.T) {
 
 // If commits are slow, clients spend little time waiting for other clients' commits.
 func TestGroupsWhereCommitsAreSlow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		const commit = 20 * time.Millisecond
 		s := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {
 			time.Sleep(commit)

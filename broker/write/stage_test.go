@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestStageCopies(t *testing.T) {
@@ -42,7 +42,7 @@ func TestStageCopies(t *testing.T) {
 		{2, "f1 h2", "s3 s4", "", stageTimeout},
 		{1, "f1", "s2", "", 0},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		testutil.Bubble(t, func(t *testing.T) {
 			start := time.Now()
 			got, err := stageCopies(t.Context(), c.need, strings.Fields(c.replicas), func() []string { return strings.Fields(c.substitutes) }, stage)
 			slices.Sort(got)

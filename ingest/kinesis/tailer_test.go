@@ -6,7 +6,6 @@ import (
 	"maps"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -16,12 +15,13 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // inBubble runs f against the fake with synctest's virtual time.
 func inBubble(t *testing.T, shards int, f func(b *fixture)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		b := &fixture{t: t, ctx: t.Context(), fake: kinesisfake.New(), stream: "events", events: &recorder{}, clock: &clock{now: time.Now()}}
 		b.hub = NewHub()
 		b.hub.transport = b.fake

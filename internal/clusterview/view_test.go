@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -98,7 +99,7 @@ func follow(t *testing.T, prepare func(*View), watches ...[]*pb.WatchEvent) (*Vi
 }
 
 func TestViewResumesWhereItBroke(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		v, s := follow(t, nil,
 			[]*pb.WatchEvent{snapshot(5, "c1", false, tableChange(1, "t", false))}, // never finished
 			[]*pb.WatchEvent{snapshot(6, "c1", false, segmentChange(1, "s0", 0, false)), snapshot(6, "c1", true, tableChange(1, "t", false))},
@@ -122,7 +123,7 @@ func TestViewResumesWhereItBroke(t *testing.T) {
 }
 
 func TestViewNeverGoesBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		v, s := follow(t, nil,
 			[]*pb.WatchEvent{snapshot(9, "c1", true, tableChange(1, "t", false))},
 			[]*pb.WatchEvent{snapshot(4, "c1", true)},
@@ -144,7 +145,7 @@ func TestViewNeverGoesBack(t *testing.T) {
 }
 
 func TestViewExpectsItsCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		v, _ := follow(t, func(v *View) { v.Expect("c1") }, []*pb.WatchEvent{snapshot(3, "c2", true)})
 		if v.State().Synced {
 			t.Error("another cluster was followed")
@@ -157,7 +158,7 @@ func TestViewExpectsItsCluster(t *testing.T) {
 }
 
 func TestOnDeleted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		var told []string
 		v, _ := follow(t, func(v *View) { v.OnDeleted(func(s *pb.Segment) { told = append(told, s.Name) }) },
 			[]*pb.WatchEvent{
@@ -239,7 +240,7 @@ func TestTableAtOlderSchema(t *testing.T) {
 }
 
 func TestWaitFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		v := New("i", quiet())
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -287,7 +288,7 @@ func TestTablesOfOtherBrokers(t *testing.T) {
 		tab := &pb.Table{Id: 1, Name: "t", Type: "REALTIME", ConfigJson: fmt.Appendf(nil, `{"tenants":{"broker":%q}}`, tenant)}
 		return &pb.Change{Hidden: true, Entity: &pb.Change_Table{Table: clusterstate.TableStub(tab)}}
 	}
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		v, s := follow(t, func(v *View) { v.WantServedTables(&pb.Instance{Id: "Broker_1"}) },
 			[]*pb.WatchEvent{snapshot(5, "c1", true, segmentChange(1, "s0", 0, false), tableChange(1, "t", false), tableChange(2, "u", false))},
 			[]*pb.WatchEvent{step(6, hidden("x")), step(7, segmentChange(1, "s1", 1, false))}, // the table is only partially resent

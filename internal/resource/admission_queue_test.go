@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestRules(t *testing.T) {
@@ -69,7 +70,7 @@ func TestRules(t *testing.T) {
 // TestAdmissionQueue checks that a full lane queues and then rejects statements without blocking
 // other statements.
 func TestAdmissionQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		g, lane := NewAdmissionQueue(), &Rule{Name: "scans", Slots: 1, Queue: 1}
 		ctx := context.Background()
 		leave, err := g.Enter(ctx, lane)

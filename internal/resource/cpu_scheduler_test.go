@@ -3,8 +3,9 @@ package resource
 import (
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // compute simulates work in morsels of one millisecond.
@@ -51,7 +52,7 @@ func used(all []*CPUUsage) (sum time.Duration) {
 func TestSchedulerPrefersShortQueries(t *testing.T) {
 	f := func(work, longest time.Duration) {
 		t.Helper()
-		synctest.Test(t, func(t *testing.T) {
+		testutil.Bubble(t, func(t *testing.T) {
 			turns := NewCPUScheduler(1)
 			_, stop := scans(4, turns)
 			defer stop()
@@ -69,7 +70,7 @@ func TestSchedulerPrefersShortQueries(t *testing.T) {
 
 // TestSchedulerPreventsStarvation checks that long queries progress under a stream of shorter ones.
 func TestSchedulerPreventsStarvation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		turns := NewCPUScheduler(1)
 		long, stop := scans(3, turns)
 		defer stop()
@@ -87,7 +88,7 @@ func TestSchedulerPreventsStarvation(t *testing.T) {
 
 // TestSchedulerUsesAllSlots checks that canceled and blocked workers hold no slots.
 func TestSchedulerUsesAllSlots(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		turns := NewCPUScheduler(2)
 		gone := make(chan struct{})
 		close(gone)
@@ -120,7 +121,7 @@ func TestSchedulerUsesAllSlots(t *testing.T) {
 // TestBacklogsAndQueriesShareTheCores checks that each class gets about half, and that the table
 // with less usage is preferred.
 func TestBacklogsAndQueriesShareTheCores(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		turns := NewCPUScheduler(2)
 		queries, stop := scans(4, turns)
 		defer stop()

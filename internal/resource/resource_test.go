@@ -6,10 +6,10 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMachineBytes(t *testing.T) {
@@ -67,7 +67,7 @@ func TestAccount(t *testing.T) {
 
 // TestPoolEndsTheLargest checks that the largest statement is the victim.
 func TestPoolEndsTheLargest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(1000)
 		var large *Account
 		var cause error
@@ -102,7 +102,7 @@ func TestPoolEndsTheLargest(t *testing.T) {
 // TestPoolDoesNotWaitForEver checks that a reservation times out if the canceled statement never
 // releases its memory.
 func TestPoolDoesNotWaitForEver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(1000)
 		large := p.Open(nil, 0, func(error) {})
 		if err := large.Reserve(900); err != nil {

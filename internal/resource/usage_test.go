@@ -2,8 +2,9 @@ package resource
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestUsage checks the averages under full load and as they decay.
@@ -37,7 +38,7 @@ func TestUsage(t *testing.T) {
 }
 
 func TestSchedulerReportsWaitTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		turns := NewCPUScheduler(1)
 		done := make(chan struct{})
 		turns.acquire(done, priority{})

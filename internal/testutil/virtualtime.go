@@ -2,7 +2,6 @@ package testutil
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -17,7 +16,7 @@ func VirtualTime(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	t.Parallel()
 	realNow := time.Now()
-	synctest.Test(t, func(t *testing.T) {
+	Bubble(t, func(t *testing.T) {
 		// A bubble starts in the year 2000, which would put file modification times in the future.
 		time.Sleep(time.Until(realNow))
 		// The clock stops when the test ends. Let goroutines that are in a backoff exit first.

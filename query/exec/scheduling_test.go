@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -16,7 +17,7 @@ import (
 // TestLongLeavesYieldCPU occupies the only CPU slot. A long-running leaf must wait for the slot
 // unless canceled, and must release it while emitting.
 func TestLongLeavesYieldCPU(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		turns := resource.NewCPUScheduler(1)
 		turns.GracePeriod = 0
 		e := New(Config{Workers: 1, Scheduler: turns, NoResults: true})

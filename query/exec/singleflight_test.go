@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -58,7 +59,7 @@ func waiting(t *testing.T, e *Engine, n int) {
 }
 
 func TestEqualLeavesAreComputedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		const clients = 8
 		for _, cached := range []string{"on", "off"} {
 			e, seg, leaf := sharedTable(t)
@@ -90,7 +91,7 @@ func TestEqualLeavesAreComputedOnce(t *testing.T) {
 // TestSharedLeafOutlivesItsStatement cancels the leader and one waiter. The other waiters must
 // succeed.
 func TestSharedLeafOutlivesItsStatement(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
 		opt := Options{Settings: map[string]string{"result_cache": "off"}}
 		ask := func(ctx context.Context) <-chan error {
@@ -137,7 +138,7 @@ func TestSharedLeafOutlivesItsStatement(t *testing.T) {
 // TestLargeResultsAreNotShared checks that each caller gets the complete result if it is too large
 // to buffer.
 func TestLargeResultsAreNotShared(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
 		e.flights.bytes = 1
 		var wg sync.WaitGroup
@@ -162,7 +163,7 @@ func TestLargeResultsAreNotShared(t *testing.T) {
 // TestUncachedLeafIsNotSharedWithCached checks that result_cache = off cannot receive cached data
 // through singleflight.
 func TestUncachedLeafIsNotSharedWithCached(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
 		var wg sync.WaitGroup
 		for _, cached := range []string{"on", "off"} {

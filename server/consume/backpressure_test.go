@@ -8,13 +8,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // Eight partitions with a backlog share two CPU slots, and a caught-up partition does not wait for
 // them.
 func TestBacklogsShareCPUSlots(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		rt := &tableRuntime{Table: &streams.Table{Effort: resource.CPUUsage{Scheduler: resource.NewCPUScheduler(2), Backlog: true}}}
 		start := time.Now()
 		batch := func() error {

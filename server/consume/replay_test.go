@@ -5,11 +5,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // blockedReader never returns records.
@@ -31,7 +31,7 @@ func (blockedSource) Open(context.Context, uint32, ingest.Position) (ingest.Read
 }
 
 func TestReplayFetchTimesOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		c := &replayer{appender{next: "17", seg: &pb.Segment{EndOffsetText: "20"}}}
 		if err := c.reader.Open(t.Context(), blockedSource{}, 0, c.position()); err != nil {
 			t.Fatal(err)

@@ -4,14 +4,14 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
 func TestTaskBackoff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		ts := newTaskSet()
 		if !ts.Begin("a") || ts.Begin("a") || !ts.Busy("a") {
 			t.Fatal("two tasks of one segment")

@@ -2,8 +2,9 @@ package lifecycle
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestBuildThrottle(t *testing.T) {
@@ -18,7 +19,7 @@ func TestBuildThrottle(t *testing.T) {
 		{"some at first", 2 * ms, 80 * ms, 260 * ms},
 		{"long pieces", time.Second, time.Hour, 110 * time.Second},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		testutil.Bubble(t, func(t *testing.T) {
 			start := time.Now()
 			d := buildThrottle{shouldYield: func() bool { return time.Since(start) < c.queries }, since: start}
 			for range 100 {

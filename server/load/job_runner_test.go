@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var jobTable = &pb.Table{
@@ -38,7 +39,7 @@ func TestJobsChargeMemory(t *testing.T) {
 func TestJobsWaitForSlots(t *testing.T) {
 	inputs := mustFind(t, ssbFile(t, 1000))
 	for name, slots := range map[string]int{"": maxUnnamedJobs, "named": 1} {
-		synctest.Test(t, func(t *testing.T) {
+		testutil.Bubble(t, func(t *testing.T) {
 			r, running, done := NewJobRunner(nil), make(chan bool, 10), make(chan error, 10)
 			start := func() context.CancelFunc {
 				ctx, cancel := context.WithCancel(t.Context())

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
 func TestReader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		stream := servertest.NewStream(1)
 		stream.Add(0, "a", "b")
 		start, err := stream.ParseOffset("0")
@@ -56,7 +56,7 @@ func TestReader(t *testing.T) {
 }
 
 func TestSwitchTimer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		var timer SwitchTimer
 		f := func(after time.Duration, stream string, want bool) {
 			t.Helper()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func policy(pairs ...string) *Policy {
@@ -128,7 +129,7 @@ func (c *controllers) count(part string) int {
 
 func recording(t *testing.T, test func(t *testing.T, r *Recorder, c *controllers)) {
 	Unpack(nil, Pack([]byte("x"))) // create the zstd channels outside the synctest bubble
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		c, p := &controllers{}, policy(SettingEvents, "all")
 		r := NewRecorder(Config{Instance: "b", Policy: func() *Policy { return p }, Propose: c.propose, Logger: slog.New(slog.DiscardHandler)})
 		r.Start()

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // fakeUsers implements Accounts and Directory, and may change while sessions are watched.
@@ -217,7 +219,7 @@ func TestOpenSessionsEnd(t *testing.T) {
 	// f opens a session, applies then, and checks that the session ends in time (0 means never).
 	f := func(name string, open func(*gateFixture) *Login, then func(*gateFixture), within time.Duration) {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testutil.Bubble(t, func(t *testing.T) {
 				b := newGateFixture(t)
 				ctx, end := context.WithCancelCause(t.Context())
 				defer end(nil)
@@ -255,7 +257,7 @@ func TestOpenSessionsEnd(t *testing.T) {
 }
 
 func TestLDAPOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		b := newGateFixture(t)
 		passed := b.gate.DelegationHeader(b.login("eve", "listed"))
 		b.change(func() { b.away = true })
@@ -338,7 +340,7 @@ func TestEveryAttemptIsObservedOnce(t *testing.T) {
 }
 
 func TestLDAPGuessesAreThrottled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		b, start := newGateFixture(t), time.Now()
 		for i := range 200 {
 			b.gate.password(t.Context(), Client{Addr: "10.0.0.1:1"}, "eve", fmt.Sprint(i))

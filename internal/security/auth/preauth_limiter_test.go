@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func isClosed(c net.Conn) bool {
@@ -17,7 +19,7 @@ func isClosed(c net.Conn) bool {
 }
 
 func TestPreAuthLimiterEvictsOldest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		l := NewPreAuthLimiter(2)
 		var ends []net.Conn
 		var seats []*Slot

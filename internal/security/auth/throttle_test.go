@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // attempt logs in once and returns how long it had to wait.
@@ -24,7 +26,7 @@ func attempt(t *testing.T, p *Throttle, user, addr string, right bool) time.Dura
 }
 
 func TestThrottleSlowsGuessing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		p := NewThrottle(nil)
 		start := time.Now()
 		for range 1000 {
@@ -47,7 +49,7 @@ func TestThrottleSlowsGuessing(t *testing.T) {
 }
 
 func TestThrottleSlowsSpraying(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		p := NewThrottle(nil)
 		start := time.Now()
 		for i := range 10_000 {
@@ -63,7 +65,7 @@ func TestThrottleSlowsSpraying(t *testing.T) {
 }
 
 func TestThrottleIgnoresCorrectPasswords(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		p := NewThrottle(nil)
 		attempt(t, p, "app", "10.0.0.1:5", false)
 		start := time.Now()
@@ -78,7 +80,7 @@ func TestThrottleIgnoresCorrectPasswords(t *testing.T) {
 
 // A returning user is not throttled by attackers that share the same proxy.
 func TestThrottleExemptsReturningUsers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		p := NewThrottle(nil)
 		attempt(t, p, "grafana", "10.0.0.1:5", true)
 		for range 10 { // more than can wait
@@ -103,7 +105,7 @@ func TestThrottleExemptsReturningUsers(t *testing.T) {
 
 // Concurrent attempts queue, and are rejected once the queue is too long.
 func TestThrottleQueues(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		p := NewThrottle(nil)
 		for range 21 {
 			attempt(t, p, "admin", "10.0.0.1:5", false)
@@ -134,7 +136,7 @@ func TestThrottleQueues(t *testing.T) {
 
 // Unauthenticated clients cannot exhaust memory with long names.
 func TestThrottleStoresNoNames(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
 		p := NewThrottle(nil)
 		before := heap()
 		for i := range 100 {

@@ -254,8 +254,8 @@ func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Valu
 	return err
 }
 
-// collect runs the query, retires the old rows with a, and writes the new rows to k. It returns the
-// number of affected rows.
+// collect runs the statement's query. It passes each matching row to the applier, which removes or
+// supersedes it, and writes its replacement to the table. It returns the number of affected rows.
 func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, params []column.Value, frees *freedKeys) (n int64, err error) {
 	k.op, k.catalogIndex = x.op, x.catalogIndex
 	err = x.forEachTarget(k.env, r, x.query, x.rows, params, func(b *column.Batch) error {

@@ -97,8 +97,8 @@ func (d *diffBuilder) parse(expression string) *pg.Node {
 	return n
 }
 
-// states returns h, the versions that changed between the two points, and the states a and z at
-// those points.
+// states returns three CTEs: "h" has the row versions that changed between DIFF's two points in
+// system time, "a" has the table's state at the first point, and "z" its state at the second.
 func (d *diffBuilder) states() []*pg.Node {
 	read := func(when sql.TimeClause, more ...string) *pg.Node {
 		period := []*pg.Node{sql.As(sql.Column("_valid_from"), "_from_"), sql.As(sql.Column("_valid_to"), "_to_")}

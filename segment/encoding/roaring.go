@@ -209,12 +209,15 @@ func GatherNulls(b *roaring.Bitmap, docs []uint32, v *column.Vector) {
 	it := iteratorPool.Get().(*roaring.IntIterator)
 	defer iteratorPool.Put(it)
 	it.Initialize(b)
+	next := int64(-1) // the first NULL at or after the previous document
 	for i, doc := range docs {
-		it.AdvanceIfNeeded(doc)
-		if !it.HasNext() {
-			return
+		if next < int64(doc) {
+			if it.AdvanceIfNeeded(doc); !it.HasNext() {
+				return
+			}
+			next = int64(it.Next())
 		}
-		if it.PeekNext() == doc {
+		if next == int64(doc) {
 			v.SetNull(i)
 		}
 	}

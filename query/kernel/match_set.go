@@ -9,9 +9,9 @@ func MatchNumbers[T int32 | int64](v []T, least int64, set, dst column.Bitmap) {
 	clear(dst)
 	for ; len(v) >= 64; v, dst = v[64:], dst[1:] {
 		var w uint64
-		for j, x := range v[:64:64] {
+		for _, x := range v[:64:64] {
 			at := min(uint64(int64(x))-uint64(least), last)
-			w |= set[at>>6] >> (at & 63) & 1 << uint(j)
+			w = w>>1 | set[at>>6]>>(at&63)<<63
 		}
 		dst[0] = w
 	}

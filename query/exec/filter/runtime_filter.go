@@ -1,7 +1,12 @@
 package filter
 
 import (
+	"math"
+	"math/bits"
+	"slices"
+
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // addRuntimeFilters ANDs runtime join filters to p, so that they also benefit from indexes, zone
@@ -35,9 +40,21 @@ func (sp *Filter) runtimePredicate(x *scan.RuntimeFilter) predicate {
 	case x.CachedDocs != nil:
 		return &predCached{col: x.Col, docs: x.CachedDocs, share: x.Share}
 	case x.Keys != nil && x.IDs == nil:
+		// A range is matched on the encoded values, whereas the bitmap needs them decoded.
+		if lo, hi, ok := consecutiveKeys(x.Keys); ok {
+			return &predRange{col: x.Col, r: intRange(lo, hi)}
+		}
 		return &predKeyBitmap{col: x.Col, set: x.Keys, share: x.Share}
 	case x.IDs == nil:
 		return &predRange{col: x.Col, r: intRange(x.Lo, x.Hi)}
 	}
 	return &IDs{Col: x.Col, set: bitSet(uint32(sp.Cols[x.Col].Values.N), x.IDs), Nulls: x.Nulls, joinKeys: x.Keys}
+}
+
+// consecutiveKeys returns the inclusive bounds of a set that starts at set.Least and has no gaps,
+// such as the keys of a period in a date dimension.
+func consecutiveKeys(set *scan.IntSet) (lo, hi int64, ok bool) {
+	w := slices.IndexFunc(set.Bits, func(word uint64) bool { return word != math.MaxUint64 }) // the last bit is clear
+	n := 64*w + bits.TrailingZeros64(^set.Bits[w])
+	return set.Least, set.Least + int64(n) - 1, n > 0 && kernel.FirstSet(set.Bits, n) < 0
 }

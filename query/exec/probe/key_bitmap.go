@@ -51,6 +51,12 @@ func setNumbers(v *column.Vector, set *scan.IntSet) {
 	if v.Const {
 		n = min(n, 1)
 	}
+	if v.Kind() == schema.KindInt64 && !v.HasNulls() {
+		for _, x := range v.Int64s[:n] {
+			set.Bits.Set(int(x - set.Least))
+		}
+		return
+	}
 	for i := range n {
 		if w, ok := kernel.WordKey(v, i); ok && !v.IsNull(i) {
 			set.Bits.Set(int(w - set.Least))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"math/bits"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -226,6 +227,26 @@ func (d *Dict) AppendValue(dst *column.Vector, code uint32) {
 	default:
 		dst.AppendFrom(d.Values, int(code-1))
 	}
+}
+
+// Decode is AppendValue for many codes. dst must be empty, and codes is overwritten.
+func (d *Dict) Decode(codes []uint32, dst *column.Vector) {
+	if d.merged != nil || d.Values.N == 0 || d.Values.Const || d.Values.Type != dst.Type || dst.Type.List {
+		for i, code := range codes {
+			if i == len(codes)/8 { // extrapolate the size of strings, to avoid growing repeatedly
+				dst.Data = slices.Grow(dst.Data, min(8*len(dst.Data), 32*len(codes)))
+			}
+			d.AppendValue(dst, code)
+		}
+		return
+	}
+	gather := kernel.Gather
+	for i, code := range codes {
+		if codes[i] = code - 1; code == 0 {
+			codes[i], gather = kernel.NoRow, kernel.GatherOuter
+		}
+	}
+	gather(d.Values, codes, dst)
 }
 
 // Gather sets dst to the values of the codes ids[i]+1.

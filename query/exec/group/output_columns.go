@@ -102,9 +102,29 @@ func (t *groupTable) haveRows(groups []uint32) column.Bitmap {
 
 // keyValues returns key k of some groups.
 func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
-	dst := column.New(t.keys[k].k.Type, len(rows))
-	for _, g := range rows {
-		t.appendKey(k, int(g), dst)
+	kr := t.keys[k]
+	dst := column.New(kr.k.Type, len(rows))
+	switch {
+	case kr.k.kind <= keyLazy:
+		codes := make([]uint32, len(rows))
+		for i, g := range rows {
+			code, _ := t.code(k, int(g))
+			codes[i] = uint32(code)
+		}
+		kr.dict.Decode(codes, dst)
+	case kr.k.kind == keyNumber && dst.Kind() == schema.KindInt64:
+		for _, g := range rows {
+			if code, _ := t.code(k, int(g)); code == 0 {
+				dst.AppendNull()
+			} else {
+				dst.Int64s = append(dst.Int64s, kr.k.numbers.least+int64(code-1))
+				dst.N++
+			}
+		}
+	default:
+		for _, g := range rows {
+			t.appendKey(k, int(g), dst)
+		}
 	}
 	return dst
 }

@@ -1,8 +1,11 @@
 package reduce
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -12,6 +15,45 @@ type SetsMerger struct {
 	types   []schema.Type
 	sets    [][]int
 	mergers []*Merger
+	rollups []rollup // by set
+}
+
+// rollup finds the groups of a set from those of its parent, an earlier set that has all of its
+// columns. Only the first row of each parent group is then hashed.
+type rollup struct {
+	parent *Merger  // nil if the set hashes every row
+	groups []uint32 // the group for each group of parent
+}
+
+// findGroups is Merger.findGroups for a batch that the parent has just merged.
+func (r *rollup) findGroups(m *Merger, b *column.Batch) {
+	known := len(r.groups)
+	if fresh := kernel.Fresh(r.parent.gids, known, nil); len(fresh) > 0 {
+		keys := slices.Clone(b.Cols[:len(m.types)])
+		if len(fresh) < b.N {
+			for k := range keys {
+				keys[k] = &column.Vector{}
+				kernel.Gather(b.Cols[k], fresh, keys[k])
+			}
+		}
+		r.groups = append(r.groups, make([]uint32, len(fresh))...)
+		m.table.Number(keys, r.groups[known:])
+		m.n = m.table.Len()
+	}
+	m.gids = m.gids[:0]
+	for _, g := range r.parent.gids {
+		m.gids = append(m.gids, r.groups[g])
+	}
+}
+
+// parentOf returns the merger of the latest set so far that has all columns of set, or nil.
+func (m *SetsMerger) parentOf(set []int) *Merger {
+	for i, parent := range slices.Backward(m.mergers) {
+		if len(set) > 0 && !slices.ContainsFunc(set, func(k int) bool { return !slices.Contains(m.sets[i], k) }) {
+			return parent
+		}
+	}
+	return nil
 }
 
 // NewSetsMerger returns a merger of rows with group columns of the given types
@@ -23,6 +65,7 @@ func NewSetsMerger(sets [][]int, groupTypes []schema.Type, aggs []plan.AggCall) 
 		for i, k := range set {
 			types[i] = groupTypes[k]
 		}
+		m.rollups = append(m.rollups, rollup{parent: m.parentOf(set)})
 		m.mergers = append(m.mergers, NewMerger(len(set), types, aggs))
 	}
 	return m
@@ -31,8 +74,8 @@ func NewSetsMerger(sets [][]int, groupTypes []schema.Type, aggs []plan.AggCall) 
 // Bytes returns the memory that the merger holds.
 func (m *SetsMerger) Bytes() int64 {
 	n := int64(0)
-	for _, x := range m.mergers {
-		n += x.Bytes()
+	for i, x := range m.mergers {
+		n += x.Bytes() + 4*int64(cap(m.rollups[i].groups))
 	}
 	return n
 }
@@ -40,8 +83,9 @@ func (m *SetsMerger) Bytes() int64 {
 // Growth bounds the bytes of large allocations caused by adding that many rows.
 func (m *SetsMerger) Growth(rows int) int64 {
 	n := int64(0)
-	for _, x := range m.mergers {
-		n += x.Growth(rows)
+	for i, x := range m.mergers {
+		groups := m.rollups[i].groups
+		n += x.Growth(rows) + kernel.AppendGrowth(len(groups), cap(groups), rows, 4)
 	}
 	return n
 }
@@ -67,7 +111,16 @@ func (m *SetsMerger) Add(b *column.Batch) error {
 			part.Cols = append(part.Cols, b.Cols[k])
 		}
 		part.Cols = append(part.Cols, b.Cols[len(m.types):]...)
-		if err := m.mergers[i].Add(part); err != nil {
+		x := m.mergers[i]
+		if err := x.check(part); err != nil {
+			return err
+		}
+		if r := &m.rollups[i]; r.parent != nil {
+			r.findGroups(x, part)
+		} else {
+			x.findGroups(part)
+		}
+		if err := x.mergeStates(part); err != nil {
 			return err
 		}
 	}

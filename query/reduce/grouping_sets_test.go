@@ -1,6 +1,9 @@
 package reduce
 
 import (
+	"errors"
+	"math/rand/v2"
+	"reflect"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -53,6 +56,42 @@ func TestSetsMerger(t *testing.T) {
 			if v.Null != (x == null) || !v.Null && v.I != x {
 				t.Errorf("row %d column %d: %v, want %d", i, k, v, x)
 			}
+		}
+	}
+}
+
+// TestRollupMatchesHashing compares groups derived from a parent set with groups hashed per row.
+func TestRollupMatchesHashing(t *testing.T) {
+	spec, _, err := agg.Resolve("count", nil, false, fn.Postgres)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := rand.New(rand.NewPCG(3, 4))
+	types, aggs := []schema.Type{schema.Int64, schema.Int64, schema.Int64}, []plan.AggCall{{Spec: spec}}
+	for range 200 {
+		var sets [][]int
+		for range 5 {
+			sets = append(sets, r.Perm(3)[:r.IntN(4)])
+		}
+		derived, hashed := NewSetsMerger(sets, types, aggs), NewSetsMerger(sets, types, aggs)
+		clear(hashed.rollups)
+		for range 4 {
+			b := &column.Batch{N: r.IntN(30)}
+			for k := range 4 {
+				v := column.New(schema.Int64, b.N)
+				for range b.N {
+					v.Append(column.Value{Type: schema.Int64, I: r.Int64N(3), Null: k < 3 && r.IntN(5) == 0})
+				}
+				b.Cols = append(b.Cols, v)
+			}
+			if err := errors.Join(derived.Add(b), hashed.Add(b)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got, err1 := derived.Finish(true)
+		want, err2 := hashed.Finish(true)
+		if err1 != nil || err2 != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("sets %v differ: %v, %v", sets, err1, err2)
 		}
 	}
 }

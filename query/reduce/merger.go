@@ -90,6 +90,11 @@ func (m *Merger) Add(b *column.Batch) error {
 		return err
 	}
 	m.findGroups(b)
+	return m.mergeStates(b)
+}
+
+// mergeStates merges the states of b into the groups in m.gids.
+func (m *Merger) mergeStates(b *column.Batch) error {
 	m.grow()
 	at := len(m.types)
 	for i, acc := range m.accs {

@@ -63,8 +63,8 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 		if e != nil && !norm.LeafSafe(e, p.dialect) {
 			return nil
 		}
-		// After runs after all joins, so it would no longer guard the rows that leave a union branch.
-		if e != nil && left.After != nil && !plan.IsPlainScan(j.Left) && !rls.Leakproof(e, norm.FoldsAtBind) {
+		// After runs after all joins, so it would no longer keep rows from an expression that can fail.
+		if left.After != nil && canFail(e) {
 			return nil
 		}
 	}
@@ -79,6 +79,9 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 	leaf.DropUnread()
 	return &leaf
 }
+
+// canFail reports whether e, which may be nil, can raise an error that depends on the row.
+func canFail(e plan.Expr) bool { return e != nil && !rls.Leakproof(e, norm.FoldsAtBind) }
 
 // leafKind reports whether a leaf can run this kind of join.
 func leafKind(j *plan.Join) bool {

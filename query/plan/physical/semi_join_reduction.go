@@ -109,7 +109,7 @@ type reductionTarget struct{ rows, distinct, cost float64 }
 // target estimates the leaf that produces a column of a plan.
 func (p *planner) target(n plan.Node, col int) (t reductionTarget, ok bool) {
 	l, e := sourceLeaf(n, col)
-	if l == nil || !norm.LeafSafe(e, p.dialect) {
+	if l == nil || !norm.LeafSafe(e, p.dialect) || l.After != nil && canFail(e) {
 		return t, false
 	}
 	in := p.est.AfterJoins(l)
@@ -241,7 +241,7 @@ func (p *planner) keySources(n plan.Node, e plan.Expr) []plan.Node {
 		whole := *l
 		whole.Output, whole.OutNames, whole.Out = []plan.Expr{e}, []string{"key"}, []plan.OutCol{{Name: "key", Type: e.Type()}}
 		less := whole
-		for n := len(l.Joins); n > 0 && l.Joins[n-1].Kind != plan.JoinInner && !readsJoin(&less, n); n-- {
+		for n := len(l.Joins); n > 0 && !canFail(e) && l.Joins[n-1].Kind != plan.JoinInner && !readsJoin(&less, n); n-- {
 			less.Joins, less.After = l.Joins[:n-1:n-1], nil
 		}
 		if len(less.Joins) < len(l.Joins) && (l.Filter != nil || len(less.Joins) > 0) { // cheaper, but less selective

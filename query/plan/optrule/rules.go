@@ -45,6 +45,9 @@ const (
 	// PruneColumns replaces unused outputs of a subquery by NULL. The output is not volatile or
 	// set-returning, is no sort key of a set operation, and no duplicates are removed by it.
 	PruneColumns
+	// PruneSharedCTE applies PruneColumns to the outputs of a CTE that no reference reads. The CTE
+	// is not recursive, MATERIALIZED or volatile, and the outputs cannot fail.
+	PruneSharedCTE
 	// SimplifyExists drops the select list, DISTINCT, ORDER BY and LIMIT 1 of an EXISTS
 	// subquery that has no aggregation, OFFSET or set-returning function.
 	SimplifyExists
@@ -177,6 +180,7 @@ var ruleNames = map[Set]string{
 	PushImpliedFilter:     "push_implied_filter",
 	FilterSharedCTE:       "filter_shared_cte",
 	PruneColumns:          "prune_columns",
+	PruneSharedCTE:        "prune_shared_cte",
 	SimplifyExists:        "simplify_exists",
 	EagerAggregation:      "eager_aggregation",
 	EagerKeyAggregation:   "eager_key_aggregation",

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
@@ -16,6 +17,43 @@ func pruneTargets(q *logical.Query, b *logical.SelectBody) {
 			pruneOutputs(r.Query, func(i int) bool { return uses.Count(r, i) == 0 })
 		}
 	})
+}
+
+// pruneSharedCTE replaces the outputs of a CTE of q that no reference reads with NULL. PostgreSQL
+// computes all outputs of a shared CTE, so an output that can fail is kept.
+func pruneSharedCTE(q *logical.Query, c *logical.CTEDef) {
+	if !isRewritableShared(c) {
+		return
+	}
+	var refs []*logical.Relation
+	eachReference(q, c, func(ref *logical.Relation, _ *logical.FromGroup) { refs = append(refs, ref) })
+	if len(refs) != c.Refs { // a reference is outside q
+		return
+	}
+	uses := logical.CountUses(q)
+	pruneOutputs(c.Query, func(i int) bool {
+		read := func(ref *logical.Relation) bool { return uses.Count(ref, i) > 0 }
+		return !slices.ContainsFunc(refs, read) && outputCannotFail(c.Query, i)
+	})
+}
+
+// outputCannotFail reports whether computing output col of q never raises an error.
+func outputCannotFail(q *logical.Query, col int) bool {
+	switch b := q.Body.(type) {
+	case *logical.SetBody:
+		return outputCannotFail(b.Left, col) && outputCannotFail(b.Right, col)
+	case *logical.SelectBody:
+		a, ok := b.Targets[col].Expr.(*logical.AggExpr)
+		if !ok {
+			return cannotFailAtSource(b.Targets[col].Expr)
+		}
+		name := a.Call.Spec.Name
+		exact := a.Typ == schema.Int64 || a.Typ.ID == schema.TypeNumeric // floats and intervals can overflow
+		safe := name == "count" || name == "min" || name == "max" || exact && (name == "sum" || name == "avg")
+		a.Call.EachExpr(func(e plan.Expr) { safe = safe && cannotFailAtSource(e) })
+		return safe
+	}
+	return false
 }
 
 // pruneClauses are the clauses under which a subquery's unused outputs can be dropped. The clauses

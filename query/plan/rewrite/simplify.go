@@ -54,6 +54,9 @@ func Simplify(ctx *fn.Context, q *logical.Query, rules optrule.Config) {
 		if rules.Enabled(optrule.FilterSharedCTE) {
 			filterSharedCTE(q, c)
 		}
+		if rules.Enabled(optrule.PruneSharedCTE) {
+			pruneSharedCTE(q, c)
+		}
 		Simplify(ctx, c.Query, rules)
 		if c.Step != nil {
 			Simplify(ctx, c.Step, rules)

@@ -6,6 +6,9 @@ func (g *grammar) report() *Syntax {
 	if g.one(6) {
 		return g.dimensionReport()
 	}
+	if g.one(5) {
+		return g.pivotReport()
+	}
 	kinds := []kind{kInt, kInt, g.kind()}
 	with, shared := seq(), g.one(2)
 	if shared {
@@ -80,4 +83,23 @@ func (g *grammar) dimensionReport() *Syntax {
 	return seq("SELECT d.s, d.t, d.u, ", key, " + ", oneOf(g.r, "sum", "count", "min", "max"), "(", g.expr(in, kInt, 1), "), sum(f.n) FROM ",
 		fact.name, " f JOIN ", dim.name, " d ON d.k = f.k", g.where(in), " GROUP BY d.s, d.t, d.u, ", key,
 		oneOf(g.r, "", " HAVING count(f.v) > "+key))
+}
+
+// pivotReport computes several conditional aggregates over a join.
+func (g *grammar) pivotReport() *Syntax {
+	fact, dim := oneOf(g.r, g.tables...).name, oneOf(g.r, g.tables...).name
+	if g.one(3) {
+		fact = "(SELECT k, v, w, n FROM " + fact + " UNION ALL SELECT k, w, v, n FROM " + dim + ")"
+	}
+	var aggs []*Syntax
+	for range 4 {
+		name, value := oneOf(g.r, "sum", "sum", "count", "min", "max"), oneOf(g.r, "f.v", "f.n", "f.w + 1", "1")
+		cond := g.keyFilter(oneOf(g.r, "d.v", "d.w", "f.k"))
+		aggs = append(aggs, oneOf(g.r,
+			seq(name, "(CASE WHEN ", cond, " THEN ", value, oneOf(g.r, "", " ELSE 0", " ELSE f.w"), " END)"),
+			seq(name, "(", value, ") FILTER (WHERE ", cond, ")"),
+			seq("count(*) FILTER (WHERE ", cond, ")")))
+	}
+	return seq("SELECT ", selectList(aggs), " FROM ", fact, " f JOIN ", dim, " d ON d.k = f.k", oneOf(g.r, "", " AND f.v <> 2", " AND d.v <> f.k"),
+		oneOf(g.r, "", " GROUP BY d.s", " GROUP BY f.k + 1", " GROUP BY d.v, f.w HAVING count(*) > 1"))
 }

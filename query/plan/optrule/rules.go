@@ -62,6 +62,10 @@ const (
 	// or also groups by columns of the aggregated tables. The table with the text columns is
 	// unfiltered, and the aggregation is estimated to remove most rows.
 	LateDimensionJoin
+	// PivotAggregation aggregates one input of an inner join before the join, if several aggregates
+	// select their rows by CASE or FILTER. The aggregates are count, sum, min and max of cheap
+	// expressions on that input, and the aggregation is estimated to remove most rows.
+	PivotAggregation
 	// SplitAggregation moves the aggregation of a query into a subquery, so that correlated
 	// subqueries over its groups can be decorrelated. There are no grouping sets or gap filling.
 	SplitAggregation
@@ -168,7 +172,7 @@ const (
 
 // Speculative is the set of rules that may evaluate an expression for rows that the query as
 // written never reaches, and so raise a spurious error. Options.KeepSubqueries disables them.
-const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | SplitAggregation |
+const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | PivotAggregation | SplitAggregation |
 	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray |
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
 
@@ -185,6 +189,7 @@ var ruleNames = map[Set]string{
 	EagerAggregation:      "eager_aggregation",
 	EagerKeyAggregation:   "eager_key_aggregation",
 	LateDimensionJoin:     "late_dimension_join",
+	PivotAggregation:      "pivot_aggregation",
 	SplitAggregation:      "split_aggregation",
 	DecorrelateScalar:     "decorrelate_scalar",
 	DecorrelateExists:     "decorrelate_exists",

@@ -70,6 +70,9 @@ func (u *unnester) query(q *logical.Query) {
 		if u.rules.Enabled(optrule.LateDimensionJoin) {
 			u.joinDimensionLate(q, b)
 		}
+		if u.rules.Enabled(optrule.PivotAggregation) {
+			u.aggregateBeforePivot(q, b)
+		}
 	}
 	if !found || len(b.From.Items) == 0 {
 		return

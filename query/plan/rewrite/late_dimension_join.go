@@ -116,7 +116,7 @@ func (u *unnester) splitOffDimension(b *logical.SelectBody, dim *logical.Relatio
 
 // groupingShrinks reports whether c has many rows and clearly fewer groups.
 func (u *unnester) groupingShrinks(c *correlation) bool {
-	rows := u.estimator.Rows(&logical.Query{Body: &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}}})
+	rows := u.joinRows(c.items, c.own)
 	groups, _, _ := c.grouped(nil)
 	return rows >= minLateJoinRows && rows >= minRowsPerGroup*u.estimator.Rows(groups.Query)
 }

@@ -50,7 +50,7 @@ func (j *joiner) pushSemiJoins(parts []subplan) error {
 			return err
 		}
 		i := j.semiJoinItem(s)
-		if i < 0 || s.Kind == plan.JoinAnti || j.p.est.Cardinality(s.node).Rows > j.p.est.Cardinality(parts[i].node).Rows*earlySemiRatio {
+		if i < 0 || s.Kind == plan.JoinAnti || j.p.est.Cardinality(s.node).Rows > j.p.est.Cardinality(parts[i].node).Rows*earlySemiRatio || j.matchesMostRows(s, parts, i) {
 			late = append(late, s)
 			continue
 		}
@@ -62,6 +62,26 @@ func (j *joiner) pushSemiJoins(parts []subplan) error {
 	j.semis = late
 	return nil
 }
+
+// matchesMostRows reports whether a large subquery has most of the keys of item i. Its semi join
+// then removes few rows, and running it last lets semi-join reduction shrink the subquery.
+func (j *joiner) matchesMostRows(s *plannedSemi, parts []subplan, i int) bool {
+	sub := j.p.est.Cardinality(s.node)
+	if sub.Rows < manySemiRows {
+		return false
+	}
+	for _, c := range s.Conds {
+		if outer, inner, ok := logical.EquiJoinKeys(c, j.rels[i], s.Rels); ok {
+			if col := s.layout.find(inner); col < 0 || sub.DistinctOf(col) < mostKeys*j.keyOf(outer, parts).distinct {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// mostKeys is the fraction of an item's keys from which a semi join counts as unselective.
+const mostKeys = 0.9
 
 // semiJoinItem returns the only item that a semi join references, or -1.
 func (j *joiner) semiJoinItem(s *plannedSemi) int {

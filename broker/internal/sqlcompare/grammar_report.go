@@ -9,6 +9,9 @@ func (g *grammar) report() *Syntax {
 	if g.one(5) {
 		return g.pivotReport()
 	}
+	if g.one(6) {
+		return g.outerJoinReport()
+	}
 	kinds := []kind{kInt, kInt, g.kind()}
 	with, shared := seq(), g.one(2)
 	if shared {
@@ -102,4 +105,12 @@ func (g *grammar) pivotReport() *Syntax {
 	}
 	return seq("SELECT ", selectList(aggs), " FROM ", fact, " f JOIN ", dim, " d ON d.k = f.k", oneOf(g.r, "", " AND f.v <> 2", " AND d.v <> f.k"),
 		oneOf(g.r, "", " GROUP BY d.s", " GROUP BY f.k + 1", " GROUP BY d.v, f.w HAVING count(*) > 1"))
+}
+
+// outerJoinReport follows a left join with a selective inner join.
+func (g *grammar) outerJoinReport() *Syntax {
+	table := func() string { return oneOf(g.r, g.tables...).name }
+	return seq("SELECT f.k, f.v, d.s", oneOf(g.r, "", ", r.w"), " FROM ", table(), " f LEFT JOIN ", table(), " r ON r.k = f.k", oneOf(g.r, "", " AND r.v = f.v", " AND r.v < f.w"),
+		" JOIN ", table(), " d ON d.k = ", oneOf(g.r, "f.v", "f.w"), oneOf(g.r, "", " AND d.w >= coalesce(r.w, 0)"),
+		" WHERE d.v ", oneOf(g.r, "= 1", "IN (0, 2)"), oneOf(g.r, "", " AND r.k IS NULL"))
 }

@@ -116,6 +116,9 @@ const (
 	// read a second time. The second read must return the same keys; see repeatable and
 	// needsAllMatches.
 	SemiJoinReduction
+	// LateJoinReduction applies SemiJoinReduction to a left or anti join in a leaf when a later
+	// inner join makes the leaf selective. No join condition of the leaf can fail.
+	LateJoinReduction
 	// DistinctSemiKeys removes duplicate keys from the right side of a semi or anti join that has
 	// no residual predicate.
 	DistinctSemiKeys
@@ -206,6 +209,7 @@ var ruleNames = map[Set]string{
 	PropagateEqualities:   "propagate_equalities",
 	ReorderJoins:          "reorder_joins",
 	SemiJoinReduction:     "semi_join_reduction",
+	LateJoinReduction:     "late_join_reduction",
 	DistinctSemiKeys:      "distinct_semi_keys",
 	LeafJoin:              "leaf_join",
 	PrecomputeSubquery:    "precompute_subquery",

@@ -77,6 +77,9 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 	}
 	leaf.Joins = append(slices.Clip(leaf.Joins), lj)
 	leaf.DropUnread()
+	if j.Kind == plan.JoinInner && p.rules.Enabled(optrule.LateJoinReduction) {
+		p.reduceEarlierJoins(&leaf)
+	}
 	return &leaf
 }
 

@@ -296,6 +296,13 @@ func (p *planner) work(n plan.Node) float64 {
 	in := p.est.Table(l)
 	sum := in.Rows * scanNanos
 	rows := p.est.Filter(in, l.Filter).Rows
+	// Runtime filters remove rows during the scan, so only the remaining rows are probed.
+	for i := range l.Joins {
+		if j := &l.Joins[i]; (j.Kind == plan.JoinInner || j.Kind == plan.JoinSemi) && len(j.Keys) == 1 && isTableColumn(l, j.Keys[0]) {
+			sum += rows * scanNanos
+			rows *= min(p.est.Cardinality(j.Build).DistinctOf(j.BuildKeys[0])/costmodel.DistinctValues(in, j.Keys[0]), 1)
+		}
+	}
 	for i := range l.Joins {
 		sum += rows*probeNanos + p.work(l.Joins[i].Build) + p.est.Cardinality(l.Joins[i].Build).Rows*groupNanos
 	}

@@ -1,0 +1,62 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// reduceEarlierJoins applies semi-join reduction to the left and anti joins of a leaf, with the keys
+// of the rows that pass its inner joins. Join ordering cannot move an inner join below those joins:
+//
+//	FROM sales LEFT JOIN returns USING (ticket) JOIN days USING (day) WHERE days.week = 7
+//
+// A row that loses its match is one that an inner join drops. Other joins may see that row first,
+// so their conditions must be unable to fail. reduceEarlierJoins modifies l.Joins.
+func (p *planner) reduceEarlierJoins(l *plan.Leaf) {
+	fallible := func(j plan.LeafJoin) bool { return slices.ContainsFunc(j.Keys, canFail) || canFail(j.Residual) }
+	for i := range l.Joins {
+		j := &l.Joins[i]
+		if j.Kind != plan.JoinLeft && j.Kind != plan.JoinAnti || j.NullAware || l.HasPolicy || slices.ContainsFunc(l.Joins, fallible) {
+			continue
+		}
+		var best *reduction
+		for k, key := range j.Keys {
+			t, ok := p.target(j.Build, j.BuildKeys[k])
+			if !ok || !isTableColumn(l, key) {
+				continue
+			}
+			keys := keysAfterInnerJoins(l, key)
+			if p.est.Cardinality(keys).Rows > p.est.Table(l).Rows/2 { // not selective
+				return
+			}
+			if r := p.weigh(keys, t, j.BuildKeys[k]); r != nil && (best == nil || r.gain > best.gain) && repeatable(keys) && readsOnlyOffline(keys) {
+				best = r
+			}
+		}
+		if best != nil {
+			j.Build = p.withKeyFilter(j.Build, best.col, p.sharedKeyScan(best.keys))
+		}
+	}
+}
+
+// keysAfterInnerJoins returns a leaf that outputs key, a column of l's table, for the rows that have
+// a match in each inner join on one column of that table.
+func keysAfterInnerJoins(l *plan.Leaf, key plan.Expr) *plan.Leaf {
+	out := *l
+	out.Output, out.OutNames, out.Out = []plan.Expr{key}, []string{"key"}, []plan.OutCol{{Name: "key", Type: key.Type()}}
+	out.Joins, out.After = nil, nil
+	for i := range l.Joins {
+		if j := &l.Joins[i]; j.Kind == plan.JoinInner && len(j.Keys) == 1 && isTableColumn(l, j.Keys[0]) {
+			out.Joins = append(out.Joins, plan.LeafJoin{Kind: plan.JoinSemi, Build: j.Build, Keys: j.Keys, BuildKeys: j.BuildKeys})
+		}
+	}
+	out.DropUnread()
+	return &out
+}
+
+// isTableColumn reports whether e is a column of the leaf's own table.
+func isTableColumn(l *plan.Leaf, e plan.Expr) bool {
+	c, ok := e.(*plan.ColRef)
+	return ok && l.Cols[c.Index].Join == 0
+}

@@ -13,8 +13,7 @@ import (
 )
 
 // startWithFallback starts a bound plan, wrapped in fallbackRows if the plan is optimistic.
-func (env *Env) startWithFallback(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
-	var opts rel.Env
+func (env *Env) startWithFallback(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value, opts rel.Env) (rel.Rows, error) {
 	if !p.Query.Unnested && len(p.Query.JoinsInLeaves()) == 0 {
 		opts.Stop = r.Stop
 		return env.RunPlan(r, p, root, opts)

@@ -21,6 +21,11 @@ func (env *Env) Plan(ctx context.Context, parsed *sql.Statement, types []schema.
 
 // PlanIn is like Plan, but resolves names in the given catalog.
 func (env *Env) PlanIn(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog) (*compiler.Query, error) {
+	return env.planWith(ctx, parsed, types, keepSubqueries, names, env.Statistics)
+}
+
+// planWith is like PlanIn, but uses the given statistics.
+func (env *Env) planWith(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog, stats plan.StatisticsOf) (*compiler.Query, error) {
 	start := env.Now()
 	ctx, done, err := env.BeginPlanning(ctx, parsed.Text[parsed.Offset:parsed.End])
 	if err != nil {
@@ -29,7 +34,7 @@ func (env *Env) PlanIn(ctx context.Context, parsed *sql.Statement, types []schem
 	defer done()
 	q, err := env.Compile(ctx, parsed, plan.Options{
 		Catalog: names, Dialect: env.Settings.Dialect(), SearchPath: env.Settings.SearchPath(),
-		ParamTypes: types, DefaultLimit: env.DefaultLimit(), Statistics: env.Statistics, KeepSubqueries: keepSubqueries,
+		ParamTypes: types, DefaultLimit: env.DefaultLimit(), Statistics: stats, KeepSubqueries: keepSubqueries,
 		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
 		DisabledRules: env.Settings.Parsed().DisabledRules,
 	})

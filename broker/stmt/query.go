@@ -58,7 +58,7 @@ func (env *Env) Query(r *Execution, p *Prepared, params []column.Value) (rel.Row
 	inner.Ctx, inner.Stop = context.WithCancel(r.Ctx)
 	ctx.Context = inner.Ctx
 	inner.FnCtx = &ctx
-	rows, err := env.startWithFallback(inner.Ctx, &inner, p, root, params)
+	rows, err := env.startWithFallback(inner.Ctx, &inner, p, root, params, rel.Env{})
 	if err != nil {
 		inner.Stop()
 	} else if p.locking != nil {
@@ -152,7 +152,7 @@ func (env *Env) RunQuery(ctx context.Context, r *Execution, p *Prepared, params 
 		return err
 	}
 	r.Tag = "SELECT"
-	if r.Rows, err = env.startWithFallback(ctx, r, p, root, params); err != nil {
+	if r.Rows, err = env.startAdaptive(ctx, r, p, root, params); err != nil {
 		return err
 	}
 	if p.locking != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 	"github.com/alluviumdb/alluvium/query/plan/distribute"
 	"github.com/alluviumdb/alluvium/query/plan/finalize"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 	"github.com/alluviumdb/alluvium/query/plan/physical"
@@ -33,6 +34,10 @@ type Query struct {
 	// never reaches, for example after decorrelation. If such a plan fails, the caller retries with
 	// Options.KeepSubqueries to find out whether the error is real.
 	Unnested bool
+
+	// Restartable is true if the plan has leaf joins, and no volatile function whose effects a
+	// restart would repeat.
+	Restartable bool
 
 	// Exchanges is true if distributing the plan is expected to add exchanges.
 	Exchanges bool
@@ -132,7 +137,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		NestedLocking: b.NestedLocking,
 	}
 	if p.HasLeafJoins {
-		q.joins = joinTables(root)
+		q.joins, q.Restartable = joinTables(root), !logical.IsVolatile(b.Query)
 	}
 	return q, nil
 }

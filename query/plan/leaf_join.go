@@ -25,6 +25,9 @@ type LeafJoin struct {
 	// NullAware makes JoinAnti mean NOT IN: a NULL on either side keeps a row out,
 	// unless Build has no rows.
 	NullAware bool
+	// SwapRows, if not 0, is the size of Build from which its estimate counts as wrong, and the join
+	// would be cheaper with its sides swapped.
+	SwapRows float64
 	// Table is the hash table, once Build has run.
 	Table *join.Table
 	// From, if set, replaces Table: the servers that run this leaf send the build rows directly to

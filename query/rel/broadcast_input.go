@@ -1,6 +1,7 @@
 package rel
 
 import (
+	"github.com/alluviumdb/alluvium/internal/column"
 	jointable "github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel/flow"
@@ -11,7 +12,7 @@ type broadcastInput struct {
 	q     *query
 	input flow.Operator
 	rows  flow.BatchAccumulator
-	keys  []int
+	join  *plan.LeafJoin
 	table *jointable.Table // nil until it is needed
 	held  int64            // bytes reserved for the table, excluding rows
 	begun bool             // input is open
@@ -32,7 +33,7 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) 
 		build = b.prefetch
 	}
 	op, err := build(j.Build)
-	s := &broadcastInput{q: b.q, input: op, rows: flow.NewBatchAccumulator(b.Runtime(), flow.TypesOf(j.Build.Columns())), keys: j.BuildKeys}
+	s := &broadcastInput{q: b.q, input: op, rows: flow.NewBatchAccumulator(b.Runtime(), flow.TypesOf(j.Build.Columns())), join: j}
 	if b.sub != nil && b.sub.repeats {
 		w := walker{}
 		w.node(j.Build, 1)
@@ -82,7 +83,7 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 		return nil, err
 	}
 	defer s.end()
-	if err := flow.Drain(s.q.Runtime, s.input, s.rows.Add); err != nil {
+	if err := flow.Drain(s.q.Runtime, s.input, s.add); err != nil {
 		return nil, err
 	}
 	rows, err := s.rows.Batch()
@@ -93,15 +94,24 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 		rows.Cols[i] = v.Flatten()
 	}
 	if s.q.env.Leaves.BuildsHashTables() {
-		s.table = jointable.Bare(rows, s.keys)
+		s.table = jointable.Bare(rows, s.join.BuildKeys)
 		return s.table, nil
 	}
 	if err := s.q.Mem.Check(jointable.MaxBuildBytes(rows.N)); err != nil {
 		return nil, err
 	}
-	s.table = jointable.Build(rows, s.keys)
+	s.table = jointable.Build(rows, s.join.BuildKeys)
 	s.held = s.table.Bytes()
 	return s.table, s.q.Mem.Reserve(s.held)
+}
+
+func (s *broadcastInput) add(b *column.Batch, owned bool) error {
+	if limit := s.join.SwapRows; limit > 0 && float64(s.rows.Rows+b.N) > limit && s.q.env.OnLargeBuild != nil {
+		if err := s.q.env.OnLargeBuild(s.join); err != nil {
+			return err
+		}
+	}
+	return s.rows.Add(b, owned)
 }
 
 // free releases the table after a run, unless it is invariant.

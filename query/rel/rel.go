@@ -87,6 +87,9 @@ type Env struct {
 	// OnDone, if not nil, receives each operator's statistics when it is first closed. Calls are
 	// serialized.
 	OnDone func(n plan.Node, s Stats)
+	// OnLargeBuild, if not nil, is called while a build side exceeds plan.LeafJoin.SwapRows, possibly
+	// concurrently. An error fails the plan.
+	OnLargeBuild func(*plan.LeafJoin) error
 	// Stop, if not nil, cancels the plan's context and is called by Rows.Close. Otherwise Run
 	// derives a cancelable context.
 	Stop context.CancelFunc

@@ -197,7 +197,9 @@ func (e *Estimator) AfterJoins(l *plan.Leaf) *Cardinality {
 	if l.Sample != nil {
 		p.scale(l.Sample.Share)
 	}
-	p = e.Filter(p, l.Filter)
+	if !e.distrustsFilter(l) {
+		p = e.Filter(p, l.Filter)
+	}
 	for i := range l.Joins {
 		e.leafJoin(p, l, i)
 	}

@@ -17,3 +17,51 @@ func TableRows(of plan.StatisticsOf, id uint32) float64 {
 	}
 	return unknownRows
 }
+
+// HasStatistics reports whether the size of a leaf's table is known.
+func (e *Estimator) HasStatistics(l *plan.Leaf) bool {
+	return e.stats != nil && e.stats(l.Table.ID) != nil
+}
+
+// WithMinRows returns statistics under which l's table has at least the given number of rows, and
+// its filters are assumed to remove none. It feeds an underestimate that was observed at run time
+// back to the planner.
+func WithMinRows(of plan.StatisticsOf, l *plan.Leaf, rows float64) plan.StatisticsOf {
+	return func(id uint32) plan.Statistics {
+		if id != l.Table.ID {
+			return of(id)
+		}
+		return observedTable{known: of(id), minRows: rows}
+	}
+}
+
+// observedTable is a table whose filters turned out to be less selective than estimated.
+type observedTable struct {
+	known   plan.Statistics // may be nil
+	minRows float64
+}
+
+// Rows implements plan.Statistics.
+func (t observedTable) Rows() float64 {
+	if t.known == nil {
+		return t.minRows
+	}
+	return max(t.known.Rows(), t.minRows)
+}
+
+// Column implements plan.Statistics.
+func (t observedTable) Column(id uint32) plan.ColumnStatistics {
+	if t.known == nil {
+		return plan.ColumnStatistics{}
+	}
+	return t.known.Column(id)
+}
+
+// distrustsFilter reports whether WithMinRows applies to the table of l.
+func (e *Estimator) distrustsFilter(l *plan.Leaf) bool {
+	if e.stats == nil {
+		return false
+	}
+	_, observed := e.stats(l.Table.ID).(observedTable)
+	return observed
+}

@@ -23,5 +23,5 @@ func TestLeafFieldsAreClassified(t *testing.T) {
 	check(reflect.TypeFor[plan.Leaf](),
 		"Table Temporal Sample Cols Filter Joins After Aggregate Output OrderBy Limit First GroupBy Aggs",
 		"Out Offline TableOID AsOf HasPolicy Rules OutNames Of") // the decoder derives Out
-	check(reflect.TypeFor[plan.LeafJoin](), "Kind Keys BuildKeys Residual NullAware", "Build Table From")
+	check(reflect.TypeFor[plan.LeafJoin](), "Kind Keys BuildKeys Residual NullAware", "Build SwapRows Table From")
 }

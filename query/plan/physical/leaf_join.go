@@ -68,6 +68,7 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 			return nil
 		}
 	}
+	p.setSwapRows(left, &lj)
 	leaf.Output, leaf.OutNames, leaf.Out = nil, nil, nil
 	for _, i := range outputs {
 		c := j.Out[i]
@@ -81,6 +82,26 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 		p.reduceEarlierJoins(&leaf)
 	}
 	return &leaf
+}
+
+// A build side is worth a restart if it has at least minSwapRows rows, and exceeds both its estimate
+// and the unfiltered probe table by these factors.
+const (
+	minSwapRows        = 100_000
+	swapEstimateFactor = 8
+	swapProbeFactor    = 2
+)
+
+// setSwapRows sets the size at which the build side of j, a join of the leaf probe, causes the
+// statement to be re-planned. Only a filtered scan qualifies: it streams its rows, so a restart
+// loses little work, and costmodel.WithMinRows can make it the probe side.
+func (p *planner) setSwapRows(probe *plan.Leaf, j *plan.LeafJoin) {
+	if j.Kind != plan.JoinInner || !plan.IsPlainScan(j.Build) || !p.rules.Enabled(optrule.ReorderJoins) || !p.est.HasStatistics(probe) {
+		return
+	}
+	if build := j.Build.(*plan.Leaf); build.Filter != nil && build.Table.ID != probe.Table.ID {
+		j.SwapRows = max(minSwapRows, swapEstimateFactor*p.est.Cardinality(build).Rows, swapProbeFactor*p.est.Table(probe).Rows)
+	}
 }
 
 // canFail reports whether e, which may be nil, can raise an error that depends on the row.

@@ -1,0 +1,96 @@
+package stmt
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/rel"
+)
+
+// errMisestimated aborts a plan that adaptiveRows is going to replace. Clients never see it.
+var errMisestimated = errors.New("the build side of a join exceeds its estimate")
+
+// startAdaptive starts a query, which is re-planned once if a build side outgrows its estimate
+// (Markl et al., "Robust Query Processing through Progressive Optimization", 2004).
+func (env *Env) startAdaptive(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
+	if !p.Query.Restartable || p.Query.Hides || p.locking != nil || p.Names != nil {
+		return env.startWithFallback(ctx, r, p, root, params, rel.Env{})
+	}
+	a := &adaptiveRows{restart: func(j *plan.LeafJoin) (rel.Rows, error) {
+		next := *p
+		// The original plan remains valid, so it runs again if re-planning fails or the catalog
+		// has changed.
+		stats := costmodel.WithMinRows(env.Statistics, j.Build.(*plan.Leaf), j.SwapRows)
+		q, err := env.planWith(ctx, p.Parsed, ParamTypes(p, p.Parsed), env.Settings.Parsed().KeepSubqueries, env.PlanCatalog(), stats)
+		if err == nil && p.CatalogVersion == env.Txn.CatalogVersion() && slices.Equal(q.ParamTypes, p.Query.ParamTypes) && !q.Hides {
+			next.Query = q
+		}
+		root, err := env.BindPlan(r, &next, params)
+		if err != nil {
+			return nil, err
+		}
+		return env.startWithFallback(ctx, r, &next, root, params, rel.Env{})
+	}}
+	rows, err := env.startWithFallback(ctx, r, p, root, params, rel.Env{OnLargeBuild: a.onLargeBuild})
+	if err != nil {
+		if j := a.commit(); j != nil {
+			return a.restart(j)
+		}
+		return nil, err
+	}
+	a.Rows = rows
+	return a, nil
+}
+
+// adaptiveRows replaces its plan if a build side exceeds plan.LeafJoin.SwapRows before the first
+// batch is returned.
+type adaptiveRows struct {
+	rel.Rows
+	restart func(*plan.LeafJoin) (rel.Rows, error)
+
+	mu        sync.Mutex     // guards the fields below, because build sides run concurrently
+	committed bool           // it is too late for a restart
+	large     *plan.LeafJoin // the join that aborted the plan, or nil
+}
+
+// onLargeBuild implements rel.Env.OnLargeBuild.
+func (a *adaptiveRows) onLargeBuild(j *plan.LeafJoin) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if _, isScan := j.Build.(*plan.Leaf); a.committed || !isScan {
+		return nil
+	}
+	a.large = j
+	return errMisestimated
+}
+
+// commit rules out further aborts. Its first call returns the join that aborted the plan, if any.
+func (a *adaptiveRows) commit() *plan.LeafJoin {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	j := a.large
+	a.committed, a.large = true, nil
+	return j
+}
+
+// Next implements rel.Rows.
+func (a *adaptiveRows) Next() (*column.Batch, error) {
+	b, err := a.Rows.Next()
+	// A prefetched input may have been aborted even if this call succeeded.
+	j := a.commit()
+	if j == nil {
+		return b, err
+	}
+	a.Rows.Close()
+	rows, err := a.restart(j)
+	if err != nil {
+		return nil, err
+	}
+	a.Rows = rows
+	return rows.Next()
+}

@@ -67,6 +67,7 @@ type Scatter struct {
 	fleet      *peers.Fleet
 	snapshots  snapshotCache
 	quotas     quotas
+	sampler    columnSampler
 	meter      *metering.Meter
 	watermarks readWatermarks
 	gathers    atomic.Uint64 // numbers attempts at exchanges
@@ -98,8 +99,11 @@ func (s *Scatter) SetMeter(m *metering.Meter) { s.meter = m }
 // before the first query.
 func (s *Scatter) Eager() { s.eager = true }
 
-// Close stops the background health probes.
-func (s *Scatter) Close() { s.fleet.Close() }
+// Close stops the background health probes and sampling.
+func (s *Scatter) Close() {
+	s.sampler.close()
+	s.fleet.Close()
+}
 
 // Peers returns the health and latency of each server.
 func (s *Scatter) Peers() []peers.State {
@@ -208,9 +212,14 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// Statistics implements plan.StatisticsOf from segment metadata.
+// Statistics implements plan.StatisticsOf from segment metadata and column samples.
 func (s *Scatter) Statistics(table uint32) plan.Statistics {
-	return s.router.Statistics(s.view.State(), table)
+	st := s.view.State()
+	known := s.router.Statistics(st, table)
+	if known == nil || !canSample(st.Tables[table].Def) {
+		return known
+	}
+	return &sampledStatistics{Statistics: known, s: s, table: st.Tables[table].Def}
 }
 
 // retryTimeout is how long a leaf retries transient failures, such as a moving segment, an

@@ -108,6 +108,9 @@ func enabledRules(o *plan.Options) optrule.Config {
 // optimize runs the passes that follow binding.
 func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, error) {
 	rules := enabledRules(&opt)
+	if b.Hides { // the join order would reveal which values are common in hidden rows
+		opt.Statistics = costmodel.WithoutDistributions(opt.Statistics)
+	}
 	trials := &physical.TrialPlanner{Ctx: ctx, Statistics: opt.Statistics, Rules: rules, Sizes: costmodel.TableSizes{}}
 	inlined := rules.Enabled(optrule.InlineSharedCTE) && rewrite.InlineSharedCTEs(b.Query, trials)
 	rewrite.Simplify(ctx, b.Query, rules)

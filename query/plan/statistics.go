@@ -18,6 +18,20 @@ type ColumnStatistics struct {
 	// Min and Max bound the values if HasRange is set.
 	HasRange bool
 	Min, Max column.Value
+	// Distribution, if not nil, returns the column's distribution, or nil if it is unknown. If
+	// collect is true, it may sample the table and block briefly.
+	Distribution func(collect bool) *Distribution
+}
+
+// Distribution describes how the non-NULL values of a column deviate from a uniform distribution.
+// It is immutable. Package costmodel builds and interprets it.
+type Distribution struct {
+	// Common maps the fingerprints of the most common values to their frequencies, from 0 to 1.
+	// Rest is the frequency of each other value.
+	Common map[uint64]float64
+	Rest   float64
+	// Bounds are the ascending bucket bounds of an equi-depth histogram, or nil.
+	Bounds []float64
 }
 
 // StatisticsOf finds the statistics of a table by its id. It returns nil when there

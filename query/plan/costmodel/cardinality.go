@@ -1,6 +1,6 @@
 // Package costmodel estimates the cardinalities and costs of operators from table statistics. Join
-// ordering, the placement of exchanges and EXPLAIN use it. It assumes uniform values, independent
-// predicates, and containment of join keys.
+// ordering, the placement of exchanges and EXPLAIN use it. It assumes independent predicates,
+// containment of join keys, and uniform values unless a column has a plan.Distribution.
 package costmodel
 
 import (
@@ -25,6 +25,12 @@ type columnEstimate struct {
 	ranged   bool    // lo and hi bound the values, on the scale of numberOf
 	lo, hi   float64
 	mean     float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
+
+	// sampled is plan.ColumnStatistics.Distribution, and collect is its argument. sampled is nil
+	// outside the scan of the column's table.
+	sampled    func(collect bool) *plan.Distribution
+	collect    bool
+	restricted bool // a predicate on this column has been applied
 }
 
 // DistinctOf returns the estimated number of distinct values of column i, at most the row count.
@@ -235,6 +241,7 @@ func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
 		for i := range l.Cols {
 			if c := &l.Cols[i]; s != nil && c.ID != 0 {
 				p.Cols[i].merge(s.Column(c.ID), rows, p.Rows)
+				p.Cols[i].collect = e.z != nil // a finalized plan has no choices left that justify sampling
 			}
 		}
 		p.Rows += rows
@@ -245,7 +252,7 @@ func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
 // merge adds the statistics of one physical table with the given row count. others is the row count
 // merged so far, from the other table of a hybrid table.
 func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
-	half := columnEstimate{Distinct: s.Distinct, nulls: s.Nulls}
+	half := columnEstimate{Distinct: s.Distinct, nulls: s.Nulls, sampled: s.Distribution}
 	if s.HasRange {
 		lo, ok1 := numberOf(s.Min)
 		hi, ok2 := numberOf(s.Max)
@@ -255,6 +262,7 @@ func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
 		*c = half
 		return
 	}
+	c.sampled = nil // it describes only one of the two tables
 	c.Distinct = max(c.Distinct, half.Distinct)
 	c.nulls = (c.nulls*others + half.nulls*rows) / (others + rows)
 	c.ranged = c.ranged && half.ranged
@@ -343,6 +351,7 @@ func exprEstimates(in *Cardinality, exprs []plan.Expr) []columnEstimate {
 	for i, e := range exprs {
 		if c, ok := plan.BareColumn(e); ok && c.Index < len(in.Cols) {
 			out[i] = in.Cols[c.Index]
+			out[i].sampled = nil
 			continue
 		}
 		out[i].Distinct = DistinctValues(in, e)

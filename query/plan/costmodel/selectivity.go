@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -55,8 +56,19 @@ func restrictColumn(p *Cardinality, cond plan.Expr, share float64) {
 	c := &p.Cols[col]
 	// The subsequent call of scale assumes that rows are spread evenly over the remaining values.
 	c.Distinct = max(c.Distinct*share, 1)
+	if in, ok := cond.(*plan.In); ok && !in.Negated {
+		if _, isCol := in.Arg.(*plan.ColRef); isCol {
+			c.Distinct = min(c.Distinct, float64(max(in.List.N, 1)))
+		}
+	}
+	if _, isNullTest := cond.(*plan.IsNull); !isNullTest {
+		c.restricted = true
+	}
 	if lo, hi, ok := boundsOf(cond); ok && c.ranged {
 		c.lo, c.hi = max(c.lo, lo), min(c.hi, hi)
+		if lo == hi {
+			c.Distinct = 1
+		}
 	}
 }
 
@@ -67,7 +79,7 @@ func boundsOf(cond plan.Expr) (lo, hi float64, ok bool) {
 		return 0, 0, false
 	}
 	k, isConst := call.Args[1].(*plan.Const)
-	if _, isCol := call.Args[0].(*plan.ColRef); !isCol || !isConst {
+	if _, isCol := comparedColumn(call.Args[0]); !isCol || !isConst {
 		return 0, 0, false
 	}
 	x, ok := numberOf(k.Value)
@@ -112,7 +124,10 @@ func selectivityOf(p *Cardinality, cond plan.Expr) float64 {
 	case *plan.IsNull:
 		return nullSelectivity(p, c)
 	case *plan.In:
-		s := min(float64(c.List.N)/DistinctValues(p, c.Arg), 1)
+		s, ok := commonSelectivity(p, c.Arg, c.List.N, c.List.Value)
+		if !ok {
+			s = min(float64(c.List.N)/DistinctValues(p, c.Arg), 1)
+		}
 		if c.Negated {
 			return 1 - s
 		}
@@ -140,9 +155,9 @@ func callSelectivity(p *Cardinality, c *plan.Call) float64 {
 	}
 	switch c.Fn.Name {
 	case "=":
-		return JoinSelectivity(DistinctValues(p, c.Args[0]), DistinctValues(p, c.Args[1]))
+		return equalSelectivity(p, c)
 	case "<>":
-		return 1 - JoinSelectivity(DistinctValues(p, c.Args[0]), DistinctValues(p, c.Args[1]))
+		return 1 - equalSelectivity(p, c)
 	case "~~", "~~*":
 		if isExact(c.Args[1], "%_\\") {
 			return JoinSelectivity(DistinctValues(p, c.Args[0]), 1)
@@ -156,6 +171,16 @@ func callSelectivity(p *Cardinality, c *plan.Call) float64 {
 		return boundSelectivity(p, c)
 	}
 	return defaultSelectivity
+}
+
+// equalSelectivity estimates the fraction of rows in which the two arguments of c are equal.
+func equalSelectivity(p *Cardinality, c *plan.Call) float64 {
+	if k, isConst := c.Args[1].(*plan.Const); isConst {
+		if s, ok := commonSelectivity(p, c.Args[0], 1, func(int) column.Value { return k.Value }); ok {
+			return s
+		}
+	}
+	return JoinSelectivity(DistinctValues(p, c.Args[0]), DistinctValues(p, c.Args[1]))
 }
 
 // isExact reports whether a pattern is a constant without metacharacters.
@@ -188,10 +213,10 @@ func patternSelectivity(c *plan.Call) float64 {
 	return likeSelectivity
 }
 
-// boundSelectivity assumes a uniform distribution between a column's bounds, and an exponential one
-// for sums and counts.
+// boundSelectivity uses the column's histogram. Without one, it assumes a uniform distribution
+// between the column's bounds, and an exponential one for sums and counts.
 func boundSelectivity(p *Cardinality, c *plan.Call) float64 {
-	ref, isCol := c.Args[0].(*plan.ColRef)
+	ref, isCol := comparedColumn(c.Args[0])
 	k, isConst := c.Args[1].(*plan.Const)
 	if !isCol || !isConst || ref.Index >= len(p.Cols) {
 		return RangeSelectivity
@@ -205,6 +230,9 @@ func boundSelectivity(p *Cardinality, c *plan.Call) float64 {
 	case !ok || !col.ranged || col.hi <= col.lo:
 		return RangeSelectivity
 	default:
+		if s, ok := col.histogramSelectivity(c.Fn.Name, x); ok {
+			return s
+		}
 		below = min(max((x-col.lo)/(col.hi-col.lo), 0), 1)
 	}
 	if c.Fn.Name[0] == '>' {

@@ -1,0 +1,192 @@
+package costmodel
+
+import (
+	"cmp"
+	"hash/maphash"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+const (
+	histogramBuckets = 100
+	// minCommonCount is how often a common value must occur in the sample. It limits the relative
+	// standard error of a frequency to 25%.
+	minCommonCount = 16
+	// minSkew is the largest difference between the sample's and the uniform cumulative
+	// distribution from which a histogram is kept. Smaller differences are mostly sampling noise.
+	minSkew = 0.05
+)
+
+// DistributionBuilder computes the most common values and an equi-depth histogram
+// (Piatetsky-Shapiro and Connell, 1984) from a uniform sample of a column. It retains no strings.
+// The zero value is ready to use.
+type DistributionBuilder struct {
+	rows    float64
+	counts  map[uint64]float64 // by fingerprint
+	numbers []float64
+}
+
+// Add adds the sampled values in v.
+func (b *DistributionBuilder) Add(v *column.Vector) {
+	if b.counts == nil {
+		b.counts = map[uint64]float64{}
+	}
+	for i := range v.N {
+		value := v.Value(i)
+		if x, ok := numberOf(value); ok {
+			b.rows++
+			b.counts[fingerprint(value)]++
+			if v.Kind() != schema.KindBytes {
+				b.numbers = append(b.numbers, x)
+			}
+		}
+	}
+}
+
+// Build returns the distribution of the column with the statistics s, or nil if the sample is too
+// small.
+func (b *DistributionBuilder) Build(s plan.ColumnStatistics) *plan.Distribution {
+	if b.rows < histogramBuckets {
+		return nil
+	}
+	d := &plan.Distribution{Common: map[uint64]float64{}, Bounds: b.histogram(s)}
+	distinct := max(s.Distinct, float64(len(b.counts)))
+	expected, rest := b.rows/distinct, b.rows
+	for key, n := range b.counts {
+		if n >= minCommonCount && n > expected+4*math.Sqrt(expected) {
+			d.Common[key] = n / b.rows
+			rest -= n
+		}
+	}
+	d.Rest = max(rest, 1) / b.rows / max(distinct-float64(len(d.Common)), 1)
+	return d
+}
+
+// histogram returns the bucket bounds, or nil if the values are about uniform.
+func (b *DistributionBuilder) histogram(s plan.ColumnStatistics) []float64 {
+	var c columnEstimate
+	if c.merge(s, 0, 0); !c.ranged || len(b.numbers) == 0 {
+		return nil
+	}
+	slices.Sort(b.numbers)
+	last := len(b.numbers) - 1
+	lo, hi := min(c.lo, b.numbers[0]), max(c.hi, b.numbers[last])
+	bounds, skewed := []float64{lo}, false
+	for i := 1; i < histogramBuckets; i++ {
+		x := b.numbers[i*last/histogramBuckets]
+		bounds = append(bounds, x)
+		skewed = skewed || math.Abs((x-lo)/(hi-lo)-float64(i)/histogramBuckets) > minSkew
+	}
+	if !skewed {
+		return nil
+	}
+	return append(bounds, hi)
+}
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// fingerprint identifies a value within this process. Equal numbers of different types have the
+// same fingerprint.
+func fingerprint(v column.Value) uint64 {
+	if v.Type.Kind() == schema.KindBytes {
+		return maphash.Bytes(fingerprintSeed, v.B)
+	}
+	x, _ := numberOf(v)
+	return math.Float64bits(x)
+}
+
+// fractionBelow returns the fraction of a histogram's values that are less than x, or at most x if
+// inclusive is set.
+func fractionBelow(bounds []float64, x float64, inclusive bool) float64 {
+	i := sort.Search(len(bounds), func(i int) bool { return bounds[i] > x || !inclusive && bounds[i] == x })
+	switch i {
+	case 0:
+		return 0
+	case len(bounds):
+		return 1
+	}
+	// Halving avoids an overflow of the differences.
+	within := (x/2 - bounds[i-1]/2) / max(bounds[i]/2-bounds[i-1]/2, math.SmallestNonzeroFloat64)
+	return (float64(i-1) + within) / float64(len(bounds)-1)
+}
+
+// distribution returns the distribution of the column, or nil.
+func (c *columnEstimate) distribution() *plan.Distribution {
+	if c.sampled == nil {
+		return nil
+	}
+	return c.sampled(c.collect)
+}
+
+// histogramSelectivity estimates the comparison "column op x" among the values from c.lo to c.hi.
+// ok is false without a histogram.
+func (c *columnEstimate) histogramSelectivity(op string, x float64) (share float64, ok bool) {
+	d := c.distribution()
+	if d == nil || d.Bounds == nil {
+		return 0, false
+	}
+	lo, hi := fractionBelow(d.Bounds, c.lo, false), fractionBelow(d.Bounds, c.hi, true)
+	if hi <= lo {
+		return 0, false
+	}
+	share = min(max((fractionBelow(d.Bounds, x, op == "<=" || op == ">")-lo)/(hi-lo), 0), 1)
+	if op[0] == '>' {
+		share = 1 - share
+	}
+	return max(share, d.Rest), true
+}
+
+// commonSelectivity estimates the fraction of rows in which e equals one of n constants. ok is
+// false unless e is a column with common values that no other predicate has restricted.
+func commonSelectivity(p *Cardinality, e plan.Expr, n int, constant func(int) column.Value) (share float64, ok bool) {
+	ref, isCol := comparedColumn(e)
+	if !isCol || ref.Index >= len(p.Cols) || p.Cols[ref.Index].restricted {
+		return 0, false
+	}
+	c := &p.Cols[ref.Index]
+	d := c.distribution()
+	if d == nil || len(d.Common) == 0 {
+		return 0, false
+	}
+	for i := range n {
+		share += cmp.Or(d.Common[fingerprint(constant(i))], d.Rest)
+	}
+	return min(share, 1) * (1 - c.nulls), true
+}
+
+// comparedColumn matches a column, or a cast of one between numeric types.
+func comparedColumn(e plan.Expr) (*plan.ColRef, bool) {
+	if c, ok := e.(*plan.Cast); ok && c.Typ.IsNumeric() && c.Arg.Type().IsNumeric() {
+		e = c.Arg
+	}
+	ref, ok := e.(*plan.ColRef)
+	return ref, ok
+}
+
+// WithoutDistributions returns the statistics without histograms and common values. of may be nil.
+func WithoutDistributions(of plan.StatisticsOf) plan.StatisticsOf {
+	if of == nil {
+		return nil
+	}
+	return func(id uint32) plan.Statistics {
+		if s := of(id); s != nil {
+			return uniformTable{s}
+		}
+		return nil
+	}
+}
+
+// uniformTable hides the distributions of a table.
+type uniformTable struct{ plan.Statistics }
+
+// Column implements plan.Statistics.
+func (t uniformTable) Column(id uint32) plan.ColumnStatistics {
+	c := t.Statistics.Column(id)
+	c.Distribution = nil
+	return c
+}

@@ -1,0 +1,63 @@
+package costmodel
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// sampledTable has one integer column with the given values, and a complete sample of them.
+func sampledTable(values []int64, distinct float64) (*Cardinality, *plan.Distribution) {
+	var b DistributionBuilder
+	b.Add(&column.Vector{Type: schema.Int64, N: len(values), Int64s: values})
+	s := plan.ColumnStatistics{Distinct: distinct, HasRange: true,
+		Min: column.IntValue(schema.Int64, slices.Min(values)), Max: column.IntValue(schema.Int64, slices.Max(values))}
+	d := b.Build(s)
+	s.Distribution = func(bool) *plan.Distribution { return d }
+	p := &Cardinality{Rows: float64(len(values)), Cols: make([]columnEstimate, 1)}
+	p.Cols[0].merge(s, p.Rows, 0)
+	return p, d
+}
+
+func TestSkewedSelectivity(t *testing.T) {
+	values := make([]int64, 3000)
+	for i := range int64(1000) {
+		values = append(values, (i+1)*(i+1))
+	}
+	compare := func(op string, x int64) plan.Expr {
+		return &plan.Call{Fn: &fn.Func{Name: op}, Args: []plan.Expr{&plan.ColRef{Typ: schema.Int64}, &plan.Const{Value: column.IntValue(schema.Int64, x)}}}
+	}
+	for i, c := range []struct {
+		conds []plan.Expr
+		rows  float64
+	}{
+		{[]plan.Expr{compare("=", 0)}, 3000},
+		{[]plan.Expr{compare("=", 0), compare("=", 0)}, 3000},
+		{[]plan.Expr{compare("=", 49)}, 1},
+		{[]plan.Expr{compare("<>", 0)}, 1000},
+		{[]plan.Expr{compare(">", 0)}, 1000},
+		{[]plan.Expr{compare(">=", 0)}, 4000},
+		{[]plan.Expr{compare("<", 0)}, 1},
+		{[]plan.Expr{compare(">", 10_000), compare("<=", 250_000)}, 400},
+	} {
+		p, _ := sampledTable(values, 1001)
+		if got := NewEstimator(nil, nil).Filter(p, plan.Conjoin(c.conds)).Rows; math.Abs(got/c.rows-1) > 0.1 {
+			t.Errorf("case %d: estimated %.0f rows, want %.0f", i, got, c.rows)
+		}
+	}
+}
+
+func TestUniformColumnHasEmptyDistribution(t *testing.T) {
+	var values []int64
+	for i := range int64(4000) {
+		values = append(values, i%100)
+	}
+	if _, d := sampledTable(values, 100); len(d.Common) > 0 || d.Bounds != nil {
+		t.Errorf("got %+v", d)
+	}
+}

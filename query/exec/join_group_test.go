@@ -56,3 +56,25 @@ func TestGroupByDependentBuildColumns(t *testing.T) {
 		compareTexts(t, fmt.Sprint("join ", kind), merged(t, eager(), leaf, []segment.Segment{seg}), want)
 	}
 }
+
+// TestGroupByBuildStrings compares one combined key with separate string keys.
+func TestGroupByBuildStrings(t *testing.T) {
+	const rows = 200
+	side := &column.Batch{N: rows, Cols: []*column.Vector{column.New(schema.Int64, 0), column.New(schema.Text, 0), column.New(schema.Text, 0)}}
+	key := column.New(schema.Int64, 0)
+	for i := range rows {
+		key.Append(column.IntValue(schema.Int64, int64(i)))
+		side.Cols[0].Append(column.IntValue(schema.Int64, int64(i%150-20)))
+		side.Cols[1].Append(column.Value{Type: schema.Text, B: []byte("ab"[:i%3]), Null: i%5 == 0})
+		side.Cols[2].Append(column.Value{Type: schema.Text, B: []byte("abc"[:i%4]), Null: i%7 == 0})
+	}
+	segs := []segment.Segment{keySegment("a", key), keySegment("b", key)}
+	for _, kind := range []plan.JoinKind{plan.JoinInner, plan.JoinLeft} {
+		leaf := &plan.Leaf{Aggregate: true, Limit: -1, Aggs: []plan.AggCall{aggOf(t, "count")},
+			Cols:    []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}, {Type: schema.Text, Join: 1, BuildCol: 1}, {Type: schema.Text, Join: 1, BuildCol: 2}},
+			GroupBy: []plan.Expr{&plan.ColRef{Index: 1, Typ: schema.Text}, &plan.ColRef{Index: 2, Typ: schema.Text}},
+			Joins:   []plan.LeafJoin{{Kind: kind, Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, BuildKeys: []int{0}, Table: join.Build(side, []int{0})}}}
+		all := plan.AllGroups()
+		compareNear(t, fmt.Sprint("join ", kind), finished(t, merging(), leaf, segs, &all), finished(t, eager(), leaf, segs, &all))
+	}
+}

@@ -19,7 +19,7 @@ type buildRowKeys struct {
 	op    *Operator
 	keyOf map[int]int  // join index to key index
 	known map[int]bool // joins whose build row is determined by the keys
-	// dependent holds the leaf columns found by findDependencies.
+	// dependent holds the leaf columns found by findDependencies and combineStrings.
 	dependent map[int]bool
 }
 
@@ -34,6 +34,7 @@ func (op *Operator) findBuildRowKeys(groupBy []plan.Expr) {
 		}
 		if !joins[j].Table.Unique() || !s.identified(j, groupBy) {
 			s.findDependencies(j, groupBy)
+			s.combineStrings(j, groupBy)
 			continue
 		}
 		s.keyOf[j] = len(op.Keys)

@@ -1,0 +1,78 @@
+package group
+
+import (
+	"math/bits"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// minCombinedRows is the size from which a build side's string columns get no global dictionary, so
+// that each worker would hash and copy their values.
+const minCombinedRows = 16 * mergedValues
+
+// combineStrings replaces the grouped string columns of a large build side, such as first and last
+// name, with one key: the first build row that has the same values.
+func (s *buildRowKeys) combineStrings(j int, groupBy []plan.Expr) {
+	q := s.op.q
+	rows := q.Leaf.Joins[j].Table.Rows()
+	// In a left join, unmatched rows would have to be grouped with build rows of NULLs.
+	if _, done := s.keyOf[j]; done || q.Leaf.Joins[j].Kind != plan.JoinInner || rows.N <= minCombinedRows && !q.force || rows.N > maxDependencyRows {
+		return
+	}
+	var cols []int
+	var values []*column.Vector
+	for _, e := range groupBy {
+		if c, ok := e.(*plan.ColRef); ok && int(q.Leaf.Cols[c.Index].Join) == j+1 && kernel.IsBytewise(c.Typ) {
+			cols, values = append(cols, c.Index), append(values, rows.Cols[q.Leaf.Cols[c.Index].BuildCol])
+		}
+	}
+	if len(cols) < 2 || rows.N == 0 || !q.force && mostlyRepeats(values) || q.Mem.Reserve(32*int64(rows.N)) != nil {
+		return
+	}
+	for _, c := range cols {
+		s.dependent[c] = true
+	}
+	s.keyOf[j] = len(s.op.Keys)
+	s.op.Keys = append(s.op.Keys, &Key{Type: schema.Int32, side: j + 1, sideRows: rows.N, classes: classesOf(firstEqualRows(values, rows.N))})
+}
+
+// mostlyRepeats reports whether the first rows of cols have so few distinct values that encoding
+// them on demand is cheap.
+func mostlyRepeats(cols []*column.Vector) bool {
+	distinct := 0
+	for i, first := range firstEqualRows(cols, mergedValues) {
+		if int(first) == i {
+			distinct++
+		}
+	}
+	return distinct < mergedValues/2
+}
+
+// firstEqualRows returns, for each of the first n rows of cols, the first row that equals it. NULLs
+// are equal.
+func firstEqualRows(cols []*column.Vector, n int) []uint32 {
+	hashes, first := make([]uint64, n), make([]uint32, n)
+	for _, v := range cols {
+		kernel.HashRows(hashes, v, 0)
+	}
+	equal := func(a, b int) bool {
+		return hashes[a] == hashes[b] && !slices.ContainsFunc(cols, func(v *column.Vector) bool { return !kernel.SameKey(v, a, v, b) })
+	}
+	slots := make([]uint32, 2<<bits.Len(uint(n))) // 1 + row, or 0 if empty
+	mask := uint64(len(slots) - 1)
+	for i, h := range hashes {
+		at := h >> 32 & mask
+		for slots[at] != 0 && !equal(int(slots[at]-1), i) {
+			at = (at + 1) & mask
+		}
+		if slots[at] == 0 {
+			slots[at] = uint32(i + 1)
+		}
+		first[i] = slots[at] - 1
+	}
+	return first
+}

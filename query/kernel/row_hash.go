@@ -3,6 +3,7 @@ package kernel
 import (
 	"bytes"
 	"hash/maphash"
+	"math/bits"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -27,6 +28,21 @@ func HashRows(h []uint64, v *column.Vector, from int) {
 	if !anySet(v.Nulls, from, len(h)) && hashPlain(h, v, from) {
 		return
 	}
+	// Hash NULL rows like the others and then correct them, a word of the bitmap at a time.
+	var before [64]uint64
+	for len(h) > 0 {
+		n := copy(before[:64-from&63], h)
+		if !hashPlain(h[:n], v, from) {
+			break
+		}
+		if from>>6 < len(v.Nulls) {
+			for w := v.Nulls[from>>6] >> (from & 63) & (1<<n - 1); w != 0; w &= w - 1 {
+				i := bits.TrailingZeros64(w)
+				h[i] = HashWord(before[i] ^ nullWord)
+			}
+		}
+		h, from = h[n:], from+n
+	}
 	for i := range h {
 		h[i] = HashWord(h[i] ^ hashValue(v, from+i))
 	}
@@ -43,8 +59,8 @@ func anySet(b column.Bitmap, from, n int) bool {
 	return false
 }
 
-// hashPlain is the fast path for integers and strings without NULLs. It returns false for other
-// kinds.
+// hashPlain is the fast path for integers and strings. It ignores NULL bits, and returns false for
+// other kinds.
 func hashPlain(h []uint64, v *column.Vector, from int) bool {
 	switch v.Kind() {
 	case schema.KindInt32:
@@ -87,6 +103,11 @@ func hashValue(v *column.Vector, i int) uint64 {
 // SameKey reports whether row i of a and row j of b, which have the same kind, are
 // the same key: NULL equals NULL, as in GROUP BY.
 func SameKey(a *column.Vector, i int, b *column.Vector, j int) bool {
+	return sameKey(a.Kind(), a, i, b, j)
+}
+
+// sameKey is SameKey for a caller that has computed the kind once for many rows.
+func sameKey(kind schema.Kind, a *column.Vector, i int, b *column.Vector, j int) bool {
 	if a.Const {
 		i = 0
 	}
@@ -96,7 +117,7 @@ func SameKey(a *column.Vector, i int, b *column.Vector, j int) bool {
 	if an, bn := a.Nulls.Get(i), b.Nulls.Get(j); an || bn {
 		return an && bn
 	}
-	switch a.Kind() {
+	switch kind {
 	case schema.KindInt32:
 		return a.Int32s[i] == b.Int32s[j]
 	case schema.KindInt64:

@@ -12,8 +12,9 @@ import (
 // NULLs compare equal. It is a vectorized open-addressing hash table: it hashes a batch and
 // verifies the candidate matches one column at a time. Create one with NewRowTable.
 type RowTable struct {
-	keys []*column.Vector // indexed by ID
-	n    int
+	keys  []*column.Vector // indexed by ID
+	kinds []schema.Kind    // of keys
+	n     int
 	// slots holds hash<<32 | (ID + 1), or 0 if empty.
 	slots  []uint64
 	hashes []uint64 // indexed by ID
@@ -27,6 +28,7 @@ func NewRowTable(types []schema.Type) *RowTable {
 	t := &RowTable{slots: make([]uint64, 64)}
 	for _, typ := range types {
 		t.keys = append(t.keys, column.New(typ, 0))
+		t.kinds = append(t.kinds, typ.Kind())
 	}
 	return t
 }
@@ -155,8 +157,9 @@ func clearMismatches(keys, v *column.Vector, from int, ids []uint32) {
 			}
 		}
 	default:
+		kind := keys.Kind()
 		for i, c := range ids {
-			if c != 0 && !SameKey(keys, int(c-1), v, from+i) {
+			if c != 0 && !sameKey(kind, keys, int(c-1), v, from+i) {
 				ids[i] = 0
 			}
 		}
@@ -186,7 +189,7 @@ func (t *RowTable) search(hash uint64, cols []*column.Vector, i int) (n uint32, 
 // insert stores a new row in slot at and returns its ID + 1.
 func (t *RowTable) insert(hash, at uint64, cols []*column.Vector, i int) uint32 {
 	for k, v := range cols {
-		AppendRow(t.keys[k], v, i)
+		appendRow(t.kinds[k], t.keys[k], v, i)
 	}
 	t.hashes = append(t.hashes, hash)
 	t.n++
@@ -196,7 +199,7 @@ func (t *RowTable) insert(hash, at uint64, cols []*column.Vector, i int) uint32 
 
 func (t *RowTable) same(n int, cols []*column.Vector, i int) bool {
 	for k, v := range cols {
-		if !SameKey(t.keys[k], n, v, i) {
+		if !sameKey(t.kinds[k], t.keys[k], n, v, i) {
 			return false
 		}
 	}
@@ -204,7 +207,9 @@ func (t *RowTable) same(n int, cols []*column.Vector, i int) bool {
 }
 
 // AppendRow appends row i of src, which has the same kind, to dst.
-func AppendRow(dst, src *column.Vector, i int) {
+func AppendRow(dst, src *column.Vector, i int) { appendRow(src.Kind(), dst, src, i) }
+
+func appendRow(kind schema.Kind, dst, src *column.Vector, i int) {
 	if src.Const {
 		i = 0
 	}
@@ -212,13 +217,15 @@ func AppendRow(dst, src *column.Vector, i int) {
 	case src.Nulls.Get(i):
 		dst.AppendNull()
 		return
-	case src.Kind() == schema.KindInt32:
+	case kind == schema.KindInt32:
 		dst.Int32s = append(dst.Int32s, src.Int32s[i])
-	case src.Kind() == schema.KindInt64:
+	case kind == schema.KindInt64:
 		dst.Int64s = append(dst.Int64s, src.Int64s[i])
-	case src.Kind() == schema.KindBytes:
+	case kind == schema.KindBytes:
 		dst.AppendBytes(src.Data[src.Offsets[i]:src.Offsets[i+1]])
 		return
+	case kind == schema.KindDecimal && !src.Decimals[i].IsWide():
+		dst.Decimals = append(dst.Decimals, src.Decimals[i])
 	default:
 		dst.AppendFrom(src, i)
 		return

@@ -77,6 +77,9 @@ func DivDecimal(a, b column.Decimal) (column.Decimal, error) {
 	if a.IsSpecial() || b.IsSpecial() {
 		return special(sign(a) / sign(b))
 	}
+	if q, ok := divSmall(a, b); ok {
+		return q, nil
+	}
 	wa, fa := decimalWeight(a)
 	wb, fb := decimalWeight(b)
 	if q, ok := a.Quo(b, divScale(wa, fa, wb, fb, int(a.Scale), int(b.Scale))); ok {

@@ -13,6 +13,10 @@ func (g *grammar) report() *Syntax {
 		return g.outerJoinReport()
 	}
 	kinds := []kind{kInt, kInt, g.kind()}
+	if g.one(12) {
+		keys := []kind{kInt, kInt, kInt}
+		return seq(g.reportInput(keys), " UNION ", g.reportInput(keys), " UNION ", g.reportInput(keys))
+	}
 	with, shared := seq(), g.one(2)
 	if shared {
 		with = seq("WITH shared AS (", g.reportInput(kinds), ") ")

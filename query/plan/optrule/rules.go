@@ -149,6 +149,8 @@ const (
 	// JoinIntoUnion applies LeafJoin to each branch of a UNION ALL that PushIntoUnion accepts. The
 	// branches share one evaluation of the build side, which is small compared with the union.
 	JoinIntoUnion
+	// MergeUnions removes duplicates only once in a UNION whose input is another UNION.
+	MergeUnions
 	// PushLimit passes a constant LIMIT to the sort, scan or aggregation below it, through
 	// projections without set-returning functions.
 	PushLimit
@@ -220,6 +222,7 @@ var ruleNames = map[Set]string{
 	PartialAggregation:    "partial_aggregation",
 	PushIntoUnion:         "push_into_union",
 	JoinIntoUnion:         "join_into_union",
+	MergeUnions:           "merge_unions",
 	PushLimit:             "push_limit",
 	PushHaving:            "push_having",
 	WindowTopN:            "window_top_n",

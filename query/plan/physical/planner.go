@@ -114,6 +114,9 @@ func (p *planner) setPlan(q *logical.Query, b *logical.SetBody, outer *outerLink
 	if b.Kind != plan.SetUnion && !b.All && p.rules.Enabled(optrule.DistinctSetInputs) {
 		l, r = p.distinctSetInput(l), p.distinctSetInput(r)
 	}
+	if b.Kind == plan.SetUnion && !b.All && p.rules.Enabled(optrule.MergeUnions) {
+		l, r = withDuplicates(l), withDuplicates(r)
+	}
 	return &plan.SetOp{Kind: b.Kind, All: b.All, Left: l, Right: r, Out: outCols(q.Cols)}, nil
 }
 

@@ -87,3 +87,14 @@ func (p *planner) filterUnion(n plan.Node, cond plan.Expr) plan.Node {
 		return &out
 	})
 }
+
+// withDuplicates turns a UNION into UNION ALL, and returns any other operator unchanged.
+func withDuplicates(n plan.Node) plan.Node {
+	u, ok := n.(*plan.SetOp)
+	if !ok || u.Kind != plan.SetUnion {
+		return n
+	}
+	all := *u
+	all.All = true
+	return &all
+}

@@ -174,3 +174,11 @@ func TestQueryOverLimitFailsAlone(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestStreamingAggregationReservesOneSpan(t *testing.T) {
+	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyA}, Aggs: []plan.AggCall{aggOf(t, "sum", manyA)}}
+	_, stats, err := runLeaf(t, New(Config{Workers: -1}), leaf, []segment.Segment{manySegment("s", 0, 80_000, false)}, Options{})
+	if err != nil || stats.PeakBytes > 8<<20 {
+		t.Errorf("reserved %d kB: %v", stats.PeakBytes>>10, err)
+	}
+}

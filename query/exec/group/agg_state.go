@@ -19,7 +19,9 @@ type aggState struct {
 	// reserve reserves memory before an allocation.
 	reserve func(bytes int64) error
 	acc     accum.Accumulator
-	vecs    []*column.Vector
+	// retained is the number of groups for which acc kept its memory when it was reset.
+	retained int
+	vecs     []*column.Vector
 	// distinct, if not nil, collects the current segment's dictionary IDs instead of values.
 	distinct *idCollector
 	spare    *idCollector

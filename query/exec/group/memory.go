@@ -43,7 +43,7 @@ func (s *Sink) growth(rows int) int64 {
 func (s *Sink) groupGrowth(groups int) int64 {
 	n := int64(0)
 	for _, a := range s.aggs {
-		n += accum.Growth(a.acc, s.grown, groups, 0)
+		n += accum.Growth(a.acc, max(s.grown, a.retained), groups, 0)
 	}
 	return n
 }

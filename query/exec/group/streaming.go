@@ -73,14 +73,15 @@ func (s *Sink) EndSpan() error {
 	}
 	op.streamed.Add(int64(n))
 	s.table.clear()
-	s.grown = 0
 	for _, a := range s.aggs {
 		if r, ok := a.acc.(accum.Resetter); ok {
 			r.Reset()
+			a.retained = max(a.retained, s.grown)
 		} else {
 			a.acc = a.call.Call.Spec.New()
 		}
 	}
+	s.grown = 0
 	return err
 }
 

@@ -114,6 +114,8 @@ func (a *numericExtreme[T]) Update(groups []uint32, n int, args []*column.Vector
 		for i, x := range vals {
 			a.take(accum.Group(groups, i), x)
 		}
+	case hasSmallGroups(groups[:n], a.seen):
+		a.updateSmallGroups(groups, vals)
 	case a.sign < 0:
 		a.minGroups(groups, vals)
 	default:
@@ -136,6 +138,29 @@ func (a *numericExtreme[T]) maxGroups(groups []uint32, vals []T) {
 		g := groups[i]
 		if x > a.val[g] || !a.seen[g] {
 			a.val[g], a.seen[g] = x, true
+		}
+	}
+}
+
+// hasSmallGroups guesses from two rows that a batch mostly consists of new groups.
+func hasSmallGroups(groups []uint32, seen []bool) bool {
+	return !seen[groups[len(groups)/2]] && !seen[groups[len(groups)-1]]
+}
+
+// updateSmallGroups is minGroups or maxGroups without data-dependent branches, which are
+// unpredictable during the first rows of a group.
+func (a *numericExtreme[T]) updateSmallGroups(groups []uint32, vals []T) {
+	val, seen, isMin := a.val, a.seen, a.sign < 0
+	for i, x := range vals {
+		g := groups[i]
+		old := val[g]
+		if !seen[g] {
+			old = x
+		}
+		if seen[g] = true; isMin {
+			val[g] = min(old, x)
+		} else {
+			val[g] = max(old, x)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
+	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -91,5 +92,29 @@ func TestStreamingAggregation(t *testing.T) {
 	}
 	if made < 3 {
 		t.Errorf("only %d leaves used streaming aggregation", made)
+	}
+}
+
+// TestStreamingAggregationAfterJoin covers both resolved and probed joins.
+func TestStreamingAggregationAfterJoin(t *testing.T) {
+	never, spans := eager(), eager()
+	never.partitionThreshold, spans.partitionThreshold = 0, 100
+	key, build := column.New(schema.Int64, 0), column.New(schema.Int64, 0)
+	for i := range int64(6000) {
+		x := column.IntValue(schema.Int64, i*i/15000*1000)
+		if key.Append(x); i%4 == 0 {
+			build.Append(x)
+		}
+	}
+	segs, k, all := []segment.Segment{keySegment("s", key)}, &plan.ColRef{Typ: schema.Int64}, plan.AllGroups()
+	for _, kind := range []plan.JoinKind{plan.JoinSemi, plan.JoinAnti, plan.JoinInner, plan.JoinLeft} {
+		table := join.Build(&column.Batch{N: build.N, Cols: []*column.Vector{build}}, []int{0})
+		leaf := &plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}}, Aggregate: true, Limit: -1,
+			GroupBy: []plan.Expr{k}, Aggs: []plan.AggCall{aggOf(t, "count")},
+			Joins: []plan.LeafJoin{{Kind: kind, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: table}}}
+		compareNear(t, fmt.Sprint("join ", kind), finished(t, spans, leaf, segs, &all), finished(t, never, leaf, segs, &all))
+		if _, stats, err := runLeaf(t, spans, leaf, segs, Options{Trace: true}); err != nil || !strings.HasSuffix(stats.Segments[0].Method, "(streaming)") {
+			t.Errorf("join %v did not use streaming aggregation: %v", kind, err)
+		}
 	}
 }

@@ -75,9 +75,12 @@ type partition struct {
 
 // canPartition reports whether partitioning is possible and may pay off: keys are hashed, the input
 // is large, and no aggregate collects distinct IDs or depends on row order.
-func (op *Operator) canPartition() bool {
+func (op *Operator) canPartition() bool { return op.canSplit(maxRowsPerGroup * op.partitionThreshold) }
+
+// canSplit is canPartition with the given minimum number of input rows.
+func (op *Operator) canSplit(minRows int) bool {
 	hashed := op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect && op.Keys[0].kind == keyLazy
-	if op.partitionThreshold == 0 || !hashed || op.groupLimit > 0 || op.rows < float64(maxRowsPerGroup*op.partitionThreshold) || op.bufferBudget() < minBufferBytes {
+	if op.partitionThreshold == 0 || !hashed || op.groupLimit > 0 || op.rows < float64(minRows) || op.bufferBudget() < minBufferBytes {
 		return false
 	}
 	for i := range op.Calls {

@@ -14,7 +14,8 @@ import (
 // SpanRows returns the sorted key expression and the target rows per span. rows is 0 if streaming
 // aggregation does not apply.
 func (op *Operator) SpanRows() (expr, rows int) {
-	if !op.partitionable || op.plan.kind == tableDirect {
+	// Spans need no buffers, so they pay off for fewer rows than partitions do.
+	if !op.canSplit(op.partitionThreshold/2) || op.plan.kind == tableDirect {
 		return 0, 0
 	}
 	expr = -1
@@ -51,9 +52,9 @@ func (op *Operator) EnableStreaming() {
 	op.threshold = newTopNThreshold(op.q.want)
 }
 
-// BeginSpan starts a span. alone declares that it covers one segment, so rows arrive sorted.
-func (s *Sink) BeginSpan(alone bool) {
-	s.table.runs = alone && len(s.table.keys) == 1 && !s.op.q.HasJoins()
+// BeginSpan starts a span. sorted declares that its rows arrive in key order.
+func (s *Sink) BeginSpan(sorted bool) {
+	s.table.runs = sorted && len(s.table.keys) == 1
 }
 
 // EndSpan emits the span's groups and resets the sink.
@@ -93,11 +94,11 @@ func (t *groupTable) findRuns(rows []uint64) {
 	if last < 0 {
 		last, words[0] = 0, rows[0]
 	}
+	previous := words[last]
 	for i, w := range rows {
-		if w != words[last] {
-			last++
-			words[last] = w
-		}
+		diff := w ^ previous
+		last += int((diff | -diff) >> 63) // a branch would be mispredicted for short runs
+		words[last], previous = w, w
 		gids[i] = uint32(last)
 	}
 	t.n, t.words = last+1, words[:last+1]

@@ -86,6 +86,25 @@ func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.Runtim
 	return &scan.RuntimeFilter{Col: at, Keys: &sets[k], Share: share}, nil
 }
 
+// bitmapIDFilter returns a filter for the IDs of dictionary column at whose values occur in build
+// key k. It returns nil if there is no key bitmap or the filter is unselective.
+func (st *step) bitmapIDFilter(sp *scan.Segment, k, at int) *scan.RuntimeFilter {
+	c := sp.Cols[at]
+	if c.Cast || !isInteger(c.Type) || c.Values.N == 0 {
+		return nil
+	}
+	set := &st.keyBitmaps(sp)[k]
+	if set.Bits == nil {
+		return nil
+	}
+	ids := sp.Task.Buf.Bitmap(c.Values.N)
+	set.Match(c.Values.Whole(), ids)
+	if float64(ids.Count()) > passShare*float64(c.Values.N) {
+		return nil
+	}
+	return &scan.RuntimeFilter{Col: at, IDs: ids}
+}
+
 // filterSuffices reports whether an exact runtime filter fully implements the join.
 func (st *step) filterSuffices() bool {
 	return st.Kind == plan.JoinSemi && st.resolvable() && len(st.Keys) == 1

@@ -244,7 +244,7 @@ func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.RuntimeF
 	}
 	rows := st.Table.Rows()
 	if rows.N > sp.Cols[at].Values.N*manyRows {
-		return nil, nil
+		return st.bitmapIDFilter(sp, k, at), nil
 	}
 	st.side.byKey.Do(func() {
 		if st.side.err = sp.Task.Mem.Reserve(int64(len(st.Keys)) * join.MaxBuildBytes(rows.N)); st.side.err != nil {
@@ -261,8 +261,8 @@ func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.RuntimeF
 	return st.idFilter(sp, at, first, passShare), nil
 }
 
-// manyRows is the number of build rows per dictionary value above which nearly all values are
-// assumed to match.
+// manyRows is the number of build rows per dictionary value above which a hash table of one key
+// column costs more than its filter is likely to save.
 const manyRows = 8
 
 // rangeFilter returns a min/max filter for raw integer key k, or nil if the segment is entirely

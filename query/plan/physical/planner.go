@@ -52,6 +52,7 @@ type planner struct {
 	ctes       map[*logical.CTEDef]*cteState
 	subqueries map[subqueryKey]*plan.Subquery
 	keys       []*plan.CTE // key sources of semi-join reductions
+	keyBuilds  []plan.Node // CTE scans of the build sides that are also key sources
 	rules      optrule.Config
 	// eager is true if a subquery is precomputed although its value may not be needed.
 	eager bool

@@ -46,7 +46,7 @@ func (p *planner) reduceRightSide(j *plan.Join) {
 		}
 	}
 	if best != nil {
-		j.Right = p.withKeyFilter(j.Right, best.col, p.sharedKeyScan(best.keys))
+		j.Right = p.withKeyFilter(j.Right, best.col, p.keyScan(j, best.keys.(*plan.Leaf)))
 		p.fused = true
 	}
 }
@@ -222,7 +222,7 @@ func (p *planner) keySources(n plan.Node, e plan.Expr) []plan.Node {
 	e = plan.OverLeaf(l, e)
 	var out []plan.Node
 	same := func(lj *plan.LeafJoin, col int) {
-		if b, ok := lj.Build.(*plan.Leaf); ok && plan.IsPlainScan(b) {
+		if b := p.buildScan(lj); b != nil {
 			out = append(out, p.keySources(b, plan.ColumnRef(b, col))...)
 		}
 	}
@@ -307,6 +307,52 @@ func (p *planner) work(n plan.Node) float64 {
 		sum += rows*probeNanos + p.work(l.Joins[i].Build) + p.est.Cardinality(l.Joins[i].Build).Rows*groupNanos
 	}
 	return sum
+}
+
+// buildScan returns the plain scan that is the build side of j, or nil.
+func (p *planner) buildScan(j *plan.LeafJoin) *plan.Leaf {
+	n := j.Build
+	if slices.Contains(p.keyBuilds, n) {
+		n = n.(*plan.CTEScan).CTE.Plan
+	}
+	if !plan.IsPlainScan(n) {
+		return nil
+	}
+	return n.(*plan.Leaf)
+}
+
+// keyScan returns an operator that yields the rows of keys, a key source of j.Left. If keys is a
+// column of a build side that is expensive for its size, keyScan replaces j.Left with a copy that
+// shares one evaluation of that build side.
+func (p *planner) keyScan(j *plan.Join, keys *plan.Leaf) plan.Node {
+	left := *j.Left.(*plan.Leaf)
+	rows := p.est.Cardinality(keys).Rows
+	if rows > mediumTable || p.work(keys) < minSavedNanos+2*rows*rowNanos {
+		return p.sharedKeyScan(keys)
+	}
+	for i := range left.Joins {
+		build := p.buildScan(&left.Joins[i])
+		if build == nil || !repeatable(build) {
+			continue
+		}
+		col := slices.IndexFunc(build.Output, func(e plan.Expr) bool {
+			projected := *build
+			projected.Output = []plan.Expr{e}
+			projected.DropUnread()
+			return sameKeys(&projected, keys)
+		})
+		if col < 0 {
+			continue
+		}
+		if left.Joins[i].Build == build {
+			left.Joins = slices.Clone(left.Joins)
+			left.Joins[i].Build = sharedBuildSide(build)
+			j.Left, p.keyBuilds = &left, append(p.keyBuilds, left.Joins[i].Build)
+		}
+		shared := *left.Joins[i].Build.(*plan.CTEScan)
+		return &plan.Project{Input: &shared, Exprs: []plan.Expr{plan.ColumnRef(&shared, col)}, Out: keys.Out}
+	}
+	return p.sharedKeyScan(keys)
 }
 
 // sharedKeyScan wraps a key source in a CTE, so that equal sources run once.

@@ -39,6 +39,9 @@ func TestOracleQueries(t *testing.T) {
 		for i, table := range d.Tables {
 			putTable(t, c, table, int(seed+uint64(i))%(len(table.Rows)+1))
 		}
+		if seed%2 == 1 {
+			c.MarkOffline()
+		}
 		s, err := c.Engine(session.Config{Statistics: randomStatistics(seed)}).Open(session.Options{User: "admin", Database: testengine.Database})
 		if err != nil {
 			t.Fatal(err)

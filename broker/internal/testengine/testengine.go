@@ -93,6 +93,16 @@ func (c *Cluster) PutParts(tb testing.TB, name string, cfg schema.TableConfig, f
 	c.put(tb, name, schema.Realtime, cfg, fields, parts...)
 }
 
+// MarkOffline makes all tables OFFLINE tables, for which the planner has additional rules. It must
+// be called before Engine.
+func (c *Cluster) MarkOffline() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range c.tables {
+		t.Type = schema.Offline
+	}
+}
+
 // PutHybrid is like PutParts for a hybrid table whose time boundary is at.
 func (c *Cluster) PutHybrid(tb testing.TB, name string, cfg schema.TableConfig, fields []schema.Field, at int64, offline, realtime [][][]string) {
 	tb.Helper()

@@ -45,6 +45,9 @@ const (
 	// PruneColumns replaces unused outputs of a subquery by NULL. The output is not volatile or
 	// set-returning, is no sort key of a set operation, and no duplicates are removed by it.
 	PruneColumns
+	// PruneSharedCTE applies PruneColumns to the outputs of a CTE that no reference reads. The CTE
+	// is not recursive, MATERIALIZED or volatile, and the outputs cannot fail.
+	PruneSharedCTE
 	// SimplifyExists drops the select list, DISTINCT, ORDER BY and LIMIT 1 of an EXISTS
 	// subquery that has no aggregation, OFFSET or set-returning function.
 	SimplifyExists
@@ -59,6 +62,10 @@ const (
 	// or also groups by columns of the aggregated tables. The table with the text columns is
 	// unfiltered, and the aggregation is estimated to remove most rows.
 	LateDimensionJoin
+	// PivotAggregation aggregates one input of an inner join before the join, if several aggregates
+	// select their rows by CASE or FILTER. The aggregates are count, sum, min and max of cheap
+	// expressions on that input, and the aggregation is estimated to remove most rows.
+	PivotAggregation
 	// SplitAggregation moves the aggregation of a query into a subquery, so that correlated
 	// subqueries over its groups can be decorrelated. There are no grouping sets or gap filling.
 	SplitAggregation
@@ -109,6 +116,9 @@ const (
 	// read a second time. The second read must return the same keys; see repeatable and
 	// needsAllMatches.
 	SemiJoinReduction
+	// LateJoinReduction applies SemiJoinReduction to a left or anti join in a leaf when a later
+	// inner join makes the leaf selective. No join condition of the leaf can fail.
+	LateJoinReduction
 	// DistinctSemiKeys removes duplicate keys from the right side of a semi or anti join that has
 	// no residual predicate.
 	DistinctSemiKeys
@@ -139,6 +149,8 @@ const (
 	// JoinIntoUnion applies LeafJoin to each branch of a UNION ALL that PushIntoUnion accepts. The
 	// branches share one evaluation of the build side, which is small compared with the union.
 	JoinIntoUnion
+	// MergeUnions removes duplicates only once in a UNION whose input is another UNION.
+	MergeUnions
 	// PushLimit passes a constant LIMIT to the sort, scan or aggregation below it, through
 	// projections without set-returning functions.
 	PushLimit
@@ -165,7 +177,7 @@ const (
 
 // Speculative is the set of rules that may evaluate an expression for rows that the query as
 // written never reaches, and so raise a spurious error. Options.KeepSubqueries disables them.
-const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | SplitAggregation |
+const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | PivotAggregation | SplitAggregation |
 	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray |
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
 
@@ -177,10 +189,12 @@ var ruleNames = map[Set]string{
 	PushImpliedFilter:     "push_implied_filter",
 	FilterSharedCTE:       "filter_shared_cte",
 	PruneColumns:          "prune_columns",
+	PruneSharedCTE:        "prune_shared_cte",
 	SimplifyExists:        "simplify_exists",
 	EagerAggregation:      "eager_aggregation",
 	EagerKeyAggregation:   "eager_key_aggregation",
 	LateDimensionJoin:     "late_dimension_join",
+	PivotAggregation:      "pivot_aggregation",
 	SplitAggregation:      "split_aggregation",
 	DecorrelateScalar:     "decorrelate_scalar",
 	DecorrelateExists:     "decorrelate_exists",
@@ -197,6 +211,7 @@ var ruleNames = map[Set]string{
 	PropagateEqualities:   "propagate_equalities",
 	ReorderJoins:          "reorder_joins",
 	SemiJoinReduction:     "semi_join_reduction",
+	LateJoinReduction:     "late_join_reduction",
 	DistinctSemiKeys:      "distinct_semi_keys",
 	LeafJoin:              "leaf_join",
 	PrecomputeSubquery:    "precompute_subquery",
@@ -207,6 +222,7 @@ var ruleNames = map[Set]string{
 	PartialAggregation:    "partial_aggregation",
 	PushIntoUnion:         "push_into_union",
 	JoinIntoUnion:         "join_into_union",
+	MergeUnions:           "merge_unions",
 	PushLimit:             "push_limit",
 	PushHaving:            "push_having",
 	WindowTopN:            "window_top_n",

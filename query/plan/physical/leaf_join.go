@@ -63,11 +63,12 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 		if e != nil && !norm.LeafSafe(e, p.dialect) {
 			return nil
 		}
-		// After runs after all joins, so it would no longer guard the rows that leave a union branch.
-		if e != nil && left.After != nil && !plan.IsPlainScan(j.Left) && !rls.Leakproof(e, norm.FoldsAtBind) {
+		// After runs after all joins, so it would no longer keep rows from an expression that can fail.
+		if left.After != nil && canFail(e) {
 			return nil
 		}
 	}
+	p.setSwapRows(left, &lj)
 	leaf.Output, leaf.OutNames, leaf.Out = nil, nil, nil
 	for _, i := range outputs {
 		c := j.Out[i]
@@ -77,8 +78,34 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 	}
 	leaf.Joins = append(slices.Clip(leaf.Joins), lj)
 	leaf.DropUnread()
+	if j.Kind == plan.JoinInner && p.rules.Enabled(optrule.LateJoinReduction) {
+		p.reduceEarlierJoins(&leaf)
+	}
 	return &leaf
 }
+
+// A build side is worth a restart if it has at least minSwapRows rows, and exceeds both its estimate
+// and the unfiltered probe table by these factors.
+const (
+	minSwapRows        = 100_000
+	swapEstimateFactor = 8
+	swapProbeFactor    = 2
+)
+
+// setSwapRows sets the size at which the build side of j, a join of the leaf probe, causes the
+// statement to be re-planned. Only a filtered scan qualifies: it streams its rows, so a restart
+// loses little work, and costmodel.WithMinRows can make it the probe side.
+func (p *planner) setSwapRows(probe *plan.Leaf, j *plan.LeafJoin) {
+	if j.Kind != plan.JoinInner || !plan.IsPlainScan(j.Build) || !p.rules.Enabled(optrule.ReorderJoins) || !p.est.HasStatistics(probe) {
+		return
+	}
+	if build := j.Build.(*plan.Leaf); build.Filter != nil && build.Table.ID != probe.Table.ID {
+		j.SwapRows = max(minSwapRows, swapEstimateFactor*p.est.Cardinality(build).Rows, swapProbeFactor*p.est.Table(probe).Rows)
+	}
+}
+
+// canFail reports whether e, which may be nil, can raise an error that depends on the row.
+func canFail(e plan.Expr) bool { return e != nil && !rls.Leakproof(e, norm.FoldsAtBind) }
 
 // leafKind reports whether a leaf can run this kind of join.
 func leafKind(j *plan.Join) bool {

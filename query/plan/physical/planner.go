@@ -52,6 +52,7 @@ type planner struct {
 	ctes       map[*logical.CTEDef]*cteState
 	subqueries map[subqueryKey]*plan.Subquery
 	keys       []*plan.CTE // key sources of semi-join reductions
+	keyBuilds  []plan.Node // CTE scans of the build sides that are also key sources
 	rules      optrule.Config
 	// eager is true if a subquery is precomputed although its value may not be needed.
 	eager bool
@@ -113,6 +114,9 @@ func (p *planner) setPlan(q *logical.Query, b *logical.SetBody, outer *outerLink
 	}
 	if b.Kind != plan.SetUnion && !b.All && p.rules.Enabled(optrule.DistinctSetInputs) {
 		l, r = p.distinctSetInput(l), p.distinctSetInput(r)
+	}
+	if b.Kind == plan.SetUnion && !b.All && p.rules.Enabled(optrule.MergeUnions) {
+		l, r = withDuplicates(l), withDuplicates(r)
 	}
 	return &plan.SetOp{Kind: b.Kind, All: b.All, Left: l, Right: r, Out: outCols(q.Cols)}, nil
 }

@@ -46,7 +46,7 @@ func (p *planner) reduceRightSide(j *plan.Join) {
 		}
 	}
 	if best != nil {
-		j.Right = p.withKeyFilter(j.Right, best.col, p.sharedKeyScan(best.keys))
+		j.Right = p.withKeyFilter(j.Right, best.col, p.keyScan(j, best.keys.(*plan.Leaf)))
 		p.fused = true
 	}
 }
@@ -109,7 +109,7 @@ type reductionTarget struct{ rows, distinct, cost float64 }
 // target estimates the leaf that produces a column of a plan.
 func (p *planner) target(n plan.Node, col int) (t reductionTarget, ok bool) {
 	l, e := sourceLeaf(n, col)
-	if l == nil || !norm.LeafSafe(e, p.dialect) {
+	if l == nil || !norm.LeafSafe(e, p.dialect) || l.After != nil && canFail(e) {
 		return t, false
 	}
 	in := p.est.AfterJoins(l)
@@ -222,7 +222,7 @@ func (p *planner) keySources(n plan.Node, e plan.Expr) []plan.Node {
 	e = plan.OverLeaf(l, e)
 	var out []plan.Node
 	same := func(lj *plan.LeafJoin, col int) {
-		if b, ok := lj.Build.(*plan.Leaf); ok && plan.IsPlainScan(b) {
+		if b := p.buildScan(lj); b != nil {
 			out = append(out, p.keySources(b, plan.ColumnRef(b, col))...)
 		}
 	}
@@ -241,7 +241,7 @@ func (p *planner) keySources(n plan.Node, e plan.Expr) []plan.Node {
 		whole := *l
 		whole.Output, whole.OutNames, whole.Out = []plan.Expr{e}, []string{"key"}, []plan.OutCol{{Name: "key", Type: e.Type()}}
 		less := whole
-		for n := len(l.Joins); n > 0 && l.Joins[n-1].Kind != plan.JoinInner && !readsJoin(&less, n); n-- {
+		for n := len(l.Joins); n > 0 && !canFail(e) && l.Joins[n-1].Kind != plan.JoinInner && !readsJoin(&less, n); n-- {
 			less.Joins, less.After = l.Joins[:n-1:n-1], nil
 		}
 		if len(less.Joins) < len(l.Joins) && (l.Filter != nil || len(less.Joins) > 0) { // cheaper, but less selective
@@ -296,10 +296,63 @@ func (p *planner) work(n plan.Node) float64 {
 	in := p.est.Table(l)
 	sum := in.Rows * scanNanos
 	rows := p.est.Filter(in, l.Filter).Rows
+	// Runtime filters remove rows during the scan, so only the remaining rows are probed.
+	for i := range l.Joins {
+		if j := &l.Joins[i]; (j.Kind == plan.JoinInner || j.Kind == plan.JoinSemi) && len(j.Keys) == 1 && isTableColumn(l, j.Keys[0]) {
+			sum += rows * scanNanos
+			rows *= min(p.est.Cardinality(j.Build).DistinctOf(j.BuildKeys[0])/costmodel.DistinctValues(in, j.Keys[0]), 1)
+		}
+	}
 	for i := range l.Joins {
 		sum += rows*probeNanos + p.work(l.Joins[i].Build) + p.est.Cardinality(l.Joins[i].Build).Rows*groupNanos
 	}
 	return sum
+}
+
+// buildScan returns the plain scan that is the build side of j, or nil.
+func (p *planner) buildScan(j *plan.LeafJoin) *plan.Leaf {
+	n := j.Build
+	if slices.Contains(p.keyBuilds, n) {
+		n = n.(*plan.CTEScan).CTE.Plan
+	}
+	if !plan.IsPlainScan(n) {
+		return nil
+	}
+	return n.(*plan.Leaf)
+}
+
+// keyScan returns an operator that yields the rows of keys, a key source of j.Left. If keys is a
+// column of a build side that is expensive for its size, keyScan replaces j.Left with a copy that
+// shares one evaluation of that build side.
+func (p *planner) keyScan(j *plan.Join, keys *plan.Leaf) plan.Node {
+	left := *j.Left.(*plan.Leaf)
+	rows := p.est.Cardinality(keys).Rows
+	if rows > mediumTable || p.work(keys) < minSavedNanos+2*rows*rowNanos {
+		return p.sharedKeyScan(keys)
+	}
+	for i := range left.Joins {
+		build := p.buildScan(&left.Joins[i])
+		if build == nil || !repeatable(build) {
+			continue
+		}
+		col := slices.IndexFunc(build.Output, func(e plan.Expr) bool {
+			projected := *build
+			projected.Output = []plan.Expr{e}
+			projected.DropUnread()
+			return sameKeys(&projected, keys)
+		})
+		if col < 0 {
+			continue
+		}
+		if left.Joins[i].Build == build {
+			left.Joins = slices.Clone(left.Joins)
+			left.Joins[i].Build = sharedBuildSide(build)
+			j.Left, p.keyBuilds = &left, append(p.keyBuilds, left.Joins[i].Build)
+		}
+		shared := *left.Joins[i].Build.(*plan.CTEScan)
+		return &plan.Project{Input: &shared, Exprs: []plan.Expr{plan.ColumnRef(&shared, col)}, Out: keys.Out}
+	}
+	return p.sharedKeyScan(keys)
 }
 
 // sharedKeyScan wraps a key source in a CTE, so that equal sources run once.

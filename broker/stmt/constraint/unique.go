@@ -185,11 +185,11 @@ func (k *KeyChecker) encode(dst []byte, key *UniqueKey, row int) (_ []byte, ok b
 // EachDuplicate calls f for each row that repeats a key of an earlier row. Duplicates, and rows for
 // which left returns true, do not count as earlier rows. left may be nil.
 func (k *KeyChecker) EachDuplicate(left func(row int) bool, f func(key *UniqueKey, row int) error) error {
-	seen := make(map[string]struct{}, k.rows.N)
+	unique, seen := k.uniqueRows(), map[string]struct{}{}
 	var buf []byte
 rows:
 	for row := range k.rows.N {
-		if left != nil && left(row) {
+		if unique.Get(row) || left != nil && left(row) {
 			continue
 		}
 		var own [][]byte

@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
 // copyField collects the values of one input column. It has fast paths for the common forms of
@@ -48,13 +50,31 @@ func (f *copyField) add(ctx *fn.Context, text []byte) error {
 				v.N++
 				return nil
 			}
+		case schema.TypeFloat32:
+			if x, ok := plainFloat(text, 32); ok {
+				v.Float32s = append(v.Float32s, float32(x))
+				v.N++
+				return nil
+			}
 		case schema.TypeFloat64:
-			if len(text) > 0 && (text[0] >= '0' && text[0] <= '9' || text[0] == '-') {
-				if x, err := strconv.ParseFloat(unsafe.String(&text[0], len(text)), 64); err == nil {
-					v.Float64s = append(v.Float64s, x)
-					v.N++
-					return nil
+			if x, ok := plainFloat(text, 64); ok {
+				v.Float64s = append(v.Float64s, x)
+				v.N++
+				return nil
+			}
+		case schema.TypeNumeric:
+			if d, ok := plainDecimal(text); ok {
+				x, err := pgtype.FitDecimal(d, v.Type)
+				if err == nil {
+					v.Append(x)
 				}
+				return err
+			}
+		case schema.TypeTimestampTZ:
+			if at, ok := plainTimestampTZ(text); ok {
+				v.Int64s = append(v.Int64s, at)
+				v.N++
+				return nil
 			}
 		case schema.TypeDate:
 			if day, ok := plainDate(text); ok {
@@ -105,6 +125,40 @@ func plainInt(text []byte, t schema.TypeID) (n int64, ok bool) {
 		n = -n
 	}
 	return n, true
+}
+
+// plainDecimal parses up to 18 digits with an optional minus sign and a decimal point between digits.
+func plainDecimal(text []byte) (d column.Decimal, ok bool) {
+	text, minus := bytes.CutPrefix(text, []byte("-"))
+	if len(text) == 0 || len(text) > 18 {
+		return d, false
+	}
+	var n int64
+	for i, b := range text {
+		switch {
+		case b-'0' <= 9:
+			n = 10*n + int64(b-'0')
+		case b == '.' && d.Scale == 0 && i > 0 && i < len(text)-1:
+			d.Scale = uint8(len(text) - 1 - i)
+		default:
+			return d, false
+		}
+	}
+	if minus {
+		n = -n
+	}
+	d.Coef = column.Int128From(n)
+	return d, true
+}
+
+// plainFloat parses a number that starts with a digit or a minus sign. ok is false for a zero that
+// may be an underflow.
+func plainFloat(text []byte, bits int) (x float64, ok bool) {
+	if len(text) == 0 || text[0]-'0' > 9 && text[0] != '-' {
+		return 0, false
+	}
+	x, err := strconv.ParseFloat(unsafe.String(&text[0], len(text)), bits)
+	return x, err == nil && bytes.IndexByte(text, '_') < 0 && (x != 0 || !bytes.ContainsAny(text, "123456789"))
 }
 
 var monthDays = [...]int{31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31}
@@ -160,6 +214,30 @@ func plainTimestamp(text []byte) (int64, bool) {
 		}
 	}
 	return (int64(day)*86_400+int64(hour*3600+minute*60+sec))*1_000_000 + int64(micros), true
+}
+
+// plainTimestampTZ parses a plainTimestamp that ends with Z, ±HH or ±HH:MM, as µs since 1970 UTC.
+func plainTimestampTZ(text []byte) (int64, bool) {
+	end, minutes := len(text), 0
+	if end < 20 {
+		return 0, false
+	}
+	if text[end-1] == 'Z' {
+		return plainTimestamp(text[:end-1])
+	}
+	if text[end-3] == ':' {
+		end, minutes = end-3, twoDigits(text, end-2)
+	}
+	sign, hours := text[end-3], twoDigits(text, end-2)
+	if sign != '+' && sign != '-' || hours > 15 || minutes > 59 {
+		return 0, false
+	}
+	offset := int64(60*hours+minutes) * 60_000_000
+	if sign == '-' {
+		offset = -offset
+	}
+	at, ok := plainTimestamp(text[:end-3])
+	return at - offset, ok
 }
 
 // binaryHead is the signature of the binary format. Flags and the length of the header extension

@@ -23,7 +23,8 @@ type InsertOptions struct {
 const insertTable = `{"tableName":"bench_events","tableType":"OFFLINE",
  "segmentsConfig":{"timeColumnName":"creationTimestamp","schemaName":"bench_events","replication":"1"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`
 
-// Insert measures durable SQL writes: concurrent single-row INSERTs, then one COPY.
+// Insert measures durable SQL writes: concurrent single-row INSERTs, then COPY without and with a
+// primary key.
 func Insert(ctx context.Context, w io.Writer, o InsertOptions) error {
 	s, err := startStore(ctx)
 	if err != nil {
@@ -40,7 +41,10 @@ func Insert(ctx context.Context, w io.Writer, o InsertOptions) error {
 	if err := s.insertRows(ctx, w, o); err != nil {
 		return err
 	}
-	return s.copyRows(ctx, w, o.Rows)
+	if err := s.copyRows(ctx, w, o.Rows); err != nil {
+		return err
+	}
+	return s.copyKeyedRows(ctx, w, o.Rows)
 }
 
 // insertRows lets clients insert a row at a time.

@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Thresholds for proposing inverted indexes. Indexes on low-cardinality dimensions are nearly free.
-// High-cardinality indexes serve point lookups at 2 to 5 bytes per row, so their number is limited.
+// Thresholds for proposing inverted indexes. An index is nearly free if equal values are adjacent.
+// On a scattered column it takes up to 5 bytes per row, often more than the column itself, so the
+// number of such indexes is limited.
 const (
 	maxLowCardinality = 1000
 	minRowsPerValue   = 20 // on average, for a low-cardinality dimension
@@ -19,6 +20,13 @@ const (
 	// minCorrelatedValues is the cardinality from which a column is not indexed if it correlates
 	// with an indexed one, e.g. a customer's name with the customer key.
 	minCorrelatedValues = 100
+	// minScatteredRuns is the number of runs in the sample from which a column counts as scattered.
+	minScatteredRuns = 1000
+	// maxScannedValues is the cardinality up to which a scattered column is not indexed, because a SIMD
+	// scan of one-byte ids is nearly as fast.
+	maxScannedValues = 256
+	// columnsPerIndex keeps the indexes of scattered columns in proportion to the table's size.
+	columnsPerIndex = 4
 )
 
 // candidate is a column that may get an inverted index.
@@ -27,8 +35,8 @@ type candidate struct {
 	why         string
 }
 
-// lowCardinalityRank is the best rank. The number of such indexes is unlimited.
-const lowCardinalityRank = 0
+// lowCardinalityRank follows the rank of repeated keys. maxLookupIndexes does not apply to it.
+const lowCardinalityRank = 1
 
 // inverted returns the columns that should get inverted indexes, in schema order, and records the
 // reasons.
@@ -43,22 +51,30 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
 	var filters, lookUps, alike, beyond []string
 	chosen, by := make([]bool, len(s.Fields)), map[uint64]string{}
+	budget := max(1, len(s.Fields)/columnsPerIndex)
 	for _, c := range all {
 		name, st := s.Fields[c.field].Name, &stats[c.field]
 		other, same := by[st.firsts]
+		// Index size is irrelevant for small files, and the first records of a stream understate cardinalities.
+		scattered := st.runs >= minScatteredRuns && st.rows >= minLookupRows && f.opt.Stream == nil
 		switch {
+		case scattered && len(st.distinct) <= maxScannedValues:
+			continue
 		case same && len(st.distinct) >= minCorrelatedValues:
 			alike = append(alike, name+" (correlated with "+other+")")
 			continue
-		case c.rank == lowCardinalityRank:
-			filters = append(filters, name+" ("+c.why+")")
-		case len(lookUps) == maxLookupIndexes:
+		case scattered && budget == 0, c.rank != lowCardinalityRank && len(lookUps) == maxLookupIndexes:
 			beyond = append(beyond, name)
 			continue
+		case c.rank == lowCardinalityRank:
+			filters = append(filters, name+" ("+c.why+")")
 		default:
 			lookUps = append(lookUps, name+" ("+c.why+")")
 		}
 		chosen[c.field], by[st.firsts] = true, name
+		if scattered {
+			budget--
+		}
 	}
 	f.noteList("Inverted indexes on low-cardinality filter columns: %s.", filters)
 	f.noteList("Inverted indexes for point lookups, at 2 to 5 bytes per row each: %s.", lookUps)
@@ -86,6 +102,9 @@ func candidateOf(field *schema.Field, st *columnStats) (c candidate, ok bool) {
 	if field.Role != schema.Dimension || t.List || t.ID == schema.TypeJSON || t.ID == schema.TypeBytea || t.ID == schema.TypeInterval || n < 2 {
 		return c, false
 	}
+	if t.IsInteger() && !isKeyName(field.Name) { // probably a measure with a small range, such as a percentage
+		return c, false
+	}
 	if n <= maxLowCardinality && n <= st.rows/minRowsPerValue {
 		return candidate{rank: lowCardinalityRank, why: fmt.Sprintf("%d values", n)}, true
 	}
@@ -94,7 +113,7 @@ func candidateOf(field *schema.Field, st *columnStats) (c candidate, ok bool) {
 	case rows < minLookupRows:
 		return c, false
 	case key && comesBack:
-		c = candidate{rank: 1, why: fmt.Sprintf("name suggests a key, %d values in %d rows", n, rows)}
+		c = candidate{rank: 0, why: fmt.Sprintf("name suggests a key, %d values in %d rows", n, rows)}
 	case key:
 		c = candidate{rank: 2, why: "name suggests a key, nearly unique"}
 	case comesBack && t.ID == schema.TypeText:

@@ -78,3 +78,33 @@ func TestCorrelatedColumns(t *testing.T) {
 		t.Errorf("%d, %d and %d of %d and %d values", st[0].firsts, st[1].firsts, st[2].firsts, len(st[0].distinct), len(st[2].distinct))
 	}
 }
+
+func TestIndexesOfScatteredColumns(t *testing.T) {
+	const rows = 20_000
+	s := &schema.Schema{}
+	var stats []columnStats
+	add := func(name string, typ schema.Type, values, run int64) {
+		v, st := column.New(typ, rows), statsOf(0, 0)
+		for i := range int64(rows) {
+			v.Append(column.Value{I: i / run % values, B: strconv.AppendInt(nil, i/run%values, 10)})
+		}
+		st.add(v, rows)
+		s.Fields, stats = append(s.Fields, schema.Field{Name: name, Type: typ}), append(stats, st)
+	}
+	check := func(want string) {
+		t.Helper()
+		if got := strings.Join(new(inferrer).inverted(s, stats, -1), " "); got != want {
+			t.Errorf("%d columns: got %q, want %q", len(stats), got, want)
+		}
+	}
+	add("region", schema.Text, 9, 1)
+	add("tenant", schema.Text, 9, 500)
+	add("host", schema.Text, 500, 1)
+	add("url", schema.Text, 6000, 1)
+	add("user_id", schema.Int64, 5000, 1)
+	check("tenant user_id")
+	for _, measure := range []string{"usage", "quantity", "rating"} {
+		add(measure, schema.Int64, 50, 100)
+	}
+	check("tenant host user_id")
+}

@@ -21,7 +21,9 @@ type columnStats struct {
 	rows, nulls int
 	distinct    map[uint64]struct{}
 	firsts      uint64 // hash of the row numbers of first occurrences; equal for correlated columns
-	descents    int    // rows whose value is below the one before
+	runs        int    // runs of equal values, ignoring NULLs
+	lastHash    uint64
+	descents    int // rows whose value is below the one before
 	last        int64
 	lo, hi      int64 // value range of an integer column
 }
@@ -72,7 +74,11 @@ func (c *columnStats) add(v *column.Vector, n int) {
 			continue
 		}
 		x := v.Value(i)
-		if c.distinct[valueHash(x)] = struct{}{}; len(c.distinct) > known {
+		hash := valueHash(x)
+		if hash != c.lastHash {
+			c.runs, c.lastHash = c.runs+1, hash
+		}
+		if c.distinct[hash] = struct{}{}; len(c.distinct) > known {
 			known = len(c.distinct)
 			c.firsts = c.firsts*1099511628211 + uint64(c.rows)
 		}

@@ -28,7 +28,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -75,7 +74,7 @@ func New(cfg Config) *Manager {
 const Period = 10 * time.Second
 
 // commitPoll is the initial interval at which a commit polls the servers' reports.
-const commitPoll = 50 * time.Millisecond
+const commitPoll = 5 * time.Millisecond
 
 // checkAcceptsFiles rejects a file load into a table that cannot take one, such as a table with key
 // constraints. It sets BesideStream for a REALTIME table.
@@ -131,8 +130,8 @@ func (mgr *Manager) Commit(ctx context.Context, l *pb.Load, segments uint64, wai
 // awaitStaged waits until every staged segment of a load is served by all of its live replicas, of
 // which there must be at least one.
 func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Duration) error {
-	deadline := mgr.Now().Add(wait)
-	backoff := retry.Backoff{Min: commitPoll, Max: time.Second}
+	start := mgr.Now()
+	deadline := start.Add(wait)
 	for {
 		missing := Unloaded(mgr.Cluster.State(), l, mgr.Liveness.Observe(ctx))
 		if len(missing) == 0 {
@@ -146,7 +145,8 @@ func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Durat
 			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because servers have not loaded some segments yet: %s%s",
 				strings.Join(missing[:min(len(missing), 3)], "; "), more)
 		}
-		if !mgr.Cluster.Sleep(ctx, backoff.Next()) {
+		// Polling adds at most an eighth to the wait; exponential backoff could double it.
+		if !mgr.Cluster.Sleep(ctx, min(max(mgr.Now().Sub(start)/8, commitPoll), time.Second)) {
 			return api.ErrUnavailable
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/server/load"
 	"github.com/alluviumdb/alluvium/server/transform"
 )
@@ -208,7 +209,7 @@ func (in *ingestion) buildAndCommit(ctx context.Context) (rest.LoadInfo, error) 
 	files, late := in.file, lateColumns{known: in.unused}
 	files.Unused = late.add
 	sum, err := load.Build(ctx, load.Options{
-		Table: in.table, Dir: in.dir, Load: strconv.FormatUint(in.load.ID, 10), RowsPerSegment: in.opt.rowsPerSegment,
+		Table: in.table, Dir: in.dir, FS: scratchFS{vfs.OS}, Load: strconv.FormatUint(in.load.ID, 10), RowsPerSegment: in.opt.rowsPerSegment,
 		Format: max(in.load.Format, 1), Workers: in.opt.workers, File: files, Progress: in.progress.update, Done: func(name string) bool { return staged[name] },
 		Strict: in.inferred && !in.readAll, // a mismatch may mean that the types inferred from the sample are wrong
 	}, in.inputs, in.stage)

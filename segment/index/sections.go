@@ -112,7 +112,7 @@ func (t *stringList) check() error {
 // are the ascending documents of posting i.
 func appendPostings(dst []byte, lists, starts []uint32) []byte {
 	offsets := make([]int64, len(starts))
-	var body []byte
+	body := make([]byte, 0, 2*len(lists)+len(lists)/4) // an array container takes two bytes per document
 	for i := range len(starts) - 1 {
 		offsets[i] = int64(len(body))
 		body = appendPosting(body, lists[starts[i]:starts[i+1]])

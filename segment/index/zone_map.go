@@ -36,7 +36,7 @@ func AppendIntZones[T int32 | int64 | uint32](dst []byte, v []T, null func(uint3
 		lo, hi := int64(math.MaxInt64), int64(math.MinInt64)
 		at := b * segment.BlockRows
 		for i, x := range v[at:min(len(v), at+segment.BlockRows)] {
-			if null == nil || !null(uint32(at+i)) {
+			if (int64(x) < lo || int64(x) > hi) && (null == nil || !null(uint32(at+i))) {
 				lo, hi = min(lo, int64(x)), max(hi, int64(x))
 			}
 		}
@@ -53,10 +53,10 @@ func AppendFloatZones[T float32 | float64](dst []byte, v []T, null func(uint32) 
 		lo, hi, seen := math.Inf(1), math.Inf(-1), false
 		at := b * segment.BlockRows
 		for i, x := range v[at:min(len(v), at+segment.BlockRows)] {
-			if null != nil && null(uint32(at+i)) {
+			f := float64(x)
+			if f >= lo && f <= hi || null != nil && null(uint32(at+i)) {
 				continue
 			}
-			f := float64(x)
 			if !seen || segment.CompareFloat(f, lo) < 0 {
 				lo = f
 			}

@@ -82,6 +82,14 @@ func appendPacked(dst []uint32, b []byte, width, n int) ([]uint32, uint32) {
 	mask := uint64(1)<<width - 1
 	var top uint64
 	bit, i := 0, 0
+	if w := uint(width) & 63; w <= 14 { // one load holds four values at any bit offset
+		for ; i+4 <= len(out) && bit>>3+8 <= len(b); i, bit = i+4, bit+4*width {
+			x, four := binary.LittleEndian.Uint64(b[bit>>3:])>>(bit&7), out[i:i+4:i+4]
+			v0, v1, v2, v3 := x&mask, x>>w&mask, x>>w>>w&mask, x>>w>>w>>w&mask
+			four[0], four[1], four[2], four[3] = uint32(v0), uint32(v1), uint32(v2), uint32(v3)
+			top = max(top, max(v0, v1), max(v2, v3))
+		}
+	}
 	for ; i < len(out) && bit>>3+8 <= len(b); i++ {
 		v := binary.LittleEndian.Uint64(b[bit>>3:]) >> (bit & 7) & mask
 		out[i] = uint32(v)

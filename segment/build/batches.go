@@ -96,6 +96,8 @@ type accumulator struct {
 	data data
 	dict *dictEncoder // nil if values are stored raw
 	rows int          // final row count, 0 if unknown
+	// postponed is true once postponeDictionary has dropped dict, which it does at most once.
+	postponed bool
 
 	// last is the dictionary of the previous run. remap maps its ids to ids in dict.
 	last    *column.Vector

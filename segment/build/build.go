@@ -8,6 +8,7 @@ package build
 
 import (
 	"context"
+	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -29,13 +30,13 @@ type Config struct {
 	// StarTrees compiles the aggregations of the table's star-trees; it is
 	// needed only for tables that have some.
 	StarTrees segment.StarTreeCompiler
-	// Ahead prefetches the next column while the current one is written. It uses a second core and
-	// memory for one more column, and does not change the output.
-	Ahead bool
+	// Workers, if set, encodes columns in parallel, with memory for one column per worker. It does not
+	// change the output. The source and the callbacks must then be safe for concurrent use.
+	Workers Workers
 	// Format is the highest segment.FormatVersion that all readers support; zero means the latest.
 	Format uint32
 	// Yield, if set, is called between units of work, typically every few milliseconds, and may
-	// block to throttle the build. With Ahead it is called from two goroutines.
+	// block to throttle the build.
 	Yield func()
 	// ColumnMemory, if set, receives the size of the column that FromColumns is reading, after each
 	// run. An error aborts the build.
@@ -136,6 +137,7 @@ type builder struct {
 	file  *fileWriter
 	rows  int
 
+	sumsMu sync.Mutex // guards sums
 	sums   *segment.RowSummer
 	perm   []uint32 // new position -> old position; nil when rows stay in place
 	footer format.Footer
@@ -150,7 +152,7 @@ func (b *builder) run() (*segment.Metadata, error) {
 	if err := b.sortRows(); err != nil {
 		return nil, err
 	}
-	if err := b.eachColumn(b.column); err != nil {
+	if err := b.writeColumns(); err != nil {
 		return nil, err
 	}
 	if err := b.seqColumn(); err != nil {
@@ -207,12 +209,23 @@ func (b *builder) finishMeta() {
 	}
 }
 
-// column hashes, reorders and writes one column.
-func (b *builder) column(p *plan, d *data) error {
-	d.hashRows(p, b.sums)
+// arrange adds a column to the row sums and puts its rows in their final order.
+func (b *builder) arrange(p *plan, d *data) {
+	b.hashColumn(p, d)
 	if b.perm != nil {
 		d.reorder(b.perm)
 	}
+}
+
+func (b *builder) hashColumn(p *plan, d *data) {
+	b.sumsMu.Lock()
+	defer b.sumsMu.Unlock()
+	d.hashRows(p, b.sums)
+}
+
+// column hashes, reorders and writes one column.
+func (b *builder) column(p *plan, d *data) error {
+	b.arrange(p, d)
 	if err := b.timestampIndex(d, p); err != nil {
 		return err
 	}
@@ -229,6 +242,11 @@ func (b *builder) add(d *data, p *plan) error {
 	if err != nil {
 		return err
 	}
+	return b.store(e, d, p)
+}
+
+// store writes an encoded column and adds it to the footer.
+func (b *builder) store(e *encodedColumn, d *data, p *plan) error {
 	c, err := b.place(e)
 	if err != nil {
 		return err

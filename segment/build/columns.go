@@ -63,8 +63,12 @@ func (s *columnSource) column(i int) (*data, error) {
 	a := newAccumulator(p)
 	a.expect(s.src.Rows())
 	add := func(e *column.Encoded) error {
-		if err := a.addRun(e); err != nil || s.memory == nil {
+		if err := a.addRun(e); err != nil {
 			return err
+		}
+		if s.memory == nil { // plain values could exceed a limit that the dictionary meets
+			a.postponeDictionary()
+			return nil
 		}
 		return s.memory(a.memoryBytes())
 	}
@@ -101,6 +105,9 @@ func (a *accumulator) addRun(e *column.Encoded) error {
 	t := a.plan.field.Type
 	if e.Values.Kind() != t.Kind() {
 		return fmt.Errorf("build: column %q: got values of type %v, expected %v", a.plan.field.Name, e.Values.Kind(), t.Kind())
+	}
+	if a.resumeDictionary(e, maxPostponedText); a.dict == nil {
+		reserveRows(a.data.values, e.N, a.rows)
 	}
 	if e.IDs == nil {
 		return a.add(e.Values.Flatten())
@@ -159,7 +166,9 @@ func (a *accumulator) mapNewIDs(e *column.Encoded) {
 	for i, id := range e.IDs {
 		if a.remap[id] == unknownID && !e.Nulls.Get(i) {
 			a.remap[id] = newID
-			a.fresh = append(a.fresh, id)
+			if a.fresh = append(a.fresh, id); len(a.fresh) == a.unknown {
+				break
+			}
 		}
 	}
 	a.unknown -= len(a.fresh)
@@ -193,7 +202,7 @@ func appendByID(dst *column.Vector, e *column.Encoded) error {
 			if e.Nulls.Get(i) {
 				dst.AppendNull()
 			} else {
-				dst.AppendFrom(src, int(id))
+				appendRow(dst, src, int(id))
 			}
 		}
 		dst.Nulls = nil
@@ -212,6 +221,7 @@ func appendByID(dst *column.Vector, e *column.Encoded) error {
 		if size += uint64(len(b)); size > math.MaxUint32 {
 			return segment.Unsupportedf("more than 4 GiB of text in one column of a segment")
 		}
+		dst.Data = grow(dst.Data, len(b))
 		dst.AppendBytes(b)
 	}
 	return nil

@@ -55,10 +55,10 @@ func TestColumnsEqualBatches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Ahead = true
+	cfg.Workers = NewWorkers(3)
 	ahead, err := FromColumns(ctx, fsys, "ahead", cols, cfg)
 	if err != nil || ahead.CRC != got.CRC {
-		t.Errorf("with prefetching: checksum %08x, want %08x, error %v", ahead.CRC, got.CRC, err)
+		t.Errorf("in parallel: checksum %08x, want %08x, error %v", ahead.CRC, got.CRC, err)
 	}
 	want, err := FromBatches(ctx, fsys, "batches", []*column.Batch{{N: rows, Cols: cols}}, cfg)
 	if err != nil {
@@ -85,14 +85,14 @@ func (f failingColumns) Read(ctx context.Context, i int, g func(*column.Encoded)
 	return f.vectors.Read(ctx, i, g)
 }
 
-func TestAheadStops(t *testing.T) {
+func TestParallelBuildStops(t *testing.T) {
 	s := &schema.Schema{Name: "t", Version: 1}
 	var cols vectors
 	for i := range 4 {
 		s.Fields = append(s.Fields, schema.Field{ID: uint32(i + 1), Name: string(rune('a' + i)), Type: schema.Int64})
 		cols = append(cols, &column.Vector{Type: schema.Int64, N: 10, Int64s: make([]int64, 10)})
 	}
-	cfg := Config{Table: schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), Ahead: true}
+	cfg := Config{Table: schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), Workers: NewWorkers(2)}
 	ctx, cancel := context.WithCancel(context.Background())
 	if _, err := FromColumns(ctx, vfs.NewMem(), "s", failingColumns{cols}, cfg); !errors.Is(err, errSource) {
 		t.Errorf("error %v, want that of the source", err)

@@ -1,6 +1,8 @@
 package build
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/format"
@@ -74,4 +76,19 @@ func (e *encodedColumn) derived(d *data, p *plan) bool {
 	e.entry.Meta.Encoding = segment.EncodingDerived
 	e.buffer(format.RoleForward, encoding.AppendDerived(nil, base.id, table, d.dict.N))
 	return true
+}
+
+// deriveLate makes the choice of encodedColumn.ids for a column that was encoded before its bases
+// were known.
+func (e *encodedColumn) deriveLate(d *data, p *plan) {
+	if enc := e.entry.Meta.Encoding; d.dict == nil || enc != segment.EncodingDict && enc != segment.EncodingRLE {
+		return
+	}
+	if !e.derived(d, p) {
+		p.bases.add(p.field.ID, d)
+		return
+	}
+	last := len(e.buffers) - 1
+	replaced := slices.IndexFunc(e.buffers, func(b pendingBuffer) bool { return b.role == format.RoleForward })
+	e.buffers[replaced], e.buffers = e.buffers[last], e.buffers[:last]
 }

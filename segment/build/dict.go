@@ -126,6 +126,14 @@ func floatIdentity(f float64) uint64 {
 // ones. Ids are assigned in order of first occurrence.
 func (d *data) buildDictionary(p *plan, limit int) bool {
 	e := newDictEncoder(d.typ)
+	if d.n >= probeValues {
+		count, bytes := d.distinctLowerBound(p, limit)
+		if count > limit {
+			return false
+		}
+		e.reserve(count + count/16)
+		e.values.Data = slices.Grow(e.values.Data, bytes+bytes/16)
+	}
 	ids := make([]uint32, 0, d.n)
 	nulls := d.nullBits()
 	const step = 4096

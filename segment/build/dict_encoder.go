@@ -2,7 +2,7 @@ package build
 
 import (
 	"bytes"
-	"slices"
+	"math/bits"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -42,20 +42,37 @@ const keyStep = 512
 // nulls contains base+i.
 func (e *dictEncoder) encode(part vector, nulls column.Bitmap, base int, ids []uint32) []uint32 {
 	var keys [keyStep]uint64
-	ids = slices.Grow(ids, part.N)
+	ids = grow(ids, part.N)
+	isText := part.Kind() == schema.KindBytes
 	for from := 0; from < part.N; from += keyStep {
 		n := min(keyStep, part.N-from)
 		hashKeys(part, from, keys[:n])
 		e.prefetch(keys[:n])
 		for i, key := range keys[:n] {
-			if nulls != nil && nulls.Get(base+from+i) {
+			switch s := &e.slots[spreadHash(key)&uint64(len(e.slots)-1)]; {
+			case nulls != nil && nulls.Get(base+from+i):
 				ids = append(ids, 0)
-				continue
+			case s.key == key && s.next != 0 && (e.exact || isText && key < hashedText):
+				ids = append(ids, s.next-1)
+			default:
+				ids = append(ids, e.id(part, from+i, key))
 			}
-			ids = append(ids, e.id(part, from+i, key))
 		}
 	}
 	return ids
+}
+
+// hashedText is set in the keys of strings that are too long to be their own key.
+const hashedText = 1 << 63
+
+// textKey returns the bytes and length of a string of up to seven bytes, or else a hash.
+func textKey(v vector, row int) uint64 {
+	from, to := v.Offsets[row], v.Offsets[row+1]
+	n := uint64(to - from)
+	if n >= 8 {
+		return xxhash.Sum64(v.Data[from:to]) | hashedText
+	}
+	return prefixKey(v.Data[from:])>>(64-8*n)<<3 | n
 }
 
 // hashKeys fills keys with a number for each row from row from on: the value
@@ -82,7 +99,7 @@ func hashKeys(v vector, from int, keys []uint64) {
 		}
 	case schema.KindBytes:
 		for i := range keys {
-			keys[i] = xxhash.Sum64(v.Bytes(from + i))
+			keys[i] = textKey(v, from+i)
 		}
 	case schema.KindDecimal:
 		for i, d := range v.Decimals[from : from+n] {
@@ -162,8 +179,8 @@ func (e *dictEncoder) id(part vector, i int, key uint64) uint32 {
 }
 
 func spreadHash(k uint64) uint64 {
-	k *= 0x9e3779b97f4a7c15
-	return k ^ k>>32
+	hi, lo := bits.Mul64(k, 0x9e3779b97f4a7c15)
+	return hi ^ lo ^ lo>>32
 }
 
 // insert adds the value in row i of part to the dictionary under key and assigns it the next id.
@@ -183,14 +200,16 @@ func appendRow(dst, src vector, i int) {
 	case schema.KindInt32:
 		dst.Int32s = append(dst.Int32s, src.Int32s[i])
 	case schema.KindInt64:
-		dst.Int64s = append(dst.Int64s, src.Int64s[i])
+		dst.Int64s = append(grow(dst.Int64s, 1), src.Int64s[i])
 	case schema.KindFloat64:
-		dst.Float64s = append(dst.Float64s, src.Float64s[i])
+		dst.Float64s = append(grow(dst.Float64s, 1), src.Float64s[i])
+	case schema.KindDecimal:
+		dst.Decimals = grow(dst.Decimals, 1)
+		dst.AppendFrom(src, i)
+		return
 	case schema.KindBytes:
 		b := src.Bytes(i)
-		if cap(dst.Data)-len(dst.Data) < len(b) { // append alone would copy large data many times
-			dst.Data = slices.Grow(dst.Data, max(len(dst.Data), len(b)))
-		}
+		dst.Data, dst.Offsets = grow(dst.Data, len(b)), grow(dst.Offsets, 1)
 		dst.AppendBytes(b)
 		return
 	default:

@@ -3,6 +3,7 @@ package build
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -408,45 +409,76 @@ func (e *encodedColumn) valueRange(d *data) {
 		return
 	}
 	nulls, v := d.nullBits(), d.values
-	if k := d.typ.Kind(); nulls == nil && (k == schema.KindInt32 || k == schema.KindInt64) {
-		lo, hi := int64(0), int64(0)
-		if k == schema.KindInt32 {
-			lo, hi = int64(slices.Min(v.Int32s)), int64(slices.Max(v.Int32s))
-		} else {
-			lo, hi = slices.Min(v.Int64s), slices.Max(v.Int64s)
-		}
-		e.setRange(column.Value{Type: v.Type, I: lo}, column.Value{Type: v.Type, I: hi})
-		return
-	}
-	lo, hi := -1, -1
-	for i := range d.n {
-		if nulls.Get(i) {
-			continue
-		}
-		if lo < 0 {
-			lo, hi = i, i
-			continue
-		}
-		if less(v, i, lo) {
-			lo = i
-		} else if less(v, hi, i) {
-			hi = i
-		}
+	var lo, hi int
+	switch d.typ.Kind() {
+	case schema.KindInt32:
+		lo, hi = numberExtremes(v.Int32s[:d.n], nulls)
+	case schema.KindInt64:
+		lo, hi = numberExtremes(v.Int64s[:d.n], nulls)
+	case schema.KindFloat32:
+		lo, hi = numberExtremes(v.Float32s[:d.n], nulls)
+	case schema.KindFloat64:
+		lo, hi = numberExtremes(v.Float64s[:d.n], nulls)
+	default:
+		lo, hi = extremes(d.n, nulls, lessRows(v))
 	}
 	if lo >= 0 {
 		e.setRange(v.Value(lo), v.Value(hi))
 	}
 }
 
-// less compares two rows.
-func less(v *column.Vector, a, b int) bool {
-	switch v.Kind() {
-	case schema.KindInt32:
-		return v.Int32s[a] < v.Int32s[b]
-	case schema.KindInt64:
-		return v.Int64s[a] < v.Int64s[b]
-	case schema.KindBytes:
-		return bytes.Compare(v.Bytes(a), v.Bytes(b)) < 0
+// extremes returns the first rows with the smallest and the largest value, or -1 if all are NULL.
+func extremes(n int, nulls column.Bitmap, less func(a, b int) bool) (lo, hi int) {
+	lo, hi = -1, -1
+	for i := range n {
+		switch {
+		case nulls.Get(i):
+		case lo < 0:
+			lo, hi = i, i
+		case less(i, lo):
+			lo = i
+		case less(hi, i):
+			hi = i
+		}
 	}
-	return segment.Compare(v.Value(a), v.Value(b)) < 0
+	return lo, hi
+}
+
+// numberExtremes is extremes for integers and floats. NaN is the largest value.
+func numberExtremes[T encoding.Number](v []T, nulls column.Bitmap) (lo, hi int) {
+	lo, hi = -1, -1
+	var least, most T
+	for i, x := range v {
+		switch {
+		case lo >= 0 && x >= least && x <= most, nulls.Get(i):
+		case lo < 0:
+			lo, hi, least, most = i, i, x, x
+		case lessNumber(x, least):
+			lo, least = i, x
+		case lessNumber(most, x):
+			hi, most = i, x
+		}
+	}
+	return lo, hi
+}
+
+func lessNumber[T encoding.Number](a, b T) bool {
+	return a < b || math.IsNaN(float64(b)) && !math.IsNaN(float64(a))
+}
+
+// lessRows returns a function that compares two rows of v.
+func lessRows(v *column.Vector) func(a, b int) bool {
+	general := func(a, b int) bool { return segment.Compare(v.Value(a), v.Value(b)) < 0 }
+	switch v.Kind() {
+	case schema.KindBytes:
+		return func(a, b int) bool { return bytes.Compare(v.Bytes(a), v.Bytes(b)) < 0 }
+	case schema.KindDecimal:
+		return func(a, b int) bool {
+			if x, y := &v.Decimals[a], &v.Decimals[b]; x.Scale == y.Scale && !x.IsSpecial() && !x.IsWide() {
+				return x.Coef.Cmp(y.Coef) < 0
+			}
+			return general(a, b)
+		}
+	}
+	return general
 }

@@ -15,12 +15,12 @@ func encodeALP[T encoding.Float](v []T, d *data, p *plan) []byte {
 	if p.hasCodec && p.codec == encoding.CodecNone {
 		return nil
 	}
-	plain := encoding.SizeRaw(v)
-	b, ok := encoding.AppendALP(nil, fillNulls(v, d.nullBits()), plain-plain/4)
-	if !ok {
-		return nil
+	if d.chunksOf != d.values { // needed both to choose the encoding and to write it
+		plain := encoding.SizeRaw(v)
+		d.chunks, _ = encoding.AppendALP(nil, fillNulls(v, d.nullBits()), plain-plain/4)
+		d.chunksOf = d.values
 	}
-	return b
+	return d.chunks
 }
 
 // floatSize returns the size of floats without a dictionary.

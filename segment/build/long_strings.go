@@ -1,8 +1,6 @@
 package build
 
 import (
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
@@ -14,29 +12,12 @@ func (d *data) skipDictionary(p *plan) (bool, error) {
 	if p.dict || d.typ.Kind() != schema.KindBytes || len(d.values.Data) <= shortText*d.n {
 		return false, nil
 	}
-	count, bytes := d.distinctLowerBound(p)
+	count, bytes := d.distinctLowerBound(p, d.n)
 	if count <= max(smallCardinality, d.n/2) || bytes <= shortText*d.n {
 		return false, nil
 	}
 	chunks, err := d.chunked(p)
 	return bytes >= 2*len(chunks) || isDocument(d.typ) && bytes > len(chunks), err
-}
-
-// distinctLowerBound returns lower bounds on the number and total size of distinct strings, by
-// comparing hashes.
-func (d *data) distinctLowerBound(p *plan) (count, bytes int) {
-	nulls, seen := d.nullBits(), map[uint64]struct{}{}
-	for i := range d.n {
-		if i%4096 == 0 {
-			p.yield()
-		}
-		if text := d.values.Bytes(i); !nulls.Get(i) {
-			if seen[xxhash.Sum64(text)] = struct{}{}; len(seen) > count {
-				count, bytes = count+1, bytes+len(text)
-			}
-		}
-	}
-	return count, bytes
 }
 
 // chunked returns the chunked encoding of a string column. The result is cached, because it is

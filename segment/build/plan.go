@@ -32,6 +32,7 @@ type plan struct {
 	elements      elementPlan // list columns only
 	bases         *bases      // candidates for derived encoding; may be nil
 	packTexts     bool        // allow a packed string dictionary
+	loaded        *data       // the column, if sortRows kept it
 }
 
 // CheckConfig validates the schema and indexing config of t for a build and returns all errors

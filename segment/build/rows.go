@@ -17,6 +17,49 @@ func pick[T any](v []T, order []uint32) []T {
 	return out
 }
 
+// grow makes room for n more elements. It doubles the capacity, because append's 25% growth would copy
+// a large column five times.
+func grow[T any](s []T, n int) []T {
+	if cap(s)-len(s) >= n {
+		return s
+	}
+	return withCapacity(s, len(s)+max(len(s), n))
+}
+
+// withCapacity returns s with a capacity of at least n. Unlike slices.Grow, it does not touch fresh
+// pages beyond the length.
+func withCapacity[T any](s []T, n int) []T {
+	if cap(s) >= n {
+		return s
+	}
+	return append(make([]T, 0, n), s...)
+}
+
+// maxReservedText limits the string data that reserveRows allocates from an estimate.
+const maxReservedText = 512 << 20
+
+// reserveRows prepares v for a run of next rows, given that v will have total rows in the end.
+func reserveRows(v *column.Vector, next, total int) {
+	switch v.Kind() {
+	case schema.KindInt32:
+		v.Int32s = withCapacity(v.Int32s, total)
+	case schema.KindInt64:
+		v.Int64s = withCapacity(v.Int64s, total)
+	case schema.KindFloat32:
+		v.Float32s = withCapacity(v.Float32s, total)
+	case schema.KindFloat64:
+		v.Float64s = withCapacity(v.Float64s, total)
+	case schema.KindDecimal:
+		v.Decimals = withCapacity(v.Decimals, total)
+	case schema.KindBytes:
+		v.Offsets = withCapacity(v.Offsets, total+1)
+		if v.N >= probeValues && cap(v.Data)-len(v.Data) < len(v.Data)*next/v.N {
+			size := (len(v.Data)/v.N + 1) * total
+			v.Data = withCapacity(v.Data, min(size+size/16, maxReservedText))
+		}
+	}
+}
+
 // gatherRows returns rows order[0], order[1], … of v.
 func gatherRows(v *column.Vector, order []uint32) *column.Vector {
 	out := &column.Vector{Type: v.Type, N: len(order)}
@@ -80,15 +123,15 @@ func appendRows(dst, src *column.Vector) error {
 	case schema.KindBool:
 		dst.Bools = append(dst.Bools, src.Bools[:n]...)
 	case schema.KindInt32:
-		dst.Int32s = append(dst.Int32s, src.Int32s[:n]...)
+		dst.Int32s = append(grow(dst.Int32s, n), src.Int32s[:n]...)
 	case schema.KindInt64:
-		dst.Int64s = append(dst.Int64s, src.Int64s[:n]...)
+		dst.Int64s = append(grow(dst.Int64s, n), src.Int64s[:n]...)
 	case schema.KindFloat32:
 		dst.Float32s = append(dst.Float32s, src.Float32s[:n]...)
 	case schema.KindFloat64:
-		dst.Float64s = append(dst.Float64s, src.Float64s[:n]...)
+		dst.Float64s = append(grow(dst.Float64s, n), src.Float64s[:n]...)
 	case schema.KindDecimal:
-		dst.Decimals = append(dst.Decimals, src.Decimals[:n]...)
+		dst.Decimals = append(grow(dst.Decimals, n), src.Decimals[:n]...)
 	case schema.KindInterval:
 		dst.Intervals = append(dst.Intervals, src.Intervals[:n]...)
 	case schema.KindBytes:
@@ -106,6 +149,11 @@ func appendByteRows(dst, src *column.Vector) error {
 	size := uint64(len(dst.Data)) + uint64(src.Offsets[src.N]-src.Offsets[0])
 	if size > math.MaxUint32 {
 		return segment.Unsupportedf("more than 4 GiB of text in one column of a segment")
+	}
+	dst.Data, dst.Offsets = grow(dst.Data, int(size)-len(dst.Data)), grow(dst.Offsets, src.N)
+	if !src.HasNulls() {
+		dst.Extend(src)
+		return nil
 	}
 	for i := range src.N {
 		if src.Nulls.Get(i) {

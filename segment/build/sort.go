@@ -26,7 +26,10 @@ func (b *builder) sortRows() error {
 		if err != nil {
 			return err
 		}
-		if d == nil || d.allNull {
+		if b.cfg.Workers != nil { // a sequential build holds only one column at a time
+			b.plans[at].loaded = d
+		}
+		if d == nil || d.allNull || b.perm == nil && d.ascending() {
 			continue
 		}
 		ranks, groups := d.rankRows()
@@ -39,6 +42,11 @@ func (b *builder) sortRows() error {
 		b.perm = nil
 	}
 	return nil
+}
+
+// ascending detects plain 64-bit integers, such as timestamps, that are already in order.
+func (d *data) ascending() bool {
+	return d.nulls == nil && d.dict == nil && d.typ.Kind() == schema.KindInt64 && slices.IsSorted(d.values.Int64s[:d.n])
 }
 
 // sortedBy is a stable counting sort of rows by rank. Ranks must be less than groups. A nil

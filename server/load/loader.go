@@ -29,6 +29,9 @@ type loader struct {
 	inputs []file.Input
 	emit   func(context.Context, Built) error
 	plan   *planner
+	// Builds share workers, so that the last segments use the cores of those that have finished. Builds
+	// from rows have their own: their reader holds decode memory, for which a Parquet worker may wait.
+	parquetWorkers, rowWorkers build.Workers
 
 	emitting sync.Mutex
 	mu       sync.Mutex
@@ -61,7 +64,7 @@ func run(ctx context.Context, opt Options, inputs []file.Input, emit func(contex
 		opt.File.Stores = file.NewStores(opt.File.S3)
 		defer opt.File.Stores.Close()
 	}
-	l := &loader{opt: opt, inputs: inputs, emit: emit}
+	l := &loader{opt: opt, inputs: inputs, emit: emit, parquetWorkers: build.NewWorkers(opt.Workers), rowWorkers: build.NewWorkers(opt.Workers)}
 	var err error
 	if l.plan, err = plan(ctx, &l.opt, inputs); err != nil {
 		return Summary{}, err
@@ -143,13 +146,13 @@ func (l *loader) unit(ctx context.Context, i int) error {
 		return nil
 	}
 	defer l.opt.File.Stores.Prefetch(ctx, u.inputs(l.inputs))()
-	src := &parquetColumns{l: l, u: u}
+	src := &parquetColumns{l: l, u: u, read: map[int]bool{}}
 	defer src.close()
 	if err := src.open(ctx); err != nil {
 		return err
 	}
 	name := path.Join(l.opt.Dir, u.name)
-	res, err := build.FromColumns(ctx, l.opt.FS, name, src, l.config(u.name, u))
+	res, err := build.FromColumns(ctx, l.opt.FS, name, src, l.config(u.name, u, l.parquetWorkers))
 	if e := new(file.Error); !l.opt.Strict && errors.Is(err, fileerr.ErrMismatch) && errors.As(err, &e) && e.Row > 0 {
 		src.reportUpTo(0, 0)
 		return l.retryByRows(ctx, i, u)
@@ -190,15 +193,13 @@ func (l *loader) unitDone(u *unit) {
 
 // config returns the build configuration. Timestamps come from the inputs to keep the output
 // deterministic.
-func (l *loader) config(name string, u *unit) build.Config {
+func (l *loader) config(name string, u *unit, workers build.Workers) build.Config {
 	m := &segment.Metadata{Name: name, Table: l.opt.Table.Name, TableID: l.opt.Table.ID}
 	for _, in := range u.inputs(l.inputs) {
 		m.CreatedMicros = max(m.CreatedMicros, in.ModifiedMicros)
 	}
 	m.SealedMicros = m.CreatedMicros
-	// Where there are fewer segments than workers, a segment may use two cores.
-	ahead := len(l.plan.units) < l.opt.Workers
-	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Ahead: ahead, Format: l.opt.Format, ColumnMemory: l.opt.reserve}
+	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Workers: workers, Format: l.opt.Format, ColumnMemory: l.opt.reserve}
 }
 
 // built emits a finished segment.
@@ -242,7 +243,8 @@ type parquetColumns struct {
 	files map[int]*file.ParquetFile
 	// Progress reported so far for this unit.
 	reportedRows, reportedBytes int64
-	next                        int // first column not yet reported
+	mu                          sync.Mutex   // serializes reportColumn
+	read                        map[int]bool // columns that have been reported
 }
 
 func (p *parquetColumns) open(ctx context.Context) error {
@@ -280,15 +282,14 @@ func (p *parquetColumns) Read(ctx context.Context, i int, f func(*column.Encoded
 	return nil
 }
 
-// reportColumn reports progress for column i. It ignores out-of-order calls, because the sort
-// column is read twice.
+// reportColumn reports progress for column i. It ignores repeated calls, because the sort
+// column may be read twice.
 func (p *parquetColumns) reportColumn(i int) {
-	if i != p.next {
-		return
-	}
-	p.next++
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.read[i] = true
 	n := int64(len(p.l.opt.Table.Schema.Fields))
-	p.reportUpTo(p.u.rows*int64(p.next)/n, p.u.bytes*int64(p.next)/n)
+	p.reportUpTo(p.u.rows*int64(len(p.read))/n, p.u.bytes*int64(len(p.read))/n)
 }
 
 func (p *parquetColumns) reportUpTo(rows, bytes int64) {
@@ -355,7 +356,11 @@ func (l *loader) newRowLoader(i int, u *unit) *rowLoader {
 }
 
 func (t *rowLoader) file(ctx context.Context, in file.Input) error {
-	r, err := transform.OpenFile(ctx, in, t.l.opt.Table, t.options(in))
+	open := transform.OpenFile
+	if len(t.l.plan.units) < t.l.opt.Workers { // a core is idle
+		open = openReadAhead
+	}
+	r, err := open(ctx, in, t.l.opt.Table, t.options(in))
 	if err != nil {
 		return err
 	}
@@ -389,7 +394,7 @@ func (l *loader) fileDone(bytes int64) {
 // begin creates the writer's builder if needed.
 func (t *rowLoader) begin(l *partitionWriter) (err error) {
 	if l.b == nil {
-		l.b, err = build.NewBuilder(t.l.config(t.name(l), t.u))
+		l.b, err = build.NewBuilder(t.l.config(t.name(l), t.u, t.l.rowWorkers))
 	}
 	return err
 }

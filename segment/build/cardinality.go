@@ -1,0 +1,88 @@
+package build
+
+import (
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// boundBitsPerValue sizes the bitmap of distinctLowerBound, which then undercounts by at most about 3%.
+const boundBitsPerValue = 16
+
+// distinctLowerBound returns lower bounds on the number of distinct values and, for strings, on their
+// total size. It hashes the values into a bitmap, which is much cheaper than building a dictionary, and
+// stops once the count exceeds limit. d must be in the values form.
+func (d *data) distinctLowerBound(p *plan, limit int) (count, bytes int) {
+	width := bits.Len(uint(limit * boundBitsPerValue))
+	v, nulls, seen := d.values, d.nullBits(), column.NewBitmap(1<<width)
+	isText := v.Kind() == schema.KindBytes
+	var keys [keyStep]uint64
+	for from := 0; from < d.n && count <= limit; from += keyStep {
+		if from%(8*keyStep) == 0 {
+			p.yield()
+		}
+		part := keys[:min(keyStep, d.n-from)]
+		hashKeys(v, from, part)
+		for i, key := range part {
+			at, row := int(spreadHash(spreadHash(key))>>(64-width)), from+i
+			if seen.Get(at) || nulls.Get(row) {
+				continue
+			}
+			seen.Set(at)
+			if count++; isText {
+				bytes += int(v.Offsets[row+1] - v.Offsets[row])
+			}
+		}
+	}
+	return count, bytes
+}
+
+// probeValues is the cardinality from which an accumulator may postpone its dictionary.
+const probeValues = 1 << 15
+
+// maxPostponedText limits the string data of a column whose dictionary is postponed. Later rows may
+// repeat long strings, which only a dictionary can hold.
+const maxPostponedText = 512 << 20
+
+// postponeDictionary switches to plain values if nearly all values so far are distinct. The column
+// will probably get no dictionary, and otherwise buildDictionary can size its hash table once. The file
+// is the same either way.
+//
+// A Builder must not call it: MemoryBytes decides where a load splits its segments, and a load that
+// another release resumes must split them at the same rows.
+func (a *accumulator) postponeDictionary() {
+	d := &a.data
+	if a.dict == nil || a.postponed || a.plan.dict || a.dict.values.N < max(probeValues, d.n-d.n/8) {
+		return
+	}
+	if a.textBytes()/d.n*a.rows > maxPostponedText {
+		return
+	}
+	d.dict, a.dict, a.postponed = a.dict.values, nil, true
+	d.materialise()
+}
+
+// resumeDictionary undoes postponeDictionary if the next run would exceed limit bytes of string data.
+func (a *accumulator) resumeDictionary(next *column.Encoded, limit int) {
+	if !a.postponed || a.dict != nil || next.Values.Kind() != schema.KindBytes || a.textBytes()+plainTextBytes(next) <= limit {
+		return
+	}
+	d := &a.data
+	a.dict, a.last = newDictEncoder(d.typ), nil
+	d.ids, d.values = a.dict.encode(d.values, d.nullBits(), 0, make([]uint32, 0, a.rows)), nil
+}
+
+// plainTextBytes returns the size of a run of strings after decoding.
+func plainTextBytes(e *column.Encoded) (size int) {
+	if e.IDs == nil {
+		v := e.Values.Flatten()
+		return int(v.Offsets[v.N] - v.Offsets[0])
+	}
+	for i, id := range e.IDs {
+		if !e.Nulls.Get(i) {
+			size += len(e.Values.Bytes(int(id)))
+		}
+	}
+	return size
+}

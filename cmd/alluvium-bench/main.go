@@ -57,5 +57,6 @@ alluvium binary in the same directory as alluvium-bench.`,
 		benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchControllers(), benchScale(),
 		benchRemote(), benchLoad(), benchKfake(),
 	)
+	root.AddCommand(benchIsolation(), benchIdleTables())
 	return root
 }

@@ -138,3 +138,9 @@ func TestRealFreshness(t *testing.T) {
 		t.Errorf("%v from acknowledgement to fetch, on average", total/rounds)
 	}
 }
+
+func TestRealParking(t *testing.T) {
+	for name, test := range parkingTests {
+		t.Run(name, func(t *testing.T) { test(realFixture(t, 1, nil, nil)) })
+	}
+}

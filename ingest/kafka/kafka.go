@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,18 +24,17 @@ import (
 // Source reads one topic. An offset is the record's offset as eight bytes,
 // big-endian, so that byte order is the order of the partition.
 type Source struct {
+	*sharedClient
+	closeOnce  sync.Once
+	parkAfter  time.Duration // initial idle time after which a reader parks
 	topic      string
-	opts       []kgo.Opt
 	committed  bool  // isolation level read_committed
 	metadata   bool  // include record headers
 	fetchBytes int32 // size limit of one fetch
 	only       partitionSet
-	client     *kgo.Client // for metadata only; every reader has its own
 	admin      *kadm.Client
-	dials      *dialTracker // connection errors of client
 	events     ingest.Events
-	broker     string    // first seed broker, for error messages
-	iam        *iamLogin // nil unless MSK IAM authentication is used
+	broker     string // first seed broker, for error messages
 
 	mu         sync.Mutex
 	partitions int // last observed count; guarded by mu
@@ -49,14 +49,13 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.Events) (
 	if err != nil {
 		return nil, nil, err
 	}
-	d := &dialTracker{}
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.WithHooks(d)}, o.client...)...)
+	shared, err := acquireClient(cfg.Properties, o)
 	if err != nil {
 		return nil, nil, fmt.Errorf("kafka: %w", err)
 	}
 	return &Source{
-		topic: cfg.Topic, opts: o.client, committed: o.committed, metadata: cfg.Metadata, fetchBytes: o.fetchBytes, only: o.only,
-		client: cl, admin: kadm.NewClient(cl), dials: d, events: events, broker: o.broker, iam: o.iam,
+		topic: cfg.Topic, committed: o.committed, metadata: cfg.Metadata, fetchBytes: o.fetchBytes, only: o.only,
+		sharedClient: shared, admin: kadm.NewClient(shared.client), events: events, broker: o.broker, parkAfter: defaultParkAfter,
 	}, warnings, nil
 }
 
@@ -70,10 +69,7 @@ func (s *Source) endOf(p *kgo.FetchPartition) int64 {
 
 // Close releases the source's connections. Close its readers first.
 func (s *Source) Close() error {
-	s.client.Close()
-	if s.iam != nil {
-		s.iam.close()
-	}
+	s.closeOnce.Do(s.release)
 	return nil
 }
 

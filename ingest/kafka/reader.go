@@ -19,14 +19,14 @@ import (
 
 // reader reads one partition. It has its own client so that partitions do not block each other. The
 // client buffers at most one unpolled fetch, so a reader uses about twice the decompressed fetch
-// size, which fetchDecompressor bounds.
+// size, which fetchDecompressor bounds. An idle reader closes its client (see poll).
 //
 // The reader requests transaction control records and drops them itself. They advance the offset
 // past aborted records and commit markers; otherwise a caught-up reader of a transactional topic
 // would appear to lag forever.
 type reader struct {
 	src          *Source
-	client       *kgo.Client
+	client       *kgo.Client // nil while parked
 	decompressor *fetchDecompressor
 	partition    int32
 	next         int64
@@ -44,6 +44,11 @@ type reader struct {
 	// lastResponse is the time of the latest fetch response. It is a time.Time so that it keeps the
 	// monotonic reading and is immune to clock adjustments.
 	lastResponse atomic.Pointer[time.Time]
+
+	watch *watch // set while the reader is parked or about to park
+	// idleFor is the time spent waiting since the last record. The reader parks at parkAfter.
+	idleFor, parkAfter time.Duration
+	parkedAt           time.Time
 }
 
 var (
@@ -69,7 +74,7 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{src: s, partition: int32(partition), next: next, stream: at.Stream, mark: at.Mark}
+	r := &reader{src: s, partition: int32(partition), next: next, stream: at.Stream, mark: at.Mark, parkAfter: s.parkAfter}
 	if r.decompressor, err = newFetchDecompressor(max(int(s.fetchBytes), minAllowance), decompressedLimit(s.fetchBytes), resource.Decoding()); err != nil {
 		return nil, fmt.Errorf("kafka: %w", err)
 	}
@@ -82,10 +87,12 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 
 // connect creates a client that starts at r.next. An offset out of range is an
 // error, never a silent reset.
-func (r *reader) connect() error {
+func (r *reader) connect() error { return r.connectAt(r.next) }
+
+func (r *reader) connectAt(offset int64) error {
 	opts := append([]kgo.Opt{
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
-			r.src.topic: {r.partition: kgo.NoResetOffset().At(r.next)},
+			r.src.topic: {r.partition: kgo.NoResetOffset().At(offset)},
 		}),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMinBytes(1), kgo.FetchMaxWait(fetchMaxWait),
@@ -103,7 +110,10 @@ func (r *reader) connect() error {
 // Close implements ingest.Reader.
 func (r *reader) Close() error {
 	r.decompressor.close()
-	r.client.Close()
+	r.stopWatch()
+	if r.client != nil {
+		r.client.Close()
+	}
 	return nil
 }
 
@@ -152,7 +162,10 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 				return nil, err
 			}
 		}
-		fetches := r.client.PollRecords(ctx, maxRecords)
+		fetches, err := r.poll(ctx)
+		if err != nil {
+			return nil, err
+		}
 		if r.fromOtherTopic(fetches) {
 			r.verified = false
 			if err := r.reconnect(ctx); err != nil {

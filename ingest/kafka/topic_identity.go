@@ -21,7 +21,12 @@ type topicInfo struct {
 	// id is the formatted topic ID, or "" if the brokers do not support topic IDs.
 	id         string
 	partitions []int32 // ascending
+	rawID      [16]byte
+	leaders    map[int32]partitionLeader
 }
+
+// partitionLeader is the broker that leads a partition, or -1, and its leader epoch.
+type partitionLeader struct{ broker, epoch int32 }
 
 // describe fetches topic metadata. It bypasses the client's cache so that changes are seen
 // immediately.
@@ -44,9 +49,10 @@ func (s *Source) describe(ctx context.Context, cl *kgo.Client) (topicInfo, error
 		}
 		return topicInfo{}, fmt.Errorf("kafka: topic %s: %w", s.topic, s.explain(metadataRequest, err))
 	}
-	t := topicInfo{id: formatID(answer.TopicID)}
+	t := topicInfo{id: formatID(answer.TopicID), rawID: answer.TopicID, leaders: map[int32]partitionLeader{}}
 	for _, p := range answer.Partitions {
 		t.partitions = append(t.partitions, p.Partition)
+		t.leaders[p.Partition] = partitionLeader{p.Leader, p.LeaderEpoch}
 	}
 	slices.Sort(t.partitions)
 	return t, nil

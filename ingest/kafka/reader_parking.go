@@ -1,0 +1,140 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A reader parks when its partition has been idle for a while: it closes its client and waits on
+// the shared idleWatcher. The delay doubles whenever records end a short stay, so a partition with
+// sparse records does not reconnect for each of them.
+const (
+	defaultParkAfter = 5 * time.Second
+	maxParkAfter     = 2 * time.Minute
+)
+
+// poll returns the next fetches, which may be empty. It parks and unparks the reader. Idleness is
+// checked on entry only, which suffices because consumers fetch with a timeout.
+//
+// INVARIANT: r.client is nil only while r.watch is set, and r.watch.offset equals r.next.
+func (r *reader) poll(ctx context.Context) (kgo.Fetches, error) {
+	if r.watch == nil && r.idleFor >= r.parkAfter {
+		r.startWatch(ctx)
+	}
+	if r.client == nil {
+		return r.pollParked(ctx)
+	}
+	// The client keeps fetching until the watch is established, so parking delays no record.
+	if r.watch != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(r.watch.answered, cancel)()
+	}
+	start := time.Now()
+	fetches := r.client.PollRecords(ctx, maxRecords)
+	if !interrupted(ctx, fetches) {
+		r.stopWatch()
+		return fetches, nil
+	}
+	switch {
+	case r.watch == nil:
+		r.idleFor += time.Since(start)
+	case r.watch.ended.Err() != nil:
+		r.stopWatch()
+	case r.watch.answered.Err() != nil:
+		r.client.Close()
+		r.client, r.parkedAt = nil, time.Now()
+	}
+	return nil, nil
+}
+
+// interrupted reports whether fetches holds nothing but the error of ctx.
+func interrupted(ctx context.Context, fetches kgo.Fetches) bool {
+	return ctx.Err() != nil && fetches.Empty() && errors.Is(fetchError(fetches), ctx.Err())
+}
+
+// startWatch registers the reader with the watcher. On failure, the reader keeps its client and
+// retries after another idle period.
+func (r *reader) startWatch(ctx context.Context) {
+	r.idleFor = 0
+	t, err := r.src.describe(ctx, r.client)
+	leader, ok := t.leaders[r.partition]
+	if err != nil || !ok || leader.broker < 0 || t.id != "" && t.id != r.stream {
+		return
+	}
+	r.watch = &watch{
+		topic: topicKey{r.src.topic, t.rawID}, partition: r.partition, leader: leader,
+		offset: r.next, maxBytes: min(r.src.fetchBytes, idleFetchBytes), lastResponse: &r.lastResponse,
+	}
+	r.src.idle.add(r.watch)
+}
+
+func (r *reader) stopWatch() {
+	if r.watch != nil {
+		r.watch.end()
+	}
+	r.watch, r.idleFor = nil, 0
+}
+
+// pollParked waits for the watch to end and then reconnects. It returns the records that the watch
+// has received, so they do not wait for the new connection.
+func (r *reader) pollParked(ctx context.Context) (kgo.Fetches, error) {
+	select {
+	case <-r.watch.ended.Done():
+	case <-ctx.Done():
+		if r.watch.ended.Err() == nil {
+			return nil, nil
+		}
+	}
+	p, next := r.decodeWatched(), r.next
+	if n := len(p.Records); n > 0 {
+		next = p.Records[n-1].Offset + 1
+	}
+	if err := r.connectAt(next); err != nil {
+		return nil, err
+	}
+	r.stopWatch()
+	if len(p.Records) == 0 {
+		r.verified = false // the topic may have been deleted or recreated
+		return nil, nil
+	}
+	if r.parkAfter = min(2*r.parkAfter, maxParkAfter); time.Since(r.parkedAt) > maxParkAfter {
+		r.parkAfter = r.src.parkAfter
+	}
+	return kgo.Fetches{{Topics: []kgo.FetchTopic{{Topic: r.src.topic, Partitions: []kgo.FetchPartition{p}}}}}, nil
+}
+
+// decodeWatched decodes a prefix of the records of the ended watch. It ignores errors, because the
+// reader's next client fetches the remaining records again and reports their errors.
+func (r *reader) decodeWatched() kgo.FetchPartition {
+	raw := r.watch.records.Load()
+	if raw == nil {
+		return kgo.FetchPartition{}
+	}
+	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: r.next, Topic: r.src.topic, Partition: r.partition}
+	if r.src.committed {
+		opts.IsolationLevel = kgo.ReadCommitted()
+	}
+	p, _ := kgo.ProcessFetchPartition(opts, raw, &boundedDecompressor{r.decompressor.small, minAllowance}, nil)
+	p.Records, p.Err = p.Records[:min(len(p.Records), maxRecords)], nil
+	return p
+}
+
+// boundedDecompressor decompresses batches up to a total size. It never waits for memory.
+type boundedDecompressor struct {
+	batches   kgo.Decompressor
+	remaining int64
+}
+
+// Decompress implements kgo.Decompressor.
+func (d *boundedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	out, err := d.batches.Decompress(src, codec)
+	if d.remaining -= max(int64(len(out)), minRecordCost*countRecords(out)); d.remaining < 0 {
+		return nil, errFetchFull
+	}
+	return out, err
+}

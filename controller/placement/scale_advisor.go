@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -43,6 +44,27 @@ type scaling struct {
 	mu      sync.Mutex // guards the fields below
 	history *scale.History
 	advice  ScaleAdvice
+	tables  map[uint32]tableDemand // by table ID
+}
+
+// tableDemand caches the scaling inputs of a table's config, which is expensive to parse.
+type tableDemand struct {
+	config                     []byte
+	brokerTenant, serverTenant string
+	replication                int
+}
+
+// tableDemands returns the demands of the tables with a valid config, reusing unchanged ones.
+func tableDemands(st *state.State, previous map[uint32]tableDemand) map[uint32]tableDemand {
+	demands := make(map[uint32]tableDemand, len(previous))
+	for tab := range st.Tables() {
+		if d, ok := previous[tab.Id]; ok && bytes.Equal(d.config, tab.ConfigJson) {
+			demands[tab.Id] = d
+		} else if cfg, _, _, _, err := pinotconf.ParsePinotTable(tab.ConfigJson); err == nil {
+			demands[tab.Id] = tableDemand{tab.ConfigJson, cfg.BrokerTenant, cfg.ServerTenant, cfg.Replication}
+		}
+	}
+	return demands
 }
 
 // ScaleAdvice is the response to GET /v1/scale.
@@ -93,7 +115,8 @@ func (adv *ScaleAdvisor) Recommend(st *state.State, observed map[string]members.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	advice := ScaleAdvice{AsOf: now.UTC()}
-	for _, g := range scaleGroups(st, observed) {
+	s.tables = tableDemands(st, s.tables)
+	for _, g := range scaleGroups(st, s.tables, observed) {
 		policy := scale.PolicyOf(settings, g.Role, g.Tenant)
 		g.Growth = s.history.Growth(g, now)
 		a := scale.Advise(g, policy, schedules, now)
@@ -125,18 +148,16 @@ func (x *groupIndex) of(role, tenant string) *scale.Group {
 
 // scaleGroups aggregates observations by role and tenant. It includes tenants that have tables but
 // no instances yet.
-func scaleGroups(st *state.State, observed map[string]members.Observation) []scale.Group {
+func scaleGroups(st *state.State, tables map[uint32]tableDemand, observed map[string]members.Observation) []scale.Group {
 	x := &groupIndex{at: map[[2]string]int{}}
-	tenants := map[uint32]string{}
 	for tab := range st.Tables() {
-		cfg, _, _, _, err := pinotconf.ParsePinotTable(tab.ConfigJson)
-		if err != nil {
+		d, ok := tables[tab.Id]
+		if !ok {
 			continue
 		}
-		tenants[tab.Id] = cfg.ServerTenant
-		x.of(scale.Broker, cfg.BrokerTenant)
-		g := x.of(scale.Server, cfg.ServerTenant)
-		g.Replication = max(g.Replication, cfg.Replication)
+		x.of(scale.Broker, d.brokerTenant)
+		g := x.of(scale.Server, d.serverTenant)
+		g.Replication = max(g.Replication, d.replication)
 	}
 	for in := range st.Instances() {
 		role := lookup.RoleName(in.Role)
@@ -150,7 +171,7 @@ func scaleGroups(st *state.State, observed map[string]members.Observation) []sca
 			}
 		}
 		for _, consumer := range o.Heartbeat.GetConsumers() {
-			g := x.of(scale.Server, tenants[consumer.TableId])
+			g := x.of(scale.Server, tables[consumer.TableId].serverTenant)
 			g.Consuming++
 			// More servers do not reduce the lag of a partition that is paused or stopped.
 			if consumer.State == "CONSUMING" || consumer.State == "CATCHING_UP" {

@@ -51,6 +51,7 @@ type Consumer struct {
 	watermark   *watermark  // nil if the segment is queryable
 	pendingSkip *offsetSkip // offsets to skip before the next segment, or nil
 	stopped     bool        // stopped at an offset gap
+	wasIdle     bool        // the latest fetch returned no batch
 	backlogged  bool        // the latest batch was far from the end of the stream
 	// healthy is true once the cluster state shows no stop for the partition. reportedStop is true
 	// if the last report, sent at reportedAt, was a stop. failedResume is the timestamp of a resume
@@ -384,6 +385,9 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	if c.seg.Partition == clusterstate.WritePartition { // a commit ends the wait
 		wait *= instance.PollMultiplier(c.env.View.State())
 	}
+	if c.wasIdle {
+		wait = alignedWait(time.Now(), wait)
+	}
 	if c.records > 0 && !c.completion.catchingUp() {
 		wait = min(wait, max(time.Until(c.flushDeadline()), 10*time.Millisecond))
 	}
@@ -396,6 +400,7 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	start := time.Now()
 	heard, tracked := c.reader.LastResponse()
 	b, idle, err := c.reader.Fetch(fctx)
+	c.wasIdle = idle
 	if idle && ctx.Err() == nil {
 		c.idle(heard, tracked)
 		return nil, nil

@@ -63,13 +63,14 @@ type Service struct {
 	mu        sync.Mutex
 	tables    map[uint32]*tableRuntime
 	consumers map[string]*Consumer
+	byTable   map[uint32][]*Consumer // the same consumers, by table ID
 }
 
 // New returns a service without tables.
 func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Set, writes *writelog.Store, feeds *feed.Service, cfg Config) *Service {
 	return &Service{
 		CatchUpTime: catchUpTime, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, writes: writes, feeds: feeds,
-		tables: map[uint32]*tableRuntime{}, consumers: map[string]*Consumer{},
+		tables: map[uint32]*tableRuntime{}, consumers: map[string]*Consumer{}, byTable: map[uint32][]*Consumer{},
 	}
 }
 
@@ -158,6 +159,7 @@ func (s *Service) addConsumer(c *Consumer) bool {
 		return false
 	}
 	s.consumers[c.Name()] = c
+	s.byTable[c.table.ID] = append(s.byTable[c.table.ID], c)
 	return true
 }
 
@@ -178,6 +180,10 @@ func (s *Service) removeConsumer(c *Consumer) {
 	defer s.mu.Unlock()
 	if s.consumers[c.Name()] == c {
 		delete(s.consumers, c.Name())
+		rest := slices.DeleteFunc(s.byTable[c.table.ID], func(other *Consumer) bool { return other == c })
+		if s.byTable[c.table.ID] = rest; len(rest) == 0 {
+			delete(s.byTable, c.table.ID)
+		}
 	}
 }
 
@@ -197,6 +203,13 @@ func (s *Service) All() []*Consumer {
 		out = append(out, c)
 	}
 	return out
+}
+
+// consumersOf returns the consumers of one table.
+func (s *Service) consumersOf(table uint32) []*Consumer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.byTable[table])
 }
 
 // StopConsumer ends the consumer of a segment, if any, and waits for it.

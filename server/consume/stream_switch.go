@@ -93,8 +93,8 @@ func (s *Service) reconnectReplaced(tableID uint32, parts []ingest.Partition) {
 	for _, p := range parts {
 		streams[p.ID] = p.Stream
 	}
-	for _, c := range s.All() {
-		if c.table.ID != tableID || c.seg.Stream == "" {
+	for _, c := range s.consumersOf(tableID) {
+		if c.seg.Stream == "" {
 			continue
 		}
 		if is := streams[c.seg.Partition]; is != "" && is != c.seg.Stream {

@@ -24,7 +24,7 @@ func (rt *tableRuntime) detectStuck(ctx context.Context, src ingest.Source) {
 	now, after := time.Now(), rt.svc.cfg.StuckAfter
 	seen := map[string]progress{}
 	restart := false
-	for _, c := range rt.svc.All() {
+	for _, c := range rt.svc.consumersOf(rt.Def().ID) {
 		if c.rt != rt {
 			continue
 		}

@@ -99,6 +99,7 @@ func (rt *tableRuntime) run() {
 				rt.setHealth("ok")
 			}
 			wait.Reset()
+			pause = alignedWait(time.Now(), pause)
 		}
 		rt.pause(pause)
 	}
@@ -224,7 +225,7 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 func (rt *tableRuntime) stalledOffsets() map[uint32]string {
 	reports := rt.feed.Reports()
 	if rt.Def().Source() == schema.SourceStream {
-		for _, c := range rt.svc.All() {
+		for _, c := range rt.svc.consumersOf(rt.Def().ID) {
 			if c.rt == rt {
 				reports = append(reports, c.Describe())
 			}

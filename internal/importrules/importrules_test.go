@@ -100,7 +100,7 @@ var rules = []rule{
 	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/security/redact", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/awsconf"}},
 
 	{"query/sql", []string{"internal/sqlerr"}},
-	{"query/join", []string{"query/kernel", "internal/schema", "internal/column"}},
+	{"query/join", []string{"query/kernel", "internal/schema", "internal/column", "internal/resource"}},
 	{"query/", []string{"query/...", "segment", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
 
 	{"api", []string{"api/pb", "internal/security/auth", "internal/security/certs"}},

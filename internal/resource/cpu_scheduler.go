@@ -170,7 +170,9 @@ type CPUUsage struct {
 	Done <-chan struct{}
 	// Backlog marks ingestion, which gets no grace period.
 	Backlog bool
-	used    atomic.Int64 // ns
+	// Pacer pauses a query's workers when goroutines without a slot overload the cores.
+	Pacer Pacer
+	used  atomic.Int64 // ns
 }
 
 // Worker is one goroutine of a query. Only that goroutine uses it.
@@ -196,6 +198,11 @@ func (w *Worker) resume() {
 		} else {
 			w.hasSlot = e.Scheduler.acquire(e.Done, who)
 		}
+	}
+	if e.Backlog {
+		YieldToQueries()
+	} else if e.Scheduler != nil {
+		e.Pacer.Yield()
 	}
 	w.start = time.Now()
 }

@@ -57,6 +57,7 @@ func newQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, opt Options) *query {
 	q.effort.Scheduler = e.turns
 	if ctx != nil && ctx.Context != nil {
 		q.effort.Done = ctx.Done()
+		q.effort.Pacer.Start(ctx.NowMicros)
 	}
 	return q
 }

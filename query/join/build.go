@@ -1,6 +1,7 @@
 package join
 
 import (
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -8,6 +9,16 @@ import (
 // order.
 type builder struct {
 	t *Table
+}
+
+// longBuildRows is the size from which a build yields to short queries.
+const longBuildRows = 1 << 18
+
+// yield is called once per chunk.
+func (b *builder) yield() {
+	if b.t.rows.N >= longBuildRows {
+		resource.Yield()
+	}
 }
 
 // chain links row i to the previous head of its chain. next is 1 + that row, or 0 for a new key.
@@ -31,6 +42,7 @@ func (b *builder) eachWord(put func(i int, w uint64)) {
 	var room [chunk]uint64
 	n := b.t.rows.N
 	for from := (n - 1) / chunk * chunk; from >= 0 && n > 0; from -= chunk {
+		b.yield()
 		w := room[:min(chunk, n-from)]
 		b.t.packing.pack(w, b.t.cols, from)
 		for i := len(w) - 1; i >= 0; i-- {

@@ -18,6 +18,7 @@ func (b *builder) wide() *wideIndex {
 	var room [chunk]uint64
 	n := t.rows.N
 	for from := (n - 1) / chunk * chunk; from >= 0 && n > 0; from -= chunk {
+		b.yield()
 		h := room[:min(chunk, n-from)]
 		hashKeys(h, t.cols, from)
 		for i := len(h) - 1; i >= 0; i-- {

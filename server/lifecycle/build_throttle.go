@@ -3,6 +3,8 @@ package lifecycle
 import (
 	"runtime"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 const (
@@ -18,6 +20,8 @@ const (
 type buildThrottle struct {
 	// shouldYield reports whether queries are running and the build is not urgent.
 	shouldYield func() bool
+	// urgent reports whether the build must not pause between queries either. Nil means always.
+	urgent func() bool
 
 	since  time.Time // start of the current unit of work
 	credit time.Duration
@@ -27,10 +31,11 @@ type buildThrottle struct {
 // newBuildThrottle returns the throttle for a build that starts now. A build is urgent if memory is
 // over budget or the server is draining.
 func (s *Service) newBuildThrottle() *buildThrottle {
-	wanted := func() bool {
-		return s.env.RunningLeaves.Load() > 0 && s.segments.Memory.Held.Load() <= s.segments.Memory.Budget() && !s.env.Draining.Load()
+	urgent := func() bool {
+		return s.segments.Memory.Held.Load() > s.segments.Memory.Budget() || s.env.Draining.Load()
 	}
-	return &buildThrottle{shouldYield: wanted, since: time.Now()}
+	wanted := func() bool { return s.env.RunningLeaves.Load() > 0 && !urgent() }
+	return &buildThrottle{shouldYield: wanted, urgent: urgent, since: time.Now()}
 }
 
 // yield is called between units of work.
@@ -40,6 +45,9 @@ func (d *buildThrottle) yield() {
 	runtime.Gosched() // let consumers and new queries run
 	for d.shouldYield() && time.Since(from) < d.credit {
 		time.Sleep(throttlePoll)
+	}
+	if d.urgent != nil && !d.urgent() {
+		resource.YieldToQueries()
 	}
 	d.since = time.Now()
 	d.waited += d.since.Sub(from)

@@ -4,7 +4,9 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -13,6 +15,9 @@ import (
 
 // defaultInlineWork is the default for Helpers.Inline, in nanoseconds.
 const defaultInlineWork = 200_000
+
+// yieldAfter is how long a worker runs before it may pause between tasks for short queries.
+const yieldAfter = 10 * time.Millisecond
 
 // Helpers limits the extra goroutines of all leaves. Goroutines are started on demand. It is safe
 // for concurrent use.
@@ -53,10 +58,13 @@ func (h *Helpers) ParallelThen(n, maxWorkers int, work func(worker, task int) er
 	var failed atomic.Pointer[error]
 	run := func(worker int) {
 		defer leave(worker)
-		for failed.Load() == nil {
+		for start := time.Now(); failed.Load() == nil; {
 			task := int(next.Add(1)) - 1
 			if task >= n {
 				return
+			}
+			if time.Since(start) > yieldAfter {
+				resource.Yield()
 			}
 			if err := Guard(func() error { return work(worker, task) }); err != nil {
 				failed.CompareAndSwap(nil, &err)

@@ -77,6 +77,7 @@ func (p *BatchAccumulator) Batch() (*column.Batch, error) {
 			dst.Data = make([]byte, 0, texts)
 		}
 		for _, part := range p.Parts {
+			p.q.pacer.Yield()
 			kernel.Concat(dst, part.Cols[k])
 			part.Cols[k] = nil // no longer needed
 		}

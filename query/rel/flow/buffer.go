@@ -33,6 +33,7 @@ func (b *Buffer) Add(src *column.Batch) error {
 		return err
 	}
 	for i, v := range src.Cols {
+		growLargeArrays(b.Batch.Cols[i], v)
 		kernel.Concat(b.Batch.Cols[i], v)
 	}
 	b.Batch.N += src.N

@@ -48,12 +48,15 @@ type Runtime struct {
 	Mem   Budget
 	spill *resource.Spill       // nil if spilling is disabled
 	files map[*RowFile]struct{} // open spill files
+	pacer resource.Pacer
 }
 
 // NewRuntime returns a runtime that charges memory to ctx.Memory. If spill is nil, operators fail
 // at the memory limit instead of spilling.
 func NewRuntime(ctx *fn.Context, spill *resource.Spill) *Runtime {
-	return &Runtime{Ctx: ctx, spill: spill, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
+	q := &Runtime{Ctx: ctx, spill: spill, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
+	q.pacer.Start(ctx.NowMicros)
+	return q
 }
 
 // CloseFiles removes the spill files that no operator has closed.
@@ -63,8 +66,10 @@ func (q *Runtime) CloseFiles() {
 	}
 }
 
-// Check returns an error if the query was canceled or timed out.
+// Check returns an error if the query was canceled or timed out. It is also a preemption point, at
+// which a long query may pause for short ones.
 func (q *Runtime) Check() error {
+	q.pacer.Yield()
 	err := q.Ctx.Err()
 	switch {
 	case err == nil:

@@ -1,0 +1,153 @@
+package resource
+
+import (
+	"runtime/metrics"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Pacing keeps the number of busy goroutines at or below the number of cores, so that the spare P
+// (see SpareProcessor) is free to poll the network and to run short queries. runtime.Gosched cannot
+// do that: the runtime resumes a yielded goroutine before it polls the network.
+//
+// Unlike a CPUScheduler slot, pacing has nothing to release, so code that blocks on its input or
+// on a client can use it without risking a deadlock.
+const (
+	// paceInterval is how often a P checks for overload.
+	paceInterval = 250 * time.Microsecond
+	// A goroutine pauses for at most maxPause and then runs for guaranteedRun, so work that never
+	// yields cannot starve it.
+	maxPause, guaranteedRun = 16 * time.Millisecond, 4 * time.Millisecond
+	// contentionWindow is how long pacing stays enabled after long work has overlapped with another
+	// statement. A pause can leave a core idle briefly, so a query that runs alone never pauses.
+	contentionWindow = 2 * time.Second
+	// A Pacer starts to pause after paceGrace of work. The time between two calls counts as at most
+	// maxPaceCharge, because the caller may have been waiting.
+	paceGrace, maxPaceCharge = 10 * time.Millisecond, 2 * time.Millisecond
+)
+
+// pacing is process-wide, like the Go scheduler. Times are values of uptime.
+var pacing struct {
+	latestStatement atomic.Int64
+	latestStart     atomic.Int64
+	contendedUntil  atomic.Int64
+	// busy caches the number of running and runnable goroutines, which takes a runtime lock to read.
+	busy, sampledAt atomic.Int64
+}
+
+// pauseQueue orders paused goroutines. Only the one that has sent to it polls for a free core.
+var pauseQueue = make(chan struct{}, 1)
+
+// nextChecks holds the time of each P's next overload check. A sync.Pool is the only per-P storage.
+var nextChecks = sync.Pool{New: func() any { return new(time.Duration) }}
+
+var processStart = time.Now()
+
+func uptime() time.Duration { return time.Since(processStart) }
+
+// Pacer provides preemption points for a part of a statement that may turn out to be short or long.
+// It is safe for concurrent use after Start.
+type Pacer struct {
+	statement    int64
+	last, worked atomic.Int64 // ns
+}
+
+// Start announces the work. statement distinguishes concurrent statements, and must be equal for
+// all parts of one statement. A collision only disables pacing between the two statements.
+func (p *Pacer) Start(statement int64) {
+	now := int64(uptime())
+	p.statement = statement
+	p.last.Store(now)
+	pacing.latestStatement.Store(statement)
+	pacing.latestStart.Store(now)
+}
+
+// Yield is like the function Yield, but does nothing while the work is still short.
+func (p *Pacer) Yield() {
+	now := uptime()
+	if p.worked.Load() < int64(paceGrace) {
+		p.worked.Add(min(int64(now)-p.last.Swap(int64(now)), int64(maxPaceCharge)))
+		return
+	}
+	if pacing.latestStatement.Load() != p.statement {
+		noteContention()
+	}
+	yieldAt(now)
+}
+
+// noteContention enables pacing until contentionWindow after the start of the latest statement.
+func noteContention() {
+	start := pacing.latestStart.Load()
+	if until := start + int64(contentionWindow); start > 0 && until > pacing.contendedUntil.Load() {
+		pacing.contendedUntil.Store(until)
+	}
+}
+
+// Yield is a preemption point for query work that is known to be long, such as a large sort. It
+// pauses briefly if statements compete for the cores. Call it about once per millisecond, without
+// holding a lock that short queries need.
+func Yield() { yieldAt(uptime()) }
+
+// YieldToQueries is Yield for background work, which competes with every statement.
+func YieldToQueries() {
+	noteContention()
+	Yield()
+}
+
+func yieldAt(now time.Duration) {
+	if int64(now) >= pacing.contendedUntil.Load() {
+		return
+	}
+	next := nextChecks.Get().(*time.Duration)
+	due := now >= *next
+	if due {
+		*next = now + paceInterval
+	}
+	nextChecks.Put(next)
+	if !due || busyGoroutines() <= Cores() {
+		return
+	}
+	pacing.busy.Add(-1) // other Ps must not pause for the same excess
+	if !awaitCore(func() bool { return sampleBusyGoroutines() <= Cores() }) {
+		next = nextChecks.Get().(*time.Duration) // the goroutine may have moved to another P
+		*next = uptime() + guaranteedRun
+		nextChecks.Put(next)
+	}
+}
+
+// awaitCore waits in FIFO order until free returns true. It returns false after maxPause.
+func awaitCore(free func() bool) bool {
+	limit := time.NewTimer(maxPause)
+	defer limit.Stop()
+	select {
+	case pauseQueue <- struct{}{}:
+		defer func() { <-pauseQueue }()
+	case <-limit.C:
+		return false
+	}
+	for !free() {
+		select {
+		case <-time.After(paceInterval):
+		case <-limit.C:
+			return false
+		}
+	}
+	return true
+}
+
+// busyGoroutines returns a recent result of sampleBusyGoroutines.
+func busyGoroutines() int {
+	now, at := int64(uptime()), pacing.sampledAt.Load()
+	if now-at >= int64(paceInterval) && pacing.sampledAt.CompareAndSwap(at, now) {
+		pacing.busy.Store(int64(sampleBusyGoroutines()))
+	}
+	return int(pacing.busy.Load())
+}
+
+// sampleBusyGoroutines counts the running and runnable goroutines, including the caller.
+func sampleBusyGoroutines() int {
+	samples := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
+	metrics.Read(samples)
+	return int(samples[0].Value.Uint64() + samples[1].Value.Uint64())
+}

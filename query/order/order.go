@@ -7,6 +7,7 @@ import (
 	"math/bits"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // Key is a column to sort by.
@@ -41,7 +42,9 @@ const BytesPerRow = 48
 func Sort(n int, keys []Key) *Order {
 	p := packer{o: Order{n: n}}
 	for _, k := range keys {
-		p.key(k)
+		if p.key(k); n >= yieldAfterItems {
+			resource.Yield()
+		}
 	}
 	if o := &p.o; !o.ascends() {
 		o.Rows = sortWords(o.words, n)

@@ -1,12 +1,18 @@
 package order
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
 
 const (
 	// digitBits is the largest radix width, chosen so that a histogram fits in the L1 cache.
 	digitBits = 11
 	// insertionThreshold is the row count up to which an insertion sort is faster.
 	insertionThreshold = 24
+	// A sort that has processed yieldAfterItems is long, and yields every yieldEveryItems.
+	yieldAfterItems, yieldEveryItems = 1 << 19, 1 << 14
 )
 
 // item is a row with the word by which it is being sorted.
@@ -21,15 +27,18 @@ type item struct {
 type radixSorter struct {
 	spare  []item
 	counts []uint32 // a stack with one histogram per recursion level
+	work   int      // items processed
 }
 
 // sortWords returns the sort permutation of n rows. words[0] is the most significant.
 func sortWords(words []word, n int) []uint32 {
 	items := make([]item, n)
-	for i := range items {
-		items[i].row = uint32(i)
-	}
 	var s radixSorter
+	for i := range items {
+		if items[i].row = uint32(i); (i+1)%yieldEveryItems == 0 {
+			s.yield(yieldEveryItems) // page faults make this loop slow
+		}
+	}
 	s.sortRows(items, words)
 	rows := make([]uint32, n)
 	for i, it := range items {
@@ -63,6 +72,7 @@ func (s *radixSorter) sortValues(items []item) {
 		insertionSort(items)
 		return
 	}
+	s.yield(len(items))
 	varying, sorted := varyingBits(items)
 	if sorted {
 		return
@@ -98,12 +108,26 @@ func (s *radixSorter) distribute(items []item, shift uint, ends []uint32) {
 		ends[i] = sum
 		sum += n
 	}
-	for _, it := range items {
-		at := &ends[it.val>>shift&mask]
-		spare[*at] = it
-		*at++
+	for from := 0; from < len(items); from += yieldEveryItems {
+		step := items[from:min(from+yieldEveryItems, len(items))]
+		for _, it := range step {
+			at := &ends[it.val>>shift&mask]
+			spare[*at] = it
+			*at++
+		}
+		s.yield(len(step))
 	}
-	copy(items, spare)
+	for from := 0; from < len(items); from += yieldEveryItems { // one large copy cannot be preempted
+		s.yield(copy(items[from:min(from+yieldEveryItems, len(items))], spare[from:]))
+	}
+}
+
+// yield counts n processed items, and lets short queries run once the sort has become long.
+func (s *radixSorter) yield(n int) {
+	if s.work += n; s.work >= yieldAfterItems {
+		resource.Yield()
+		s.work = yieldAfterItems - yieldEveryItems
+	}
 }
 
 // varyingBits returns the number of bits below the values' common prefix, and whether they ascend.

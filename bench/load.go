@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/loadgen"
@@ -15,22 +16,34 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
-// loadDataset creates a table and loads a dataset with `alluvium ingest`, one segment per file. It
-// returns when all rows are visible.
-func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f loadStats, err error) {
+// configFlags writes the schema and table config of a dataset, and returns the flags with which
+// `alluvium ingest` uses them and builds one segment per file. A nil config needs no flags.
+func (s *store) configFlags(d *dataset, config []byte) ([]string, error) {
+	if config == nil {
+		return nil, nil
+	}
 	sc, err := pinotconf.MarshalSchema(d.Schema)
+	if err != nil {
+		return nil, err
+	}
+	for name, doc := range map[string][]byte{"schema.json": sc, "table.json": config} {
+		if err := os.WriteFile(filepath.Join(s.dir, name), doc, 0o644); err != nil {
+			return nil, err
+		}
+	}
+	return []string{"--schema", filepath.Join(s.dir, "schema.json"), "--table-config", filepath.Join(s.dir, "table.json"),
+		"--rows-per-segment", fmt.Sprint((d.Rows + len(d.Files) - 1) / len(d.Files))}, nil
+}
+
+// loadDataset creates a table and loads a dataset with `alluvium ingest`. It returns when all rows
+// are visible.
+func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f loadStats, err error) {
+	flags, err := s.configFlags(d, config)
 	if err != nil {
 		return f, err
 	}
-	documents := map[string][]byte{"schema.json": sc, "table.json": config}
-	for name, doc := range documents {
-		if err := os.WriteFile(filepath.Join(s.dir, name), doc, 0o644); err != nil {
-			return f, err
-		}
-	}
-	args := append([]string{"ingest", "--controller", "http://" + s.http, "--table", d.Schema.Name, "--create",
-		"--schema", filepath.Join(s.dir, "schema.json"), "--table-config", filepath.Join(s.dir, "table.json"),
-		"--rows-per-segment", fmt.Sprint((d.Rows + len(d.Files) - 1) / len(d.Files)), "--temp-dir", s.dir}, d.Files...)
+	args := slices.Concat([]string{"ingest", "--controller", "http://" + s.http, "--table", d.Schema.Name, "--create",
+		"--temp-dir", s.dir}, flags, d.Files)
 	cmd := exec.CommandContext(ctx, s.cmd.Path, args...)
 	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password)
 	var out bytes.Buffer

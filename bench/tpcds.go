@@ -97,7 +97,7 @@ func (s *suite) addTPCDS(ctx context.Context, dir string, scale float64) error {
 	return nil
 }
 
-// inferDataset infers a table from a file, like `alluvium ingest --create`.
+// inferDataset infers the columns of a file for the peers. Alluvium loads it without a config.
 func inferDataset(ctx context.Context, table string, rows int, path string) (*dataset, error) {
 	inputs, err := file.Find(ctx, []string{path}, file.Options{})
 	if err != nil {
@@ -107,6 +107,6 @@ func inferDataset(ctx context.Context, table string, rows int, path string) (*da
 	if err != nil {
 		return nil, err
 	}
-	t := data.Table{Schema: inf.Schema, Config: inf.TableJSON}
+	t := data.Table{Schema: inf.Schema}
 	return &dataset{Table: t, Rows: rows, Files: []string{path}, Bytes: inputs[0].Bytes}, nil
 }

@@ -19,7 +19,8 @@ type Table struct {
 	Schema *schema.Schema
 	// New returns the source of a table of that many rows.
 	New func(rows int) Source
-	// Config is the table config of an OFFLINE table, in Pinot's JSON.
+	// Config is the table config of an OFFLINE table, in Pinot's JSON. If it is nil, the table is
+	// loaded with the defaults of `alluvium ingest --create`.
 	Config []byte
 	// SortedBy is the column that the peers sort the table by, or empty for the order of the files.
 	SortedBy string
@@ -66,6 +67,13 @@ func (w *Writer) col() *column.Vector {
 	w.i++
 	v.N++
 	return v
+}
+
+// Null writes NULL to an integer, bigint, double precision or text column. The schema must set
+// ColumnNulls.
+func (w *Writer) Null() {
+	w.B.Cols[w.i].AppendNull()
+	w.i++
 }
 
 // Int writes a value of the kind int32.

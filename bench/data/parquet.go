@@ -50,7 +50,7 @@ func WriteParquet(w io.Writer, s *schema.Schema, src Source, rows int) error {
 func arrowSchema(s *schema.Schema) *arrow.Schema {
 	var fields []arrow.Field
 	for _, f := range s.Fields {
-		fields = append(fields, arrow.Field{Name: f.Name, Type: arrowType(f.Type)})
+		fields = append(fields, arrow.Field{Name: f.Name, Type: arrowType(f.Type), Nullable: s.ColumnNulls && !f.NotNull})
 	}
 	return arrow.NewSchema(fields, nil)
 }
@@ -76,6 +76,12 @@ func arrowType(t schema.Type) arrow.DataType {
 }
 
 func appendArrow(b array.Builder, v *column.Vector) {
+	var valid []bool
+	if v.HasNulls() {
+		for i := range v.N {
+			valid = append(valid, !v.IsNull(i))
+		}
+	}
 	switch b := b.(type) {
 	case *array.Int16Builder:
 		b.Reserve(v.N)
@@ -83,11 +89,11 @@ func appendArrow(b array.Builder, v *column.Vector) {
 			b.UnsafeAppend(int16(x))
 		}
 	case *array.Int32Builder:
-		b.AppendValues(v.Int32s, nil)
+		b.AppendValues(v.Int32s, valid)
 	case *array.Int64Builder:
-		b.AppendValues(v.Int64s, nil)
+		b.AppendValues(v.Int64s, valid)
 	case *array.Float64Builder:
-		b.AppendValues(v.Float64s, nil)
+		b.AppendValues(v.Float64s, valid)
 	case *array.TimestampBuilder:
 		for _, x := range v.Int64s {
 			b.Append(arrow.Timestamp(x))
@@ -103,6 +109,10 @@ func appendArrow(b array.Builder, v *column.Vector) {
 	case *array.StringBuilder:
 		b.Reserve(v.N)
 		for i := range v.N {
+			if v.IsNull(i) {
+				b.AppendNull()
+				continue
+			}
 			b.Append(string(v.Bytes(i)))
 		}
 	default:

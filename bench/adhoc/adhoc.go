@@ -1,0 +1,150 @@
+// Package adhoc measures queries that the engines have not seen before, on tables with default
+// settings: the workload families, TPC-DS and the performance fuzzer.
+//
+// Disabling the result cache leaves the plan cache, predicate matches and document bitmaps enabled,
+// so repeating a query says little about a new one. This package therefore draws new constants for
+// each run, and reports repeated runs separately.
+package adhoc
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/bench"
+	"github.com/alluviumdb/alluvium/bench/answer"
+	"github.com/alluviumdb/alluvium/bench/report"
+	"github.com/alluviumdb/alluvium/bench/workload"
+)
+
+// Options configures Families and Fuzz.
+type Options struct {
+	bench.Options
+	// Families selects families by name; empty means the six generated ones.
+	Families []string
+	// Match selects queries by name.
+	Match *regexp.Regexp
+	// Seed determines the constants and the fuzzer's queries. The data does not depend on it.
+	Seed uint64
+	// Maker is the Python interpreter that generates the TPC-DS data.
+	Maker string
+	// Queries is the number of random queries, and Top the number of them that Fuzz prints.
+	Queries, Top int
+	// JSON is an optional output file for all measurements.
+	JSON string
+}
+
+// Positions in bench.Testbed.Engines.
+const (
+	self      = 0
+	reference = 1
+)
+
+// noiseMillis is the difference below which a query does not count as an outlier.
+const noiseMillis = 10
+
+var errFailed = errors.New("queries failed or results differ")
+
+func (o *Options) familyNames() []string {
+	names := o.Families
+	if len(names) == 0 {
+		for _, f := range workload.Families(o.Scale) {
+			names = append(names, f.Name)
+		}
+	}
+	return names
+}
+
+func (o *Options) openFamily(ctx context.Context, name string) (*bench.Testbed, workload.Family, error) {
+	all := workload.Families(o.Scale)
+	i := slices.IndexFunc(all, func(f workload.Family) bool { return f.Name == name })
+	if i < 0 {
+		return nil, workload.Family{}, fmt.Errorf("unknown family %q", name)
+	}
+	t, err := bench.OpenTestbed(ctx, all[i].Tables(), o.Options)
+	return t, all[i], err
+}
+
+func (o *Options) writeJSON(results any) error {
+	if o.JSON == "" {
+		return nil
+	}
+	doc, err := json.MarshalIndent(results, "", " ")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(o.JSON, doc, 0o644)
+}
+
+// prepare checks that DuckDB takes part, and warms the data by reading a sample of every column. The
+// sample shares no predicate or plan with a measured query.
+func prepare(ctx context.Context, t *bench.Testbed) error {
+	if len(t.Engines) <= reference || t.Engines[reference].Name != "DuckDB" {
+		return errors.New("this benchmark needs DuckDB; see --python and --peer")
+	}
+	for _, e := range t.Engines {
+		for _, table := range t.Tables {
+			if _, err := e.Time(ctx, "SELECT * FROM "+table+" WHERE random() < 0.0005"); err != nil {
+				return fmt.Errorf("warming %s in %s: %w", table, e.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+var fractionalTimestamp = regexp.MustCompile(`^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+$`)
+
+// fetch returns a query's rows, without the trailing zeros that Python prints in timestamps.
+func fetch(ctx context.Context, e bench.LoadedEngine, sql string) (answer.Rows, error) {
+	rows, err := e.Query(ctx, sql)
+	for _, row := range rows {
+		for _, v := range row {
+			if v != nil && fractionalTimestamp.MatchString(*v) {
+				*v = strings.TrimRight(*v, "0")
+			}
+		}
+	}
+	return rows, err
+}
+
+func median(runs []bench.Timing) bench.Timing {
+	var wall, cpu []float64
+	for _, t := range runs {
+		wall, cpu = append(wall, t.Wall), append(cpu, t.CPU)
+	}
+	return bench.Timing{Wall: report.Median(wall), CPU: report.Median(cpu)}
+}
+
+// comparison holds Alluvium's and a peer's time for a query, in milliseconds.
+type comparison struct{ Own, Peer float64 }
+
+func (c comparison) ratio() float64 {
+	const resolution = 0.05
+	return max(c.Own, resolution) / max(c.Peer, resolution)
+}
+
+// exceeds reports whether Alluvium is more than factor times slower, by more than noise.
+func (c comparison) exceeds(factor float64) bool {
+	return c.ratio() > factor && c.Own-c.Peer >= noiseMillis
+}
+
+// summarize describes the distribution of the ratios.
+func summarize(all []comparison) string {
+	var mean report.Geomean
+	var above2, above5 int
+	for _, c := range all {
+		mean.Add(c.ratio())
+		if c.exceeds(2) {
+			above2++
+		}
+		if c.exceeds(5) {
+			above5++
+		}
+	}
+	return fmt.Sprintf("geometric mean %.2f×; of %d queries, %d above 2× and %d above 5×", mean.Value(), len(all), above2, above5)
+}

@@ -73,6 +73,12 @@ func (g *fuzzer) resolve(symbol string) (expansion, bool) {
 	switch symbol {
 	case "from":
 		return expansion{sql: g.from}, true
+	case "columns": // DuckDB orders the columns of * differently after JOIN USING
+		var names []string
+		for _, c := range g.columns {
+			names = append(names, c.name)
+		}
+		return expansion{sql: strings.Join(names, ", ")}, true
 	case "entity":
 		return expansion{sql: g.fact.entity}, true
 	case "sequence":

@@ -73,7 +73,7 @@ var shapes = []Template{
 	{"distinct", "SELECT count(*) FROM (SELECT DISTINCT $key1 AS k, $key2 AS l $rows) s"},
 	{"values", "SELECT DISTINCT $key AS k $rows ORDER BY 1 LIMIT 50"},
 	{"rollup", "SELECT k, l, count(*), sum(v) FROM (SELECT $cat AS k, $key AS l, $value AS v $rows) s GROUP BY $sets ORDER BY 3 DESC, 1, 2, 4 LIMIT 50"},
-	{"recent", "SELECT * $rows ORDER BY $sequence DESC, $entity LIMIT 50"},
+	{"recent", "SELECT $columns $rows ORDER BY $sequence DESC, $entity LIMIT 50"},
 	{"page", "SELECT $entity AS e, $sequence AS s, $num AS v, $key AS k $rows ORDER BY 3 DESC NULLS LAST, 1, 2 LIMIT 50 OFFSET {0..5000}"},
 	{"window", "SELECT count(w), avg(w) FROM (SELECT $window AS w $rows) s"},
 	{"ranked", "SELECT count(*), sum(v) FROM (SELECT $num AS v, row_number() OVER (PARTITION BY $key ORDER BY $num DESC NULLS LAST) AS n $rows) s WHERE n <= {1..3}"},

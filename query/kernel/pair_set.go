@@ -193,23 +193,37 @@ func (s *PairSet) growBlocks() bool {
 // switchToPairs permanently converts the set from blocks to pairs.
 func (s *PairSet) switchToPairs() {
 	p := PairSet{n: s.n, fixed: true}
-	p.reserve(1 << bits.Len(uint(s.n*2)))
+	p.reserve(max(16, 1<<bits.Len(uint(s.n*2))))
 	s.Each(func(g uint32, w uint64) { p.put(g+1, w) })
 	*s = p
 }
 
-// Each calls f for every pair, in no order.
+// Each calls f for every pair, in an order that is unrelated to their hashes. Inserting pairs into
+// another set in slot order would overfill one region of its table long before the table grows, and
+// linear probing would take quadratic time.
 func (s *PairSet) Each(f func(g uint32, w uint64)) {
-	for i, g := range s.groups {
-		if g != 0 {
-			f(g-1, s.words[i])
+	const run = 16 // consecutive slots, for locality; no table is smaller
+	for k := range len(s.groups) / run {
+		from := run * permuteIndex(k, len(s.groups)/run)
+		for i, g := range s.groups[from : from+run] {
+			if g != 0 {
+				f(g-1, s.words[from+i])
+			}
 		}
 	}
-	for i := range s.blocks {
-		if s.blocks[i].group != 0 {
-			s.blocks[i].each(f)
+	for k := range s.blocks {
+		if b := &s.blocks[permuteIndex(k, len(s.blocks))]; b.group != 0 {
+			b.each(f)
 		}
 	}
+}
+
+// permuteIndex is a pseudorandom permutation of [0, n). n must be a power of two.
+func permuteIndex(i, n int) int {
+	x, mask := uint64(i), uint64(n-1)
+	x = x * (mixA | 1) & mask
+	x ^= x >> (bits.Len64(mask)/2 + 1)
+	return int(x * (mixB | 1) & mask)
 }
 
 func (b *pairBlock) each(f func(g uint32, w uint64)) {

@@ -63,3 +63,27 @@ func BenchmarkPairSet(b *testing.B) {
 		})
 	}
 }
+
+// TestPairSetMergeDoesNotCluster checks the longest probe sequence just before the target grows.
+func TestPairSetMergeDoesNotCluster(t *testing.T) {
+	const slots = 1 << 17
+	var from, into PairSet
+	for i := range uint64(slots * 6 / 10) {
+		from.Insert(0, i<<8)
+		into.Insert(1, i<<8)
+	}
+	from.Each(func(g uint32, w uint64) {
+		if into.Len() < slots*3/4 {
+			into.Insert(g, w)
+		}
+	})
+	cluster := 0
+	for _, g := range into.groups {
+		if cluster++; g == 0 {
+			cluster = 0
+		}
+		if cluster > 2000 {
+			t.Fatal("more than 2,000 consecutive slots are occupied")
+		}
+	}
+}

@@ -2,6 +2,7 @@ package regex
 
 import (
 	"regexp/syntax"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 )
@@ -11,6 +12,8 @@ import (
 type automaton struct {
 	prog *syntax.Prog
 	left bool
+	once sync.Once
+	dfa  *dfa // see determinize
 }
 
 // newAutomaton compiles a subexpression in Go's syntax. If left is true, it scans backward.
@@ -50,8 +53,11 @@ func (s *states) add(pc uint32) bool {
 }
 
 // reach scans from offset from toward offset to and calls visit at each accepting position, until
-// visit returns false.
+// visit returns false. If the DFA falls back, the calls start again from the first position.
 func (a *automaton) reach(in *run, from, to int, visit func(at int) bool) {
+	if in.useDFA && in.err == nil && a.determinize(in.re).reach(in, from, to, a.left, visit) {
+		return
+	}
 	src := in.src
 	if in.sets == nil {
 		in.sets = new([2]states)

@@ -5,13 +5,15 @@
 //
 // A pattern is parsed into a tree (parse.go) and translated to Go's syntax, and Go's engine locates
 // the overall match. Submatches are found by recursively splitting that match at offsets that both
-// a forward and a reverse NFA accept (dissect.go).
+// a forward and a reverse NFA accept (dissect.go). Once an expression has been used often, DFAs
+// replace both for ASCII input (dfa.go).
 package regex
 
 import (
 	"regexp"
 	"regexp/syntax"
 	"sync"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -33,6 +35,10 @@ type Regexp struct {
 	lazy, anchored bool
 	// words is true if the pattern has word boundaries, which Go supports only for ASCII.
 	words bool
+	// unanchored returns the DFA that accepts where any match ends, or nil.
+	unanchored func() *dfa
+	// searches counts up to hotSearches, and transitions up to maxTransitions.
+	searches, transitions atomic.Int32
 }
 
 // maxBytes bounds the text of a pattern.
@@ -97,6 +103,13 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	re.anchored = re.root.hasAnchor()
 	re.words = re.root.hasWordBoundary()
 	re.linear = newLinear(text)
+	re.unanchored = sync.OnceValue(func() *dfa {
+		a := re.root.forward(re)
+		if a.prog.StartCond()&syntax.EmptyBeginText == 0 {
+			a = newAutomaton("(?s:.)*(?:"+text+")", false)
+		}
+		return a.determinize(re)
+	})
 	return re, nil
 }
 
@@ -110,6 +123,11 @@ func (re *Regexp) Groups() int { return re.groups }
 // periodically and ends with its error.
 func (re *Regexp) MatchUntil(src []byte, stop func() error) (bool, error) {
 	r := run{re: re, src: src, stop: stop}
+	if re.useDFA(len(src)) && r.tick(len(src)) {
+		if found, ok := re.unanchored().matchPrefix(src); ok {
+			return found, nil
+		}
+	}
 	switch {
 	case re.words:
 		start, _ := r.search(0)
@@ -132,7 +150,7 @@ func (re *Regexp) Find(src []byte, from int, m []int, stop func() error) (bool, 
 	if re.linear != nil && from == 0 && utf8.Valid(src) {
 		return re.linear.find(src, m), nil
 	}
-	r := run{re: re, src: src, m: m, stop: stop}
+	r := run{re: re, src: src, m: m, stop: stop, useDFA: re.useDFA(len(src))}
 	start, end := r.span(from)
 	if start < 0 || r.err != nil {
 		return false, r.err

@@ -16,13 +16,14 @@ const stepsPerCancelCheck = 1 << 16
 
 // run holds the state of one search.
 type run struct {
-	re    *Regexp
-	src   []byte
-	m     []int
-	stop  func() error
-	steps int
-	err   error
-	sets  *[2]states // reused by reach, which can run once for each position of src
+	re     *Regexp
+	src    []byte
+	m      []int
+	stop   func() error
+	steps  int
+	err    error
+	sets   *[2]states // reused by reach, which can run once for each position of src
+	useDFA bool
 }
 
 // tick counts steps, polls for cancellation and reports whether the search may continue.
@@ -37,6 +38,11 @@ func (r *run) tick(steps int) bool {
 // span returns where the first match at or after from begins and ends, -1 for none.
 func (r *run) span(from int) (start, end int) {
 	re := r.re
+	if r.useDFA {
+		if start, end, ok := re.root.forward(re).determinize(re).span(r, from); ok {
+			return start, end
+		}
+	}
 	if !re.words && (from == 0 || !re.anchored) {
 		loc := r.longest(from)
 		if loc == nil || r.err != nil {

@@ -107,7 +107,12 @@ func (p *LikePattern) Match(b []byte) bool {
 
 func (p *LikePattern) match(c *fn.Call, b []byte) (_ bool, err error) {
 	if p.fold {
-		b = bytes.ToLower(b)
+		var buf [512]byte
+		if lower, ok := appendFlippedCase(slices.Grow(buf[:0], len(b)), b, 'A'); ok {
+			b = lower
+		} else {
+			b = bytes.ToLower(b)
+		}
 	}
 	n, ok := p.parts[0].matchPrefix(b)
 	if !ok {

@@ -34,8 +34,8 @@ func registerText(r *fn.Registry) {
 	r.Row("octet_length(bpchar) int4", size)
 	r.Row("octet_length(bytea) int4", size)
 	r.Row("bit_length(text) int4", func(c *fn.Call, i int) error { return c.PutInt32(int32(8 * len(c.Bytes(0, i)))) })
-	r.Row("lower(text) text", func(c *fn.Call, i int) error { return PutMapped(c, c.Bytes(0, i), unicode.ToLower) })
-	r.Row("upper(text) text", func(c *fn.Call, i int) error { return PutMapped(c, c.Bytes(0, i), unicode.ToUpper) })
+	r.Row("lower(text) text", convertCase('A', unicode.ToLower))
+	r.Row("upper(text) text", convertCase('a', unicode.ToUpper))
 	r.Row("initcap(text) text", initcap)
 	r.Row("reverse(text) text", reverse)
 	for _, name := range []string{"substring", "substr"} {

@@ -2,6 +2,7 @@ package eval
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -14,14 +15,22 @@ type in struct {
 	hasNull bool
 	negated bool
 	buf     []byte
+	list    *column.Vector
+	plain   column.Vector // a constant argument as a Decimal
+	// short holds a list of at most maxShortList items as integers of the argument type shortType.
+	short     []int64
+	shortType schema.Type
 }
+
+// maxShortList is the list length up to which one vectorized comparison per item beats hashing.
+const maxShortList = 16
 
 func compileIn(e *plan.In, h scope) (node, error) {
 	arg, err := compile(e.Arg, h)
 	if err != nil {
 		return nil, err
 	}
-	x := &in{logic: logic{args: []node{arg}}, hasNull: e.HasNull, negated: e.Negated}
+	x := &in{logic: logic{args: []node{arg}}, hasNull: e.HasNull, negated: e.Negated, list: e.List}
 	x.ints, x.keys = map[int64]struct{}{}, map[string]struct{}{}
 	for i := range e.List.N {
 		if k, ok := kernel.WordKey(e.List, i); ok {
@@ -36,7 +45,7 @@ func compileIn(e *plan.In, h scope) (node, error) {
 func (x *in) eval(fr *frame) (*column.Vector, error) { return x.vector(x, fr) }
 
 func (x *in) truth(fr *frame, t, null column.Bitmap) error {
-	v, err := x.args[0].eval(fr)
+	v, err := x.argument(fr)
 	if err != nil {
 		return err
 	}
@@ -46,9 +55,13 @@ func (x *in) truth(fr *frame, t, null column.Bitmap) error {
 		x.constTruth(v, fr, t, null)
 		return nil
 	}
-	for i := range fr.n {
-		if x.contains(v, i) {
-			t.Set(i)
+	if k := v.Kind(); x.list.N <= maxShortList && (k == schema.KindInt32 || k == schema.KindInt64) {
+		x.matchShort(v, fr.n, t)
+	} else {
+		for i := range fr.n {
+			if x.contains(v, i) {
+				t.Set(i)
+			}
 		}
 	}
 	kernel.AndNot(t, v.Nulls)
@@ -59,6 +72,56 @@ func (x *in) truth(fr *frame, t, null column.Bitmap) error {
 	}
 	x.finish(fr, t, null)
 	return nil
+}
+
+// argument evaluates the left operand. Numerics stay scaled integers if matchShort will read them.
+func (x *in) argument(fr *frame) (*column.Vector, error) {
+	if x.list.N > maxShortList || x.list.Kind() != schema.KindDecimal || x.list.Wide() {
+		return x.args[0].eval(fr)
+	}
+	v, err := scaled(x.args[0], fr)
+	if err != nil || !v.Const {
+		return v, err
+	}
+	return decimals(fr.ctx, v, &x.plain)
+}
+
+// matchShort sets the bits of t for the integers of v that are in the list.
+func (x *in) matchShort(v *column.Vector, n int, t column.Bitmap) {
+	if x.shortType != v.Type {
+		x.short, x.shortType = x.short[:0], v.Type
+		for i := range x.list.N {
+			if k, ok := integerItem(x.list, i, v.Type.Scale); ok {
+				x.short = append(x.short, k)
+			}
+		}
+	}
+	x.t2 = words(x.t2, n)
+	for _, k := range x.short {
+		switch {
+		case v.Kind() == schema.KindInt64:
+			kernel.MatchInt64(v.Int64s[:n], k, k, x.t2)
+		case k == int64(int32(k)):
+			kernel.MatchInt32(v.Int32s[:n], int32(k), int32(k), x.t2)
+		default:
+			continue
+		}
+		kernel.Or(t, x.t2)
+	}
+}
+
+// integerItem returns item i of list, multiplied by 10^scale if it is a Decimal. It returns false
+// if the result is not an int64, in which case no argument can equal the item.
+func integerItem(list *column.Vector, i int, scale uint8) (int64, bool) {
+	if list.Kind() != schema.KindDecimal {
+		return kernel.WordKey(list, i)
+	}
+	d := list.Value(i).D
+	if d.IsSpecial() {
+		return 0, false
+	}
+	r, err := d.Rescale(scale)
+	return int64(r.Coef.Lo), err == nil && r.Coef.IsInt64() && r.Cmp(d) == 0
 }
 
 // constTruth evaluates IN for a constant vector with a single lookup.

@@ -1,0 +1,53 @@
+package eval
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// TestShortListsAgreeWithHashing repeats the items of a list until it is too long for matchShort.
+func TestShortListsAgreeWithHashing(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 6))
+	for range 600 {
+		b := numericColumns(r, 1+r.IntN(150))
+		k := r.IntN(len(b.Cols))
+		arg := ref(k, b.Cols[k].Type)
+		if r.IntN(3) > 0 {
+			arg = &plan.Cast{Arg: arg, Typ: schema.Numeric}
+		}
+		short, long := column.New(arg.Type(), 0), column.New(arg.Type(), 0)
+		for range 6 {
+			other, i := b.Cols[r.IntN(len(b.Cols))], r.IntN(b.N)
+			if arg.Type() == schema.Numeric && !other.IsNull(i) {
+				short.AppendNumeric(other.Numeric(i))
+			} else if arg.Type() != schema.Numeric && !b.Cols[k].IsNull(i) {
+				short.AppendFrom(b.Cols[k], i)
+			}
+		}
+		for range maxShortList + 1 {
+			long.AppendAll(short)
+		}
+		e := plan.In{Arg: arg, HasNull: r.IntN(5) == 0, Negated: r.IntN(2) == 0}
+		evaluate := func(list *column.Vector) *column.Vector {
+			e.List = list
+			p, err := Compile(&e, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			v, err := p.Eval(&fn.Context{}, b, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return v
+		}
+		if want, got := evaluate(long), evaluate(short); !slices.Equal(got.Bools, want.Bools) || !slices.Equal(got.Nulls, want.Nulls) {
+			t.Fatalf("%s: got %v, want %v", plan.ExprString(&e), got.Bools, want.Bools)
+		}
+	}
+}

@@ -1,10 +1,12 @@
 package eval
 
 import (
+	"math/bits"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -20,6 +22,7 @@ type caseWhen struct {
 	rest, hit, null column.Bitmap
 	branch          []uint16 // per row: 1 + the index into results, 0 for NULL
 	results         []*column.Vector
+	taken           column.Bitmap // the concatenated row bitmaps of results
 	out             column.Vector
 	wide            []column.Vector // buffers for converting scaled results to Decimals
 	plain           column.Vector
@@ -57,12 +60,7 @@ func (x *caseWhen) eval(fr *frame) (*column.Vector, error) {
 func (x *caseWhen) scaled(fr *frame) (*column.Vector, error) {
 	x.rest, x.hit, x.null = words(x.rest, fr.n), words(x.hit, fr.n), words(x.null, fr.n)
 	setSelected(x.rest, fr)
-	x.results = x.results[:0]
-	if cap(x.branch) < fr.n {
-		x.branch = make([]uint16, fr.n)
-	}
-	x.branch = x.branch[:fr.n]
-	clear(x.branch)
+	x.results, x.taken = x.results[:0], x.taken[:0]
 	for i, cond := range x.conds {
 		if !x.rest.Any() {
 			break
@@ -135,13 +133,12 @@ func (x *caseWhen) take(fr *frame, then node) error {
 	if err != nil {
 		return err
 	}
-	x.results = append(x.results, v)
-	b := uint16(len(x.results))
-	for i := kernel.FirstSet(x.hit, 0); i >= 0; i = kernel.FirstSet(x.hit, i+1) {
-		x.branch[i] = b
-	}
+	x.results, x.taken = append(x.results, v), append(x.taken, x.hit...)
 	return nil
 }
+
+// rowsOf returns the rows that take their value from results[k].
+func (x *caseWhen) rowsOf(k int) column.Bitmap { return x.taken[k*len(x.hit):][:len(x.hit)] }
 
 // assemble picks each row from the result of its branch.
 func (x *caseWhen) assemble(t schema.Type, n int) {
@@ -173,28 +170,45 @@ func (x *caseWhen) assemble(t schema.Type, n int) {
 // pick assembles a fixed-width result.
 func pick[T any](x *caseWhen, n int, dst *[]T, of func(*column.Vector) []T) {
 	x.out.Resize(n)
-	out := *dst
-	for i, b := range x.branch {
-		if b == 0 || x.results[b-1].IsNull(i) {
-			x.out.SetNull(i)
+	out, null := *dst, x.null
+	null.SetAll(n)
+	for k, v := range x.results {
+		if v.Const && v.IsNull(0) {
 			continue
 		}
-		v := x.results[b-1]
-		if v.Const {
-			out[i] = of(v)[0]
-		} else {
-			out[i] = of(v)[i]
+		src, stride := of(v), fn.Stride(v)
+		for w, rows := range x.rowsOf(k) {
+			if !v.Const && w < len(v.Nulls) {
+				rows &^= v.Nulls[w]
+			}
+			null[w] &^= rows
+			for ; rows != 0; rows &= rows - 1 {
+				i := w<<6 + bits.TrailingZeros64(rows)
+				out[i] = src[i*stride]
+			}
 		}
+	}
+	if null.Any() {
+		x.out.Nulls = append(x.out.Nulls[:0], null...)
 	}
 }
 
 func (x *caseWhen) appendRows(n int) {
+	x.branch = slices.Grow(x.branch[:0], n)[:n]
+	clear(x.branch)
+	for k := range x.results {
+		rows := x.rowsOf(k)
+		for i := kernel.FirstSet(rows, 0); i >= 0; i = kernel.FirstSet(rows, i+1) {
+			x.branch[i] = uint16(k + 1)
+		}
+	}
+	isBytes := x.typ.Kind() == schema.KindBytes
 	for i := range n {
 		b := x.branch[i]
 		switch {
 		case b == 0 || x.results[b-1].IsNull(i):
 			x.out.AppendNull()
-		case x.typ.Kind() == schema.KindBytes:
+		case isBytes:
 			x.out.AppendBytes(x.results[b-1].Bytes(i))
 		default:
 			x.out.AppendFrom(x.results[b-1], i)

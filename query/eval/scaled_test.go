@@ -176,7 +176,7 @@ func TestScaledExpressions(t *testing.T) {
 	r := rand.New(rand.NewPCG(71, 72))
 	scaledResults := 0
 	for range 400 {
-		b := numericColumns(r, 1+r.IntN(80))
+		b := numericColumns(r, 1+r.IntN(80<<r.IntN(4)))
 		x := randomExpr(t, r, b, 3)
 		p, err := Compile(x.expr, nil)
 		if err != nil {

@@ -92,6 +92,13 @@ func castTSToDate(zoned bool) converter {
 		if err != nil {
 			return err
 		}
+		if loc == time.UTC {
+			c.out.Resize(c.v.N)
+			for i, ts := range c.v.Int64s[:c.v.N] {
+				c.out.Int32s[i] = pgtime.TimestampToDate(ts)
+			}
+			return nil
+		}
 		return c.each(func(i int) error {
 			c.out.Int32s = append(c.out.Int32s, pgtime.TimestampToDate(pgtime.ToLocal(loc, c.v.Int64s[i])))
 			c.out.N++

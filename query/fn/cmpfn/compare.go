@@ -3,6 +3,7 @@ package cmpfn
 import (
 	"bytes"
 	"cmp"
+	"math"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -285,27 +286,38 @@ func registerXIDCompare(r *fn.Registry) {
 	}
 }
 
-// scaledCompare returns Func.Scaled for op. It handles operands of equal scale, and a constant with
-// a smaller scale than the column.
+// scaledCompare returns Func.Scaled for op. It rescales the operand with the smaller scale, and
+// fails if that overflows.
 func scaledCompare(op cmpOp) func(args []*column.Vector, n int, out *column.Vector) bool {
 	return func(args []*column.Vector, n int, out *column.Vector) bool {
 		a, b, op := args[0], args[1], op
-		if a.Const && !b.Const {
+		if a.Type.Scale < b.Type.Scale {
 			a, b, op = b, a, op.swapped()
 		}
-		y := b.Int64s
-		if up := int(a.Type.Scale) - int(b.Type.Scale); up != 0 {
-			if up < 0 || up >= len(column.PowersOfTen) || !b.Const || pgtype.MulOverflows(y[0], column.PowersOfTen[up]) {
-				return false
-			}
-			out.Reset(schema.Bool)
-			out.Resize(n)
-			compareConst(op, a.Int64s[:n], y[0]*column.PowersOfTen[up], out.Bools)
+		up, result := int(a.Type.Scale-b.Type.Scale), fn.ResetValues[bool](out, schema.Bool, n)
+		if up == 0 {
+			compareSlices(op, a.Int64s, b.Int64s, a.Const, b.Const, result)
 			return true
 		}
-		out.Reset(schema.Bool)
-		out.Resize(n)
-		compareSlices(op, a.Int64s, y, a.Const, b.Const, out.Bools)
+		if up >= len(column.PowersOfTen) {
+			return false
+		}
+		factor := column.PowersOfTen[up]
+		limit := math.MaxInt64 / factor
+		var rescaled [256]int64
+		for from := 0; from < n; from += len(rescaled) {
+			to, ys := min(from+len(rescaled), n), b.Int64s[:1]
+			if !b.Const {
+				ys = b.Int64s[from:to]
+			}
+			for i, y := range ys {
+				if y > limit || y < -limit {
+					return false
+				}
+				rescaled[i] = y * factor
+			}
+			compareSlices(op, a.Int64s[from*fn.Stride(a):], rescaled[:], a.Const, b.Const, result[from:to])
+		}
 		return true
 	}
 }

@@ -19,7 +19,7 @@ func registerConditional(r *fn.Registry) {
 		}
 		return c.PutNull()
 	})
-	r.Poly("nullif(anyelement,anyelement) null", fn.FirstArgType, func(c *fn.Call, i int) error {
+	nullif := r.Poly("nullif(anyelement,anyelement) null", fn.FirstArgType, func(c *fn.Call, i int) error {
 		a, b := c.Args[0], c.Args[1]
 		if !a.IsNull(i) && !b.IsNull(i) && pgtype.CompareValues(a.Value(i), b.Value(i)) == 0 {
 			return c.PutNull()
@@ -27,8 +27,9 @@ func registerConditional(r *fn.Registry) {
 		c.Out.AppendFrom(a, i)
 		return nil
 	})
-	r.Poly("greatest(anyelement...) null", commonOf, extreme(1))
-	r.Poly("least(anyelement...) null", commonOf, extreme(-1))
+	vectorizeChoice(nullif, 0)
+	vectorizeChoice(r.Poly("greatest(anyelement...) null", commonOf, extreme(1)), 1)
+	vectorizeChoice(r.Poly("least(anyelement...) null", commonOf, extreme(-1)), -1)
 	r.Row("num_nulls(any...) int4 null", func(c *fn.Call, i int) error { return c.PutInt32(countNulls(c, i)) })
 	r.Row("num_nonnulls(any...) int4 null", func(c *fn.Call, i int) error {
 		return c.PutInt32(int32(len(c.Args)) - countNulls(c, i))

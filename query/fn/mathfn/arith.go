@@ -214,24 +214,9 @@ func remainder(x, y column.Numeric) (column.Numeric, error) {
 
 // registerUnary registers unary minus and plus.
 func registerUnary(r *fn.Registry) {
-	r.Row("-(int2) int2", func(c *fn.Call, i int) error {
-		if c.Int32(0, i) == math.MinInt16 {
-			return pgtype.IntRangeError(schema.Int16)
-		}
-		return c.PutInt32(-c.Int32(0, i))
-	})
-	r.Row("-(int4) int4", func(c *fn.Call, i int) error {
-		if c.Int32(0, i) == math.MinInt32 {
-			return pgtype.IntRangeError(schema.Int32)
-		}
-		return c.PutInt32(-c.Int32(0, i))
-	})
-	r.Row("-(int8) int8", func(c *fn.Call, i int) error {
-		if c.Int64(0, i) == math.MinInt64 {
-			return pgtype.IntRangeError(schema.Int64)
-		}
-		return c.PutInt64(-c.Int64(0, i))
-	})
+	r.Vec("-(int2) int2", signEval[int32](schema.Int16, math.MinInt16, negateInts))
+	r.Vec("-(int4) int4", signEval[int32](schema.Int32, math.MinInt32, negateInts))
+	r.Vec("-(int8) int8", signEval[int64](schema.Int64, math.MinInt64, negateInts))
 	r.Row("-(float4) float4", func(c *fn.Call, i int) error { return c.PutFloat32(-c.Float32(0, i)) })
 	r.Row("-(float8) float8", func(c *fn.Call, i int) error { return c.PutFloat64(-c.Float64(0, i)) })
 	r.Row("-(numeric) numeric", func(c *fn.Call, i int) error {

@@ -163,24 +163,9 @@ func widthBucket(c *fn.Call, i int) error {
 }
 
 func registerAbs(r *fn.Registry) {
-	r.Row("abs(int2) int2", func(c *fn.Call, i int) error {
-		if c.Int32(0, i) == math.MinInt16 {
-			return pgtype.IntRangeError(schema.Int16)
-		}
-		return c.PutInt32(max(c.Int32(0, i), -c.Int32(0, i)))
-	})
-	r.Row("abs(int4) int4", func(c *fn.Call, i int) error {
-		if c.Int32(0, i) == math.MinInt32 {
-			return pgtype.IntRangeError(schema.Int32)
-		}
-		return c.PutInt32(max(c.Int32(0, i), -c.Int32(0, i)))
-	})
-	r.Row("abs(int8) int8", func(c *fn.Call, i int) error {
-		if c.Int64(0, i) == math.MinInt64 {
-			return pgtype.IntRangeError(schema.Int64)
-		}
-		return c.PutInt64(max(c.Int64(0, i), -c.Int64(0, i)))
-	})
+	r.Vec("abs(int2) int2", signEval[int32](schema.Int16, math.MinInt16, absInts))
+	r.Vec("abs(int4) int4", signEval[int32](schema.Int32, math.MinInt32, absInts))
+	r.Vec("abs(int8) int8", signEval[int64](schema.Int64, math.MinInt64, absInts))
 	r.Row("abs(float4) float4", func(c *fn.Call, i int) error { return c.PutFloat32(float32(math.Abs(float64(c.Float32(0, i))))) })
 	r.Vec("abs(float8) float8", mapFloat(math.Abs))
 	r.Row("abs(numeric) numeric", func(c *fn.Call, i int) error {
@@ -193,7 +178,7 @@ func registerAbs(r *fn.Registry) {
 			d.Coef = d.Coef.Neg()
 		}
 		return c.PutDecimal(d)
-	})
+	}).Scaled = scaledAbs
 }
 
 func registerIntegerMath(r *fn.Registry) {

@@ -21,6 +21,9 @@ type Expr struct {
 	col      int
 	Volatile bool
 	side     atomic.Pointer[ExprPlan]
+
+	splitOnce sync.Once
+	split     *splitExpr // see planParts
 }
 
 // NewExpr prepares an expression.
@@ -51,6 +54,8 @@ type ExprPlan struct {
 	Col  int // input column for ModeColumn and ModeDict
 	// x is the expression rewritten for this segment, or nil.
 	x *Expr
+	// parts holds the plans of Expr.split.parts for ModeEval, or nil.
+	parts []*ExprPlan
 
 	once, scaled sync.Once
 	// vals holds the result per dictionary ID followed by the result for NULL, or the single result
@@ -76,6 +81,8 @@ func (s *ExprPlan) choose(sp *Segment, x *Expr, rows float64) {
 		s.Mode = ModeConst
 	case len(x.Cols) == 1 && sp.Cols[x.Cols[0]].IsDict() && float64(sp.Cols[x.Cols[0]].Values.N) <= max(rows, 1024):
 		s.Mode, s.Col = ModeDict, x.Cols[0]
+	case len(x.Cols) > 1 && !sp.records:
+		s.parts = x.planParts(sp, rows)
 	}
 }
 

@@ -36,6 +36,7 @@ type exprReader struct {
 	// own replaces x on star-tree records.
 	own     *Expr
 	ownProg *eval.Program
+	split   *splitReader
 
 	gen uint64
 	vec *column.Vector
@@ -202,6 +203,9 @@ func (r *Reader) compute(x *exprReader, c *Chunk) (*column.Vector, error) {
 
 // prepare compiles x on first use, and returns the program and its input batch for c.
 func (r *Reader) prepare(x *exprReader, c *Chunk) (*eval.Program, *column.Batch, error) {
+	if r.partsReady(x) {
+		return r.prepareSplit(x, c)
+	}
 	e, prog := x.x, &x.prog
 	if r.Segment.records && x.s.x != nil {
 		if x.own != x.s.x {

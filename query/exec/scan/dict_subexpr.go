@@ -1,0 +1,130 @@
+package scan
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// splitExpr is a multi-column expression from which the subexpressions on a single string column
+// have been extracted, such as the condition of CASE WHEN side = 'buy' THEN size END. They are
+// evaluated once per dictionary value, so the strings are never decoded.
+type splitExpr struct {
+	parts []*Expr
+	// rest reads the leaf columns cols, and the result of parts[i] as column firstPart + i.
+	rest      plan.Expr
+	cols      []int
+	firstPart int
+}
+
+// maxSplitNodes bounds the size of a split expression, because splitting takes quadratic time and
+// each part needs a buffer.
+const maxSplitNodes = 256
+
+// newSplitExpr returns nil if x has nothing to extract. x must not be volatile.
+func newSplitExpr(x *Expr) *splitExpr {
+	nodes := 0
+	if walk(x.Expr, func(plan.Expr) { nodes++ }); nodes > maxSplitNodes {
+		return nil
+	}
+	s := &splitExpr{firstPart: slices.Max(x.Cols) + 1}
+	s.rest = plan.Rewrite(x.Expr, func(e plan.Expr) plan.Expr {
+		if !isExtractable(e) {
+			return e
+		}
+		s.parts = append(s.parts, NewExpr(e))
+		return &plan.ColRef{Index: s.firstPart + len(s.parts) - 1, Typ: e.Type()}
+	})
+	if s.parts == nil {
+		return nil
+	}
+	s.cols = slices.DeleteFunc(ColumnsOf(s.rest), func(i int) bool { return i >= s.firstPart })
+	return s
+}
+
+// isExtractable reports whether e computes a fixed-width value from one string column alone.
+func isExtractable(e plan.Expr) bool {
+	switch e.Type().Kind() {
+	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat64:
+	default:
+		return false
+	}
+	col := -1
+	readsOther := plan.Contains(e, func(x plan.Expr) bool {
+		switch x := x.(type) {
+		case *plan.Variable:
+			return true
+		case *plan.ColRef:
+			if col < 0 {
+				col = x.Index
+			}
+			return x.Index != col || x.Typ.Kind() != schema.KindBytes
+		}
+		return false
+	})
+	return !readsOther && col >= 0
+}
+
+// planParts returns the plans of the parts of x. It returns nil unless each part reads a dictionary
+// that is smaller than the number of rows to evaluate.
+func (x *Expr) planParts(sp *Segment, rows float64) (plans []*ExprPlan) {
+	x.splitOnce.Do(func() { x.split = newSplitExpr(x) })
+	if x.split == nil {
+		return nil
+	}
+	for _, part := range x.split.parts {
+		if c := sp.Cols[part.Cols[0]]; c.Const != nil || !c.IsDict() || float64(c.Values.N) > rows {
+			return nil
+		}
+		plans = append(plans, part.sidePlan(sp, &ExprPlan{Mode: ModeDict, Col: part.Cols[0]}))
+	}
+	return plans
+}
+
+// splitReader holds one worker's program and buffers for a splitExpr.
+type splitReader struct {
+	prog *eval.Program
+	in   column.Batch
+	bufs []column.Vector
+}
+
+// partsReady evaluates the parts of x on their dictionaries, once per segment. It returns false if
+// there are none or one fails: the failing value may be filtered out or guarded by a CASE.
+func (r *Reader) partsReady(x *exprReader) bool {
+	for i, p := range x.s.parts {
+		if p.values(r.Ctx, r.Segment, x.x.split.parts[i]) == nil {
+			return false
+		}
+	}
+	return x.s.parts != nil
+}
+
+// prepareSplit is like prepare for an expression whose parts are ready.
+func (r *Reader) prepareSplit(x *exprReader, c *Chunk) (*eval.Program, *column.Batch, error) {
+	s := x.x.split
+	if x.split == nil {
+		prog, err := eval.Compile(s.rest, nil)
+		if err != nil {
+			return nil, nil, err
+		}
+		x.split = &splitReader{prog: prog, bufs: make([]column.Vector, len(s.parts))}
+		x.split.in.Cols = make([]*column.Vector, s.firstPart+len(s.parts))
+	}
+	in := &x.split.in
+	in.N = c.N
+	for _, i := range s.cols {
+		var err error
+		if in.Cols[i], err = r.Cols[i].Read(r.Ctx, c); err != nil {
+			return nil, nil, err
+		}
+	}
+	for i, p := range x.s.parts {
+		kernel.Gather(p.vals, r.ColumnIDs(p.Col, c), &x.split.bufs[i])
+		in.Cols[s.firstPart+i] = &x.split.bufs[i]
+	}
+	return x.split.prog, in, nil
+}

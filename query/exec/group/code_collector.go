@@ -171,6 +171,8 @@ func setValueBits[T int32 | int64](b column.Bitmap, groups []uint32, width int, 
 // addValuesSlow is the row-at-a-time fallback of addValues. It handles NULLs and the hash set
 // representation.
 func (c *codeCollector) addValuesSlow(groups []uint32, n int, v *column.Vector) {
+	v = v.Flatten()
+	narrow := v.Kind() == schema.KindInt32
 	for i := range n {
 		if v.IsNull(i) {
 			continue
@@ -179,7 +181,11 @@ func (c *codeCollector) addValuesSlow(groups []uint32, n int, v *column.Vector) 
 		if groups != nil && c.mode != collectSingle {
 			g = groups[i]
 		}
-		c.set(g, uint32(v.Value(i).I-c.base+1))
+		if narrow {
+			c.set(g, uint32(int64(v.Int32s[i])-c.base+1))
+		} else {
+			c.set(g, uint32(v.Int64s[i]-c.base+1))
+		}
 	}
 }
 

@@ -360,12 +360,6 @@ func (kr *keyReader) translate(o *keyReader, reserve func(values int) error) ([]
 	return out, nil
 }
 
-// appendKey appends key k of a group.
-func (t *groupTable) appendKey(k, g int, dst *column.Vector) {
-	code, null := t.code(k, g)
-	t.keys[k].appendValue(dst, code, null)
-}
-
 // live returns the groups that have rows, ascending; nil means all.
 func (t *groupTable) live() []uint32 {
 	if t.p.kind != tableSlots {

@@ -103,10 +103,40 @@ func (t *groupTable) haveRows(groups []uint32) column.Bitmap {
 // keyValues returns key k of some groups.
 func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 	dst := column.New(t.keys[k].k.Type, len(rows))
+	if t.gatherKeys(k, rows, dst) {
+		return dst
+	}
+	isWord := t.keys[k].k.kind == keyWord && dst.Kind() == schema.KindInt64
 	for _, g := range rows {
-		t.appendKey(k, int(g), dst)
+		if code, null := t.code(k, int(g)); isWord && !null {
+			dst.Int64s = append(dst.Int64s, int64(code))
+			dst.N++
+		} else {
+			t.keys[k].appendValue(dst, code, null)
+		}
 	}
 	return dst
+}
+
+// gatherKeys decodes a dictionary-encoded key in bulk. It returns false, leaving dst unchanged, for
+// other keys, for few groups, and if a key is NULL.
+func (t *groupTable) gatherKeys(k int, rows []uint32, dst *column.Vector) bool {
+	const minRows = 16
+	kr := t.keys[k]
+	if kr.k.kind > keyLazy || len(rows) < minRows {
+		return false
+	}
+	codes := make([]uint32, len(rows))
+	for i, g := range rows {
+		code, _ := t.code(k, int(g))
+		if code == 0 { // NULL is not in the dictionary
+			return false
+		}
+		codes[i] = uint32(code - 1)
+	}
+	kr.dict.Gather(codes, dst)
+	dst.Type = kr.k.Type
+	return true
 }
 
 // groupRange returns the groups from..to-1.

@@ -52,7 +52,9 @@ func percentileDef(id accum.ID, name string, bind func([]schema.Type, fn.Dialect
 		result:     result,
 		states:     fixedStates(schema.Bytea),
 		open: func(s *Spec) accum.Accumulator {
-			return rank.New(s.rankConfig(true), func(dst *column.Vector, r rank.Ranking) error {
+			cfg := s.rankConfig(true)
+			cfg.ManyRanks = result(s).List
+			return rank.New(cfg, func(dst *column.Vector, r rank.Ranking) error {
 				dst.Append(pickAll(s, result(s), r, pick))
 				return nil
 			})

@@ -1,6 +1,8 @@
 package rank
 
 import (
+	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -49,6 +51,32 @@ func TestModePrefersLowestRank(t *testing.T) {
 		aggtest.CheckPhases(t, open, v, schema.Int64, func(out *column.Vector) {
 			if out.Int64s[0] != want {
 				t.Errorf("descending %v: got %d, want %d", descending, out.Int64s[0], want)
+			}
+		})
+	}
+}
+
+func TestRanksAgreeWithSorting(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 100 {
+		v, distinct := column.New(schema.Int64, 0), int64(1)<<r.IntN(16)
+		for i := range 2 + r.Int64N(8<<r.IntN(15)) {
+			v.Append(column.IntValue(schema.Int64, r.Int64N(distinct+i/8)-50))
+		}
+		cfg := Config{Type: schema.Int64, Descending: r.IntN(2) == 0, RanksOnly: r.IntN(4) > 0, ManyRanks: r.IntN(4) == 0}
+		sorted, at := slices.Sorted(slices.Values(v.Int64s)), r.IntN(v.N)
+		if cfg.Descending {
+			slices.Reverse(sorted)
+		}
+		open := func() accum.Accumulator {
+			return New(cfg, func(dst *column.Vector, r Ranking) error {
+				dst.Append(r.At(int64(at)))
+				return nil
+			})
+		}
+		aggtest.CheckPhases(t, open, v, schema.Int64, func(out *column.Vector) {
+			if out.Int64s[0] != sorted[at] {
+				t.Errorf("%+v, rank %d of %d: got %d, want %d", cfg, at, v.N, out.Int64s[0], sorted[at])
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package rank
 
 import (
+	"math/bits"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -12,8 +13,8 @@ import (
 type Ranking struct {
 	value    func(word uint64) column.Value
 	words    []uint64
-	counts   []int64
-	N        int64 // number of values, including duplicates
+	counts   []int64 // nil if words contains the duplicates
+	N        int64   // number of values, including duplicates
 	unsorted [][]uint64
 	desc     bool // rank the values of unsorted in descending order
 }
@@ -36,7 +37,10 @@ func (r Ranking) At(row int64) column.Value {
 		if r.desc {
 			row = r.N - 1 - row
 		}
-		return r.value(kernel.SelectUint64(r.unsorted, int(row)))
+		return r.value(selectWord(r.unsorted, int(row)))
+	}
+	if r.counts == nil {
+		return r.value(r.words[min(row, r.N-1)])
 	}
 	for i, c := range r.counts {
 		if row < c {
@@ -74,7 +78,7 @@ func (r Ranking) Around(lo, hi int64) (float64, float64) {
 		y, x := r.Around(r.N-1-hi, r.N-1-lo)
 		return x, y
 	}
-	x := kernel.SelectUint64(r.unsorted, int(lo))
+	x := selectWord(r.unsorted, int(lo))
 	y := kernel.NextUint64(r.unsorted, x, int(hi))
 	return numberOf(r.value(x)), numberOf(r.value(y))
 }
@@ -84,4 +88,32 @@ func numberOf(v column.Value) float64 {
 		return float64(v.I)
 	}
 	return v.F
+}
+
+// maxQuickselect is the number of words up to which quickselect beats radix selection.
+const maxQuickselect = 1024
+
+// selectWord returns the k-th smallest word in parts, which it may reorder.
+func selectWord(parts [][]uint64, k int) uint64 {
+	if len(parts) != 1 || len(parts[0]) > maxQuickselect {
+		return kernel.SelectUint64(parts, k)
+	}
+	// Duplicates and bad pivots exhaust the budget, and the remaining words are sorted.
+	v := parts[0]
+	for budget := 5 * len(v); len(v) > 4 && budget > 0; budget -= len(v) {
+		a, b, c := v[0], v[len(v)/2], v[len(v)-1]
+		pivot, less := max(min(a, b), min(max(a, b), c)), 0
+		for i, w := range v { // branchless Lomuto partition
+			v[i], v[less] = v[less], w
+			_, borrow := bits.Sub64(w, pivot, 0)
+			less += int(borrow)
+		}
+		if k < less {
+			v = v[:less]
+		} else {
+			v, k = v[less:], k-less
+		}
+	}
+	slices.Sort(v)
+	return v[k]
 }

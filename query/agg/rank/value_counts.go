@@ -28,6 +28,7 @@ type valueCounts struct {
 	st      []tally
 	bytes   int64
 	buf     []uint64 // scratch for one batch
+	counter wordCounter
 	// wide interns values wider than 64 bits. Their IDs serve as words.
 	wide *internTable
 }
@@ -55,8 +56,10 @@ const (
 	// of new values exceeds maxDistinct.
 	minPending  = 4096
 	maxDistinct = 0.5
-	// fullWords is the number of words in a part of tally.full.
+	// fullWords is the number of words up to which the parts of tally.full grow.
 	fullWords = 1 << 14
+	// maxSorted is the number of words up to which sorting is faster than selecting one rank.
+	maxSorted = 16
 )
 
 // Config describes an aggregate that is computed from a frequency table.
@@ -70,6 +73,8 @@ type Config struct {
 	Descending bool
 	// RanksOnly promises that Ranking.Mode is not called, so selection can replace sorting.
 	RanksOnly bool
+	// ManyRanks indicates that many ranks of each group are read, which favors sorting.
+	ManyRanks bool
 }
 
 // New returns an accumulator whose Final calls finish to append the result of each non-empty group.
@@ -97,7 +102,7 @@ func (t *internTable) id(v *column.Vector, i int) uint64 {
 func (a *valueCounts) Grow(n int) { a.st = accum.Extend(a.st, n) }
 
 func (a *valueCounts) Bytes() int64 {
-	b := a.bytes + int64(cap(a.st))*72
+	b := a.bytes + int64(cap(a.st))*72 + a.counter.bytes()
 	if a.wide != nil {
 		b += a.wide.ids.Bytes() + a.wide.vals.MemoryBytes()
 	}
@@ -204,14 +209,21 @@ func (a *valueCounts) add(g uint32, w uint64) {
 func (a *valueCounts) growPending(t *tally) {
 	before := t.size()
 	if n := len(t.pending); n >= max(minPending, len(t.words)) && !t.uncounted {
-		had := len(t.words)
-		t.fold()
-		t.uncounted = a.selects && float64(len(t.words)-had) > maxDistinct*float64(n)
+		had, limit := len(t.words), n
+		if a.selects {
+			limit = int(maxDistinct * float64(n))
+		}
+		if had+n <= maxHashedWords {
+			t.uncounted = !a.counter.fold(t, limit)
+		} else {
+			t.fold()
+			t.uncounted = a.selects && len(t.words)-had > limit
+		}
 	}
 	switch {
 	case t.uncounted && cap(t.pending) > 0 && len(t.pending) == cap(t.pending):
 		t.full = append(t.full, t.pending)
-		t.pending = make([]uint64, 0, fullWords)
+		t.pending = make([]uint64, 0, min(len(t.full)*minPending, fullWords))
 	case len(t.pending) == cap(t.pending):
 		t.pending = slices.Grow(t.pending, max(4, len(t.pending)))
 	}
@@ -289,6 +301,13 @@ func (a *valueCounts) selection(g int) Ranking {
 // rank returns the values of a group in ascending order.
 func (a *valueCounts) rank(g int) Ranking {
 	t := &a.st[g]
+	if a.selects && len(t.words) == 0 && len(t.full) == 0 {
+		if len(t.pending) > maxSorted && !a.cfg.ManyRanks {
+			return a.selection(g)
+		}
+		slices.Sort(t.pending)
+		return Ranking{value: a.orderedValue, words: t.pending, N: int64(len(t.pending))}
+	}
 	if t.uncounted {
 		var rows int64
 		for _, c := range t.counts {

@@ -155,11 +155,35 @@ func (a *distinct) add(g uint32, w uint64) {
 
 func (a *distinct) updateWide(groups []uint32, n int, args []*column.Vector) {
 	a.ensureIntern()
+	if v := args[0]; len(args) == 1 && v.Kind() == schema.KindDecimal && !v.Const && !a.keepsNull() {
+		a.updateDecimals(groups, n, args)
+		return
+	}
 	for i := range n {
 		if args[0].IsNull(i) && !a.keepsNull() {
 			continue
 		}
 		a.add(accum.Group(groups, i), uint64(a.internRow(args, i)))
+	}
+}
+
+// updateDecimals adds the non-NULL values of a single numeric argument. Computed numerics such as
+// the results of extract repeat a lot, so a direct-mapped cache avoids most of the interning.
+func (a *distinct) updateDecimals(groups []uint32, n int, args []*column.Vector) {
+	var recent [64]struct{ row, id uint32 } // row is 1-based; 0 marks an empty entry
+	v := args[0]
+	for i, d := range v.Decimals[:n] {
+		if v.Nulls.Get(i) {
+			continue
+		}
+		e := &recent[d.Coef.Lo%uint64(len(recent))]
+		if e.row == 0 || v.Decimals[e.row-1] != d || d.IsWide() {
+			e.id = a.internRow(args, i)
+		} else if accum.Group(groups, int(e.row-1)) == accum.Group(groups, i) {
+			continue
+		}
+		e.row = uint32(i + 1)
+		a.add(accum.Group(groups, i), uint64(e.id))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
@@ -30,7 +31,7 @@ func (g grownDict) Identity() *segment.Identity { return g.id }
 // textPlan is a plan over one dictionary column, a Text.
 func textPlan(matches *MatchCache, dict segment.Dictionary, vals *column.Vector) *Filter {
 	c := &scan.Column{Type: schema.Text, Dict: dict, Values: segment.ValuesOf(vals)}
-	return &Filter{Segment: &scan.Segment{Cols: []*scan.Column{c}}, matches: matches, rowsHint: 1e9}
+	return &Filter{Segment: &scan.Segment{Task: &scan.Task{Helpers: pool.NewHelpers(1)}, Cols: []*scan.Column{c}}, matches: matches, rowsHint: 1e9}
 }
 
 func randomTexts(r *rand.Rand, n int) *column.Vector {

@@ -51,7 +51,7 @@ func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr,
 // more than limit. seen is the number evaluated.
 func (sp *Filter) evalNewValues(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr, known *matches, limit float64) (m matches, seen int, ok bool) {
 	from := int(known.set.size)
-	set, inverse, seen, ok := matchPattern(ctx, c, i, e, from, limit)
+	set, inverse, seen, ok := sp.matchPattern(ctx, c, i, e, from, limit)
 	switch {
 	case !ok:
 		if float64(c.Values.N-from) > limit {

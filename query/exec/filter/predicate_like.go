@@ -22,14 +22,17 @@ type patternMatcher struct {
 	neg        bool
 }
 
-// asPatternMatcher recognizes LIKE, ~, REGEXP_LIKE and their negations on column i with a constant
-// pattern.
+// asPatternMatcher recognizes LIKE, ILIKE, ~, REGEXP_LIKE and their negations on column i with a
+// constant pattern.
 func asPatternMatcher(e plan.Expr, i int) (t patternMatcher, ok bool) {
 	for _, op := range []struct {
 		name    string
 		compile func(pattern string) (patternMatcher, error)
 		neg     bool
-	}{{"~~", likeMatcher, false}, {"!~~", likeMatcher, true}, {"~", regexpMatcher, false}, {"!~", regexpMatcher, true}, {"regexp_like", regexpMatcher, false}} {
+	}{
+		{"~~", likeMatcher, false}, {"!~~", likeMatcher, true}, {"~~*", ilikeMatcher, false}, {"!~~*", ilikeMatcher, true},
+		{"~", regexpMatcher, false}, {"!~", regexpMatcher, true}, {"regexp_like", regexpMatcher, false},
+	} {
 		pattern, is := columnCall(e, op.name, i)
 		if !is {
 			continue
@@ -44,8 +47,11 @@ func asPatternMatcher(e plan.Expr, i int) (t patternMatcher, ok bool) {
 // errSlowPattern leaves a pattern to the general evaluator, which can be canceled.
 var errSlowPattern = errors.New("slow pattern")
 
-func likeMatcher(pattern string) (t patternMatcher, err error) {
-	p, err := textfn.CompileLike(pattern, '\\', false)
+func likeMatcher(pattern string) (patternMatcher, error)  { return compileLike(pattern, false) }
+func ilikeMatcher(pattern string) (patternMatcher, error) { return compileLike(pattern, true) }
+
+func compileLike(pattern string, fold bool) (t patternMatcher, err error) {
+	p, err := textfn.CompileLike(pattern, '\\', fold)
 	if err != nil {
 		return t, err
 	}
@@ -72,7 +78,7 @@ func regexpMatcher(pattern string) (t patternMatcher, err error) {
 // scanned. In a sorted dictionary it scans only the range of the pattern's prefix, or nothing for a
 // pure prefix match. ok is false if e is not a pattern match or more than limit values would be
 // scanned.
-func matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int, limit float64) (set idSet, neg bool, seen int, ok bool) {
+func (sp *Filter) matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int, limit float64) (set idSet, neg bool, seen int, ok bool) {
 	if !c.CanLookup() || !c.Type.IsText() || !plainOrder(c.Type) {
 		return set, false, 0, false
 	}
@@ -96,28 +102,28 @@ func matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int,
 		return set, false, 0, false
 	}
 	b := column.NewBitmap(int(size))
-	if !t.scan(ctx, c.Values, int(lo), int(hi), b) {
+	if !t.scan(ctx, sp.Task.Helpers, c.Values, int(lo), int(hi), b) {
 		return set, false, 0, false
 	}
 	return bitSet(size, b), t.neg, int(hi - lo), true
 }
 
-// scanStep is the number of values between cancellation checks.
+// scanStep is the number of values per task. Tasks start at multiples of it, so they write to
+// different words of the result.
 const scanStep = 1 << 14
 
 // scan sets the bits of the matching IDs in [lo, hi). It returns false if the query was canceled.
-func (t *patternMatcher) scan(ctx *fn.Context, vals *segment.Values, lo, hi int, b column.Bitmap) bool {
+func (t *patternMatcher) scan(ctx *fn.Context, helpers *pool.Helpers, vals *segment.Values, lo, hi int, b column.Bitmap) bool {
 	stop := func() error { return pool.Canceled(ctx) }
-	for ; lo < hi; lo += scanStep {
-		if stop() != nil {
-			return false
+	base := lo - lo%scanStep
+	err := helpers.Parallel((hi-base+scanStep-1)/scanStep, helpers.Workers(costExpr*float64(hi-lo)), func(_, task int) error {
+		if err := stop(); err != nil {
+			return err
 		}
-		err := vals.Each(lo, min(lo+scanStep, hi), func(first int, v *column.Vector) error { return t.test(v, first, b, stop) })
-		if err != nil {
-			return false
-		}
-	}
-	return true
+		from := base + task*scanStep
+		return vals.Each(max(from, lo), min(from+scanStep, hi), func(first int, v *column.Vector) error { return t.test(v, first, b, stop) })
+	})
+	return err == nil
 }
 
 // matchStep is the number of values that are matched one by one between checks for cancellation.

@@ -360,7 +360,11 @@ func (sp *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *sca
 		}
 		return &predExpr{x: x, src: e, neg: neg}
 	}
-	if rs, ok := rawRanges(c, e, neg); ok {
+	rs, ok := rawRanges(c, e, neg)
+	if !ok {
+		rs, ok = monotonicRanges(ctx, c, e, neg)
+	}
+	if ok {
 		if rs, ok = pruneRanges(c, rs); ok {
 			return predConst(true)
 		}

@@ -13,26 +13,15 @@ import (
 // the stored integers. Comparisons are defined on unconstrained numeric, so the column appears
 // inside a cast.
 func scaledRanges(typ schema.Type, e plan.Expr, neg bool) ([]segment.ValueRange, bool) {
-	call, ok := e.(*plan.Call)
-	if !ok || len(call.Args) != 2 || mirrored[call.Fn.Name] == "" {
-		return nil, false
-	}
-	op, l, r := call.Fn.Name, call.Args[0], call.Args[1]
-	if _, ok := l.(*plan.Const); ok {
-		op, l, r = mirrored[op], r, l
-	}
-	if neg {
-		op = negatedOps[op]
-	}
-	cast, isCast := l.(*plan.Cast)
-	k, isConst := r.(*plan.Const)
-	if !isCast || !isConst || k.Value.Null || k.Value.Type != schema.Numeric || cast.Typ != schema.Numeric {
+	op, operand, k, ok := splitComparison(e, neg)
+	cast, isCast := operand.(*plan.Cast)
+	if !ok || !isCast || k.Type != schema.Numeric || cast.Typ != schema.Numeric {
 		return nil, false
 	}
 	if _, isRef := cast.Arg.(*plan.ColRef); !isRef {
 		return nil, false
 	}
-	least, exact, ok := scaledFloor(k.Value.D, typ.Scale)
+	least, exact, ok := scaledFloor(k.D, typ.Scale)
 	if !ok {
 		return nil, false
 	}

@@ -60,3 +60,23 @@ func TestCaseKeys(t *testing.T) {
 		}
 	}
 }
+
+// TestTimeBucketKeys groups by monotonic functions, whose range follows from the column's.
+func TestTimeBucketKeys(t *testing.T) {
+	trunc := testFunc("date_trunc", schema.Timestamp, []schema.Type{schema.Text, schema.Timestamp}, func(a []column.Value) (column.Value, error) {
+		return column.IntValue(schema.Timestamp, a[1].I&^7), nil
+	})
+	for seed := range testutil.Scale[uint64](15, 60) {
+		g := newGen(seed + 370)
+		table := g.table(600)
+		segs := g.segments(table, 3)
+		keys := []plan.Expr{call(trunc, konst(column.TextValue("octet")), ref(colTime)), ref(colText)}
+		leaf := &plan.Leaf{Cols: leafCols(), Aggregate: true, Limit: -1, GroupBy: keys[:1+seed%2], Aggs: []plan.AggCall{aggOf(t, "count")}}
+		want, err := naiveAggregate(leaf, table)
+		if err != nil {
+			t.Fatal(err)
+		}
+		slices.Sort(want)
+		compareTexts(t, fmt.Sprintf("seed %d", seed), merged(t, eager(), leaf, segs), want)
+	}
+}

@@ -31,11 +31,11 @@ func (k *Key) planNumber(q *input) bool {
 	case schema.KindFloat32:
 		r.most = math.MaxUint32
 	case schema.KindInt32:
-		if r.least, r.most, ok = q.bounds(k.Expr); !ok {
+		if r.least, r.most, ok = q.keyBounds(k.Expr); !ok {
 			r.least, r.most, ok = math.MinInt32, math.MaxInt32, true
 		}
 	case schema.KindInt64:
-		r.least, r.most, ok = q.bounds(k.Expr)
+		r.least, r.most, ok = q.keyBounds(k.Expr)
 	case schema.KindDecimal:
 		r, ok = fieldRange(q.Exprs[k.Expr].Expr)
 	default:
@@ -46,6 +46,42 @@ func (k *Key) planNumber(q *input) bool {
 	}
 	k.kind, k.numbers = keyNumber, r
 	return true
+}
+
+// keyBounds is like bounds, but also handles time buckets such as date_trunc('hour', ts). A bounded
+// bucket needs no NULL bit and usually shares a word with the other keys.
+func (q *input) keyBounds(i int) (lo, hi int64, ok bool) {
+	x := q.Exprs[i]
+	if lo, hi, ok = q.bounds(i); ok || x.IsColumn() {
+		return lo, hi, ok
+	}
+	bucket := scan.NewMonotonic(q.Ctx, x.Expr)
+	if bucket == nil {
+		return 0, 0, false
+	}
+	ends := [2]int64{math.MaxInt64, math.MinInt64}
+	for _, sp := range q.segs {
+		if sp.None {
+			continue
+		}
+		// Pre-aggregated segments and timestamp indexes compute the key from other columns.
+		if sp.Stored != nil || sp.Exprs[i].Mode == scan.ModeColumn || sp.Computed(i) != x {
+			return 0, 0, false
+		}
+		c := sp.Cols[x.Cols[0]]
+		if c.Source == nil || c.Cast || !c.Meta.HasRange {
+			return 0, 0, false
+		}
+		ends = [2]int64{min(ends[0], c.Meta.Min.I), max(ends[1], c.Meta.Max.I)}
+	}
+	for k, ts := range ends {
+		v, ok := bucket.At(ts)
+		if !ok {
+			return 0, 0, false
+		}
+		ends[k] = v.Value(0).I
+	}
+	return ends[0], ends[1], ends[0] <= ends[1]
 }
 
 // bounds returns the min and max of expression i, if it is an integer column with bounds in every
@@ -131,6 +167,11 @@ func (r numberRange) appendNumber(dst *column.Vector, code uint64) {
 		return
 	}
 	n := r.least + int64(code-1)
+	if dst.Kind() == schema.KindInt64 {
+		dst.Int64s = append(dst.Int64s, n)
+		dst.N++
+		return
+	}
 	x := column.Value{Type: dst.Type, I: n}
 	switch dst.Kind() {
 	case schema.KindFloat32:

@@ -79,11 +79,21 @@ func (s *ExprPlan) choose(sp *Segment, x *Expr, rows float64) {
 		s.Mode, s.Col = ModeColumn, x.col
 	case sp.AllConst(x.Cols):
 		s.Mode = ModeConst
-	case len(x.Cols) == 1 && sp.Cols[x.Cols[0]].IsDict() && float64(sp.Cols[x.Cols[0]].Values.N) <= max(rows, 1024):
+	case len(x.Cols) == 1 && sp.Cols[x.Cols[0]].IsDict() && x.prefersDict(sp.Cols[x.Cols[0]].Values, rows):
 		s.Mode, s.Col = ModeDict, x.Cols[0]
 	case len(x.Cols) > 1 && !sp.records:
 		s.parts = x.planParts(sp, rows)
 	}
+}
+
+// prefersDict reports whether evaluating x for every dictionary value is cheaper than for rows rows.
+func (x *Expr) prefersDict(values *segment.Values, rows float64) bool {
+	// Gathering from a packed dictionary costs several cache misses per row. Variable-length results
+	// would have to be gathered too.
+	if values.Packed() && !kernel.IsVariable(x.Expr.Type()) {
+		rows *= 3
+	}
+	return float64(values.N) <= max(rows, 1024)
 }
 
 // AllConst reports whether the columns have one value in the segment.

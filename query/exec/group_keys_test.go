@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -64,14 +65,14 @@ func TestCaseKeys(t *testing.T) {
 // TestTimeBucketKeys groups by monotonic functions, whose range follows from the column's.
 func TestTimeBucketKeys(t *testing.T) {
 	trunc := testFunc("date_trunc", schema.Timestamp, []schema.Type{schema.Text, schema.Timestamp}, func(a []column.Value) (column.Value, error) {
-		return column.IntValue(schema.Timestamp, a[1].I&^7), nil
+		return column.IntValue(schema.Timestamp, (a[1].I>>3)*pgtime.MicrosPerHour), nil
 	})
 	for seed := range testutil.Scale[uint64](15, 60) {
 		g := newGen(seed + 370)
 		table := g.table(600)
 		segs := g.segments(table, 3)
-		keys := []plan.Expr{call(trunc, konst(column.TextValue("octet")), ref(colTime)), ref(colText)}
-		leaf := &plan.Leaf{Cols: leafCols(), Aggregate: true, Limit: -1, GroupBy: keys[:1+seed%2], Aggs: []plan.AggCall{aggOf(t, "count")}}
+		keys := []plan.Expr{call(trunc, konst(column.TextValue("hour")), ref(colTime)), ref(colText)}
+		leaf := &plan.Leaf{Cols: leafCols(), Aggregate: true, Limit: -1, GroupBy: keys[:1+seed%2], Aggs: []plan.AggCall{aggOf(t, "count"), g.aggregation()}}
 		want, err := naiveAggregate(leaf, table)
 		if err != nil {
 			t.Fatal(err)

@@ -120,6 +120,7 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 	op.rows = rows
 	op.plan = planTable(op.Keys, rows)
 	op.plan.planLarge(rows, float64(q.maxWorkers()), q.force)
+	op.planDirect()
 	op.planGroupLimit()
 	op.partitionable = op.canPartition()
 	if op.plan.kind == tableSlots && !q.countable() {

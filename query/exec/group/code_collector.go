@@ -75,9 +75,9 @@ func newCodeCollector(buf *pool.Buffers, space *codeSpace, call *Call, p *tableP
 	case p.kind == tableSingle:
 		c.mode = collectSingle
 		c.bits = buf.Bitmap(c.size)
-	case p.size > 0 && p.size*c.size <= maxCollectorBits:
+	case p.maxGroups() > 0 && p.maxGroups()*c.size <= maxCollectorBits:
 		c.mode = collectBits
-		c.bits = buf.Bitmap(p.size * c.size)
+		c.bits = buf.Bitmap(p.maxGroups() * c.size)
 	}
 	return c
 }

@@ -17,7 +17,8 @@ const (
 	// tableSlots is like tableDense, but every slot is a preallocated group. Empty groups are
 	// dropped on output.
 	tableSlots
-	// tableDirect indexes a growing array by the code of a single key.
+	// tableDirect indexes a growing array by the code of a single key, or a fixed one by a short
+	// packed key (see planDirect).
 	tableDirect
 	// tablePacked: a hash table on codes that fit one word.
 	tablePacked
@@ -38,6 +39,8 @@ type tablePlan struct {
 	keys    []*Key
 	size    int      // tableDense: number of slots
 	strides []uint64 // tableDense: multiplier of each key's code
+	// packedSlots is the number of possible packed keys if planDirect applied, and otherwise 0.
+	packedSlots int
 	// rowsFrom is the index of the aggregate that supplies per-group row counts for tableSlots, or
 	// -1 if the table counts rows itself.
 	rowsFrom int

@@ -32,8 +32,16 @@ func (t *groupTable) findDense(rows []uint64) {
 	}
 }
 
+// directSlots returns the number of slots that a tableDirect needs for the codes assigned so far.
+func (t *groupTable) directSlots() int {
+	if t.p.packedSlots > 0 {
+		return t.p.packedSlots
+	}
+	return t.keys[0].dict.Size()
+}
+
 func (t *groupTable) findDirect(rows []uint64) {
-	if size := t.keys[0].dict.Size(); size > len(t.slots) {
+	if size := t.directSlots(); size > len(t.slots) {
 		grown := make([]uint32, max(size, 2*len(t.slots)))
 		copy(grown, t.slots)
 		t.slots = grown

@@ -28,6 +28,37 @@ func (p *tablePlan) planLarge(rows, workers float64, force bool) {
 	}
 }
 
+// maxDirectBits bounds the packed keys that index an array, which then takes at most 1 MiB.
+const maxDirectBits = 18
+
+// planDirect replaces hashing with an array if the packed keys are short, as they are for time
+// buckets and small integer ranges.
+func (op *Operator) planDirect() {
+	if op.plan.kind != tablePacked {
+		return
+	}
+	width, sorted := 0, false
+	for _, k := range op.Keys {
+		width += k.bits()
+		sorted = sorted || k.side == 0 && op.q.sorted(k.Expr)
+	}
+	if width > maxDirectBits {
+		return
+	}
+	// An array rules out streaming and partitioning, which bound the memory of many groups.
+	const bytesPerSlot = 256 // a generous size for a group
+	slots, quota := 1<<width, op.workerQuota()
+	if sorted && slots > op.partitionThreshold || quota > 0 && quota < bytesPerSlot*int64(slots) {
+		return
+	}
+	if slots <= maxRowsPerGroup*op.partitionThreshold && float64(slots*op.q.maxWorkers()) <= largeSlotsPerRow*op.rows {
+		op.plan.kind, op.plan.packedSlots = tableDirect, slots
+	}
+}
+
+// maxGroups returns an upper bound on the number of groups, or 0 if there is none.
+func (p *tablePlan) maxGroups() int { return max(p.size, p.packedSlots) }
+
 // valueNanos is the estimated cost of evaluating an expression on one value.
 const valueNanos = 100
 

@@ -3,12 +3,14 @@ package group
 import (
 	"math"
 	"math/bits"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -17,10 +19,46 @@ import (
 type numberRange struct {
 	least, most int64
 	scale       uint8
+	// step, if not 0, divides the difference of any two values. Codes then count steps.
+	step uint64
 }
 
 // bits returns the width of a code, including the code for NULL.
-func (r numberRange) bits() int { return bits.Len64(uint64(r.most) - uint64(r.least) + 1) }
+func (r numberRange) bits() int {
+	return bits.Len64((uint64(r.most)-uint64(r.least))/max(r.step, 1) + 1)
+}
+
+// bucketStep returns numberRange.step for a key. Offsets from UTC could break the alignment, so the
+// key must be a scan.Monotonic.
+func bucketStep(e plan.Expr) uint64 {
+	if c, ok := e.(*plan.Call); ok && c.Fn.Name == "date_trunc" {
+		switch strings.ToLower(plan.ConstText(c.Args[0])) {
+		case "second":
+			return uint64(pgtime.MicrosPerSecond)
+		case "minute":
+			return uint64(pgtime.MicrosPerMinute)
+		case "hour":
+			return uint64(pgtime.MicrosPerHour)
+		case "day", "week", "month", "quarter", "year":
+			return uint64(pgtime.MicrosPerDay)
+		}
+	}
+	return 0
+}
+
+// stepCodes encodes values for a range with a step. The division is exact, so it is a shift and a
+// multiplication by the modular inverse (Hacker's Delight, section 10-16).
+func (r numberRange) stepCodes(values []int64, codes []uint64) {
+	shift := bits.TrailingZeros64(r.step) & 63
+	odd := r.step >> shift
+	inverse := odd
+	for odd*inverse != 1 {
+		inverse *= 2 - odd*inverse
+	}
+	for i, x := range values[:len(codes)] {
+		codes[i] = (uint64(x-r.least)>>shift)*inverse + 1
+	}
+}
 
 // planNumber selects keyNumber if the range is known and leaves a code for NULL.
 func (k *Key) planNumber(q *input) bool {
@@ -35,7 +73,10 @@ func (k *Key) planNumber(q *input) bool {
 			r.least, r.most, ok = math.MinInt32, math.MaxInt32, true
 		}
 	case schema.KindInt64:
-		r.least, r.most, ok = q.keyBounds(k.Expr)
+		if r.least, r.most, ok = q.bounds(k.Expr); !ok {
+			r.least, r.most, ok = q.keyBounds(k.Expr)
+			r.step = bucketStep(q.Exprs[k.Expr].Expr)
+		}
 	case schema.KindDecimal:
 		r, ok = fieldRange(q.Exprs[k.Expr].Expr)
 	default:
@@ -116,7 +157,7 @@ func fieldRange(e plan.Expr) (numberRange, bool) {
 		return numberRange{}, false
 	}
 	least, most, scale, ok := timefn.FieldRange(string(field.Value.B), c.Args[1].Type())
-	return numberRange{least, most, scale}, ok
+	return numberRange{least: least, most: most, scale: scale}, ok
 }
 
 // numberCodes encodes v for keyNumber.
@@ -129,6 +170,10 @@ func (kr *keyReader) numberCodes(v *column.Vector, codes []uint64) {
 			codes[i] = uint64(int64(x)) - before
 		}
 	case schema.KindInt64:
+		if r.step != 0 {
+			r.stepCodes(v.Int64s, codes)
+			break
+		}
 		for i, x := range v.Int64s[:len(codes)] {
 			codes[i] = uint64(x) - before
 		}
@@ -166,7 +211,7 @@ func (r numberRange) appendNumber(dst *column.Vector, code uint64) {
 		dst.AppendNull()
 		return
 	}
-	n := r.least + int64(code-1)
+	n := r.least + int64((code-1)*max(r.step, 1))
 	if dst.Kind() == schema.KindInt64 {
 		dst.Int64s = append(dst.Int64s, n)
 		dst.N++

@@ -134,7 +134,9 @@ func (t *groupTable) code(k, g int) (code uint64, null bool) {
 	case tableDense:
 		return p.digit(k, t.words[g]), false
 	case tableDirect:
-		return t.words[g], false
+		if p.packedSlots == 0 {
+			return t.words[g], false
+		}
 	}
 	row := t.words[g*p.width:]
 	return p.fields[k].of(row), p.keys[k].nullable && p.marks[k].of(row) != 0

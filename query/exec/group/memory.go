@@ -88,7 +88,7 @@ func (t *groupTable) growth(rows int) int64 {
 	case tableSingle, tableSlots:
 		return 0
 	case tableDirect:
-		if size := t.keys[0].dict.Size() + t.newValues(rows); size > len(t.slots) {
+		if size := t.directSlots() + t.newValues(rows); size > len(t.slots) {
 			n += 4 * int64(max(size, 2*len(t.slots)))
 		}
 	case tablePacked:
@@ -175,8 +175,8 @@ func (s *codeSpace) planBytes(p *tablePlan) int64 {
 	if p.kind == tableSingle {
 		return int64(s.size) / 8
 	}
-	if p.size > 0 && p.size <= maxCollectorBits/s.size {
-		return int64(p.size*s.size) / 8
+	if groups := p.maxGroups(); groups > 0 && groups <= maxCollectorBits/s.size {
+		return int64(groups*s.size) / 8
 	}
 	return 0
 }

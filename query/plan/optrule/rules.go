@@ -124,7 +124,7 @@ const (
 	// DistinctToGroup turns SELECT DISTINCT over tables into GROUP BY. The query has no
 	// aggregation or window function, and its outputs are not volatile, set-returning or subqueries.
 	DistinctToGroup
-	// DistinctSetInputs removes duplicates in the scans below INTERSECT and EXCEPT without ALL. The
+	// DistinctSetInputs removes duplicates in the scans below a set operation without ALL. The
 	// scan is uncorrelated and outputs only scalar columns whose values mostly repeat.
 	DistinctSetInputs
 	// ShareSums computes sum(a + c) from sum(a) and count(a). a is a smallint column and c is

@@ -111,7 +111,9 @@ func (p *planner) setPlan(q *logical.Query, b *logical.SetBody, outer *outerLink
 	if err != nil {
 		return nil, err
 	}
-	if b.Kind != plan.SetUnion && !b.All && p.rules.Enabled(optrule.DistinctSetInputs) {
+	// UNION streams its rows, so a LIMIT without ORDER BY can end it before it has read its inputs.
+	endsEarly := b.Kind == plan.SetUnion && q.Limit != nil && len(q.Order) == 0
+	if !b.All && !endsEarly && p.rules.Enabled(optrule.DistinctSetInputs) {
 		l, r = p.distinctSetInput(l), p.distinctSetInput(r)
 	}
 	return &plan.SetOp{Kind: b.Kind, All: b.All, Left: l, Right: r, Out: outCols(q.Cols)}, nil

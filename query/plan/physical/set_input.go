@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 )
 
-// distinctSetInput deduplicates an input of INTERSECT or EXCEPT if most of its rows repeat. Servers
+// distinctSetInput deduplicates an input of a set operation if most of its rows repeat. Servers
 // group in parallel and on dictionary codes, whereas the set operator hashes every decoded row.
 func (p *planner) distinctSetInput(n plan.Node) plan.Node {
 	if !plan.IsPlainScan(n) || plan.IsCorrelated(n) {

@@ -3,12 +3,14 @@ package group
 import (
 	"math"
 	"math/bits"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/pgtime"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -17,10 +19,46 @@ import (
 type numberRange struct {
 	least, most int64
 	scale       uint8
+	// step, if not 0, divides the difference of any two values. Codes then count steps.
+	step uint64
 }
 
 // bits returns the width of a code, including the code for NULL.
-func (r numberRange) bits() int { return bits.Len64(uint64(r.most) - uint64(r.least) + 1) }
+func (r numberRange) bits() int {
+	return bits.Len64((uint64(r.most)-uint64(r.least))/max(r.step, 1) + 1)
+}
+
+// bucketStep returns numberRange.step for a key. Offsets from UTC could break the alignment, so the
+// key must be a scan.Monotonic.
+func bucketStep(e plan.Expr) uint64 {
+	if c, ok := e.(*plan.Call); ok && c.Fn.Name == "date_trunc" {
+		switch strings.ToLower(plan.ConstText(c.Args[0])) {
+		case "second":
+			return uint64(pgtime.MicrosPerSecond)
+		case "minute":
+			return uint64(pgtime.MicrosPerMinute)
+		case "hour":
+			return uint64(pgtime.MicrosPerHour)
+		case "day", "week", "month", "quarter", "year":
+			return uint64(pgtime.MicrosPerDay)
+		}
+	}
+	return 0
+}
+
+// stepCodes encodes values for a range with a step. The division is exact, so it is a shift and a
+// multiplication by the modular inverse (Hacker's Delight, section 10-16).
+func (r numberRange) stepCodes(values []int64, codes []uint64) {
+	shift := bits.TrailingZeros64(r.step) & 63
+	odd := r.step >> shift
+	inverse := odd
+	for odd*inverse != 1 {
+		inverse *= 2 - odd*inverse
+	}
+	for i, x := range values[:len(codes)] {
+		codes[i] = (uint64(x-r.least)>>shift)*inverse + 1
+	}
+}
 
 // planNumber selects keyNumber if the range is known and leaves a code for NULL.
 func (k *Key) planNumber(q *input) bool {
@@ -31,11 +69,14 @@ func (k *Key) planNumber(q *input) bool {
 	case schema.KindFloat32:
 		r.most = math.MaxUint32
 	case schema.KindInt32:
-		if r.least, r.most, ok = q.bounds(k.Expr); !ok {
+		if r.least, r.most, ok = q.keyBounds(k.Expr); !ok {
 			r.least, r.most, ok = math.MinInt32, math.MaxInt32, true
 		}
 	case schema.KindInt64:
-		r.least, r.most, ok = q.bounds(k.Expr)
+		if r.least, r.most, ok = q.bounds(k.Expr); !ok {
+			r.least, r.most, ok = q.keyBounds(k.Expr)
+			r.step = bucketStep(q.Exprs[k.Expr].Expr)
+		}
 	case schema.KindDecimal:
 		r, ok = fieldRange(q.Exprs[k.Expr].Expr)
 	default:
@@ -46,6 +87,42 @@ func (k *Key) planNumber(q *input) bool {
 	}
 	k.kind, k.numbers = keyNumber, r
 	return true
+}
+
+// keyBounds is like bounds, but also handles time buckets such as date_trunc('hour', ts). A bounded
+// bucket needs no NULL bit and usually shares a word with the other keys.
+func (q *input) keyBounds(i int) (lo, hi int64, ok bool) {
+	x := q.Exprs[i]
+	if lo, hi, ok = q.bounds(i); ok || x.IsColumn() {
+		return lo, hi, ok
+	}
+	bucket := scan.NewMonotonic(q.Ctx, x.Expr)
+	if bucket == nil {
+		return 0, 0, false
+	}
+	ends := [2]int64{math.MaxInt64, math.MinInt64}
+	for _, sp := range q.segs {
+		if sp.None {
+			continue
+		}
+		// Pre-aggregated segments and timestamp indexes compute the key from other columns.
+		if sp.Stored != nil || sp.Exprs[i].Mode == scan.ModeColumn || sp.Computed(i) != x {
+			return 0, 0, false
+		}
+		c := sp.Cols[x.Cols[0]]
+		if c.Source == nil || c.Cast || !c.Meta.HasRange {
+			return 0, 0, false
+		}
+		ends = [2]int64{min(ends[0], c.Meta.Min.I), max(ends[1], c.Meta.Max.I)}
+	}
+	for k, ts := range ends {
+		v, ok := bucket.At(ts)
+		if !ok {
+			return 0, 0, false
+		}
+		ends[k] = v.Value(0).I
+	}
+	return ends[0], ends[1], ends[0] <= ends[1]
 }
 
 // bounds returns the min and max of expression i, if it is an integer column with bounds in every
@@ -80,7 +157,7 @@ func fieldRange(e plan.Expr) (numberRange, bool) {
 		return numberRange{}, false
 	}
 	least, most, scale, ok := timefn.FieldRange(string(field.Value.B), c.Args[1].Type())
-	return numberRange{least, most, scale}, ok
+	return numberRange{least: least, most: most, scale: scale}, ok
 }
 
 // numberCodes encodes v for keyNumber.
@@ -93,6 +170,10 @@ func (kr *keyReader) numberCodes(v *column.Vector, codes []uint64) {
 			codes[i] = uint64(int64(x)) - before
 		}
 	case schema.KindInt64:
+		if r.step != 0 {
+			r.stepCodes(v.Int64s, codes)
+			break
+		}
 		for i, x := range v.Int64s[:len(codes)] {
 			codes[i] = uint64(x) - before
 		}
@@ -130,7 +211,12 @@ func (r numberRange) appendNumber(dst *column.Vector, code uint64) {
 		dst.AppendNull()
 		return
 	}
-	n := r.least + int64(code-1)
+	n := r.least + int64((code-1)*max(r.step, 1))
+	if dst.Kind() == schema.KindInt64 {
+		dst.Int64s = append(dst.Int64s, n)
+		dst.N++
+		return
+	}
 	x := column.Value{Type: dst.Type, I: n}
 	switch dst.Kind() {
 	case schema.KindFloat32:

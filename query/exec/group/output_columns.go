@@ -2,7 +2,6 @@ package group
 
 import (
 	"slices"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
@@ -118,6 +117,15 @@ func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 				dst.AppendNull()
 			} else {
 				dst.Int64s = append(dst.Int64s, kr.k.numbers.least+int64(code-1))
+				dst.N++
+			}
+		}
+	case kr.k.kind == keyWord && dst.Kind() == schema.KindInt64:
+		for _, g := range rows {
+			if code, null := t.code(k, int(g)); null {
+				dst.AppendNull()
+			} else {
+				dst.Int64s = append(dst.Int64s, int64(code))
 				dst.N++
 			}
 		}

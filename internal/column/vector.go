@@ -333,30 +333,35 @@ func (v *Vector) Flatten() *Vector {
 // bitmap is copied when from is not a multiple of 64).
 func (v *Vector) Slice(from, to int) *Vector {
 	out := *v
-	out.N = to - from
+	out.narrow(from, to)
+	return &out
+}
+
+// narrow is separate from Slice so that Slice is inlined and a temporary view stays on the stack.
+func (v *Vector) narrow(from, to int) {
+	v.N = to - from
 	if v.Const {
-		return &out
+		return
 	}
 	switch v.Kind() {
 	case schema.KindBool:
-		out.Bools = v.Bools[from:to]
+		v.Bools = v.Bools[from:to]
 	case schema.KindInt32:
-		out.Int32s = v.Int32s[from:to]
+		v.Int32s = v.Int32s[from:to]
 	case schema.KindInt64:
-		out.Int64s = v.Int64s[from:to]
+		v.Int64s = v.Int64s[from:to]
 	case schema.KindFloat32:
-		out.Float32s = v.Float32s[from:to]
+		v.Float32s = v.Float32s[from:to]
 	case schema.KindFloat64:
-		out.Float64s = v.Float64s[from:to]
+		v.Float64s = v.Float64s[from:to]
 	case schema.KindDecimal:
-		out.Decimals = v.Decimals[from:to]
+		v.Decimals = v.Decimals[from:to]
 	case schema.KindInterval:
-		out.Intervals = v.Intervals[from:to]
+		v.Intervals = v.Intervals[from:to]
 	case schema.KindBytes, schema.KindList:
-		out.Offsets = v.Offsets[from : to+1]
+		v.Offsets = v.Offsets[from : to+1]
 	}
-	out.Nulls = sliceBits(v.Nulls, from, to)
-	return &out
+	v.Nulls = sliceBits(v.Nulls, from, to)
 }
 
 func sliceBits(b Bitmap, from, to int) Bitmap {
@@ -364,10 +369,15 @@ func sliceBits(b Bitmap, from, to int) Bitmap {
 		return nil
 	}
 	out := NewBitmap(to - from)
-	for i := from; i < to; i++ {
-		if b.Get(i) {
-			out.Set(i - from)
+	src, shift := b[min(from>>6, len(b)):], uint(from)&63
+	for i := range min(len(out), len(src)) {
+		out[i] = src[i] >> shift
+		if i+1 < len(src) {
+			out[i] |= src[i+1] << (64 - shift)
 		}
+	}
+	if tail := uint(to-from) & 63; tail != 0 {
+		out[len(out)-1] &= 1<<tail - 1
 	}
 	if !out.Any() {
 		return nil

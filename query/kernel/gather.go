@@ -157,24 +157,31 @@ func appendLists(dst, src *column.Vector, pos []uint32) {
 const shortCopy = 16
 
 // gatherBytes sizes dst first, because growing it by appending would copy the data several times.
+// dst must be empty. NoRow produces an empty string.
 func gatherBytes(src *column.Vector, pos []uint32, dst *column.Vector) {
-	offs, size := slices.Grow(dst.Offsets, len(pos)), len(dst.Data)
-	for _, p := range pos {
-		size += int(src.Offsets[p+1] - src.Offsets[p])
-		offs = append(offs, uint32(size))
+	dst.Offsets, dst.N = slices.Grow(dst.Offsets, len(pos))[:len(pos)+1], len(pos)
+	starts, ends, size := src.Offsets, dst.Offsets[1:], 0
+	for i, p := range pos {
+		if p != NoRow {
+			size += int(starts[p+1] - starts[p])
+		}
+		ends[i] = uint32(size)
 	}
-	at := len(dst.Data)
-	data := slices.Grow(dst.Data, size-at)[:size]
-	for _, p := range pos {
-		from, n := src.Data[src.Offsets[p]:], int(src.Offsets[p+1]-src.Offsets[p])
-		if to := data[at:]; n <= shortCopy && len(from) >= shortCopy && len(to) >= shortCopy {
-			*(*[shortCopy]byte)(to) = [shortCopy]byte(from) // later values overwrite the excess
+	dst.Data = slices.Grow(dst.Data, size)[:size]
+	in, out, at := src.Data, dst.Data, 0
+	for i, p := range pos {
+		if p == NoRow {
+			continue
+		}
+		from, n := int(starts[p]), int(ends[i]-uint32(at))
+		if n <= shortCopy && from+shortCopy <= len(in) && at+shortCopy <= len(out) {
+			// Later values overwrite the excess.
+			*(*[shortCopy]byte)(out[at : at+shortCopy : at+shortCopy]) = [shortCopy]byte(in[from : from+shortCopy : from+shortCopy])
 		} else {
-			copy(to, from[:n])
+			copy(out[at:], in[from:from+n])
 		}
 		at += n
 	}
-	dst.Data, dst.Offsets, dst.N = data, offs, len(pos)
 }
 
 func gatherNulls(nulls column.Bitmap, pos []uint32, dst *column.Vector) {
@@ -227,8 +234,10 @@ func concatBytes(dst, src *column.Vector) {
 	from := src.Offsets[0]
 	shift := uint32(len(dst.Data)) - from
 	dst.Data = append(dst.Data, src.Data[from:src.Offsets[src.N]]...)
-	for _, o := range src.Offsets[1 : src.N+1] {
-		dst.Offsets = append(dst.Offsets, o+shift)
+	dst.Offsets = append(dst.Offsets, src.Offsets[1:src.N+1]...)
+	added := dst.Offsets[len(dst.Offsets)-src.N:]
+	for i := range added {
+		added[i] += shift
 	}
 }
 
@@ -307,12 +316,15 @@ func GatherOuter(src *column.Vector, pos []uint32, dst *column.Vector) {
 	case src.Kind() == schema.KindList:
 		appendLists(dst, src, pos)
 		dst.N = len(pos)
+	case src.Kind() == schema.KindBytes:
+		gatherBytes(src, pos, dst)
 	default:
 		gatherEach(src, pos, dst)
 		return
 	}
+	nulls := src.Nulls
 	for i, p := range pos {
-		if p == NoRow || src.Nulls.Get(int(p)) {
+		if p == NoRow || nulls.Get(int(p)) {
 			dst.SetNull(i)
 		}
 	}

@@ -20,7 +20,10 @@ func (r *run) aggregate() (*column.Vector, error) {
 		strict = r.Args
 	}
 	k := selectRows(r.rows.N, r.Filter, strict...)
-	f := k.frames(r.frames()).distinct()
+	f := k.frames(r.frames())
+	if r.sharesFrames(&k) {
+		f = f.distinct()
+	}
 	args := make([]*column.Vector, len(r.Args))
 	for i, v := range r.Args {
 		args[i] = k.take(v)
@@ -32,6 +35,15 @@ func (r *run) aggregate() (*column.Vector, error) {
 	all := &column.Vector{}
 	kernel.Gather(out, f.of, all)
 	return all, nil
+}
+
+// sharesFrames reports whether it pays to evaluate identical consecutive frames only once.
+func (r *run) sharesFrames(k *rowSubset) bool {
+	if name := r.Agg.Name; !r.Agg.Distinct && (name == "count" || name == "sum" && r.Args[0].Kind() == schema.KindInt32) {
+		return false // a subtraction per frame
+	}
+	distinctEnds := r.Frame.End == CurrentRow && (r.Frame.Mode == RowsMode || len(r.rows.Peers) > r.rows.N)
+	return k.rows != nil || !distinctEnds
 }
 
 // rowBytes estimates the working memory per row.
@@ -66,13 +78,47 @@ func (r *run) method() method {
 	return method{genericAggregate, false}
 }
 
-func counts(r *run, f *frames, _ []*column.Vector) (*column.Vector, error) {
-	out := column.New(r.Type, 0)
-	out.Resize(f.n)
-	for i := range out.Int64s {
-		out.Int64s[i] = int64(f.rows(i))
+func counts(_ *run, f *frames, _ []*column.Vector) (*column.Vector, error) { return f.sizes(), nil }
+
+// sizes returns the number of rows in each frame as a bigint vector.
+func (f *frames) sizes() *column.Vector {
+	sizes := make([]int64, f.n)
+	for _, s := range f.spans {
+		for i, lo := range s.lo[:f.n] {
+			sizes[i] += int64(s.hi[i] - lo)
+		}
 	}
-	return out, nil
+	return &column.Vector{Type: schema.Int64, N: f.n, Int64s: sizes}
+}
+
+// sumStates returns the states of sum or avg, given the sum of each frame.
+func (r *run) sumStates(f *frames, sums *column.Vector) []*column.Vector {
+	first := f.spans[0]
+	for i, lo := range first.lo[:f.n] {
+		if lo == first.hi[i] && f.rows(i) == 0 {
+			sums.SetNull(i)
+		}
+	}
+	if len(r.Agg.StateTypes()) == 1 {
+		return []*column.Vector{sums}
+	}
+	return []*column.Vector{sums, f.sizes()}
+}
+
+// frameSums returns the sum of each frame as a difference of prefix sums.
+func frameSums[T int32 | int64](f *frames, vals []T) []int64 {
+	prefix, total := make([]int64, len(vals)+1), int64(0)
+	for i, x := range vals {
+		total += int64(x)
+		prefix[i+1] = total
+	}
+	sums := make([]int64, f.n)
+	for _, s := range f.spans {
+		for i, lo := range s.lo[:f.n] {
+			sums[i] += prefix[s.hi[i]] - prefix[lo]
+		}
+	}
+	return sums
 }
 
 // finish converts aggregate states to final results.
@@ -88,35 +134,23 @@ func (r *run) finish(states []*column.Vector, n int) (*column.Vector, error) {
 
 // exactSums computes sum and avg of integers and decimals from prefix sums.
 func exactSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
-	vals, scale, ok := scaledInts(args[0])
-	if !ok {
+	sums := &column.Vector{Type: r.Agg.StateTypes()[0], N: f.n}
+	var scale uint8
+	if v := args[0]; v.Kind() == schema.KindInt32 && v.Type.ID != schema.TypeNumeric {
+		sums.Int64s = frameSums(f, v.Int32s[:v.N])
+	} else if vals, common, ok := scaledInts(v); ok {
+		sums.Int64s, scale = frameSums(f, vals), common
+	} else {
 		return genericAggregate(r, f, args)
 	}
-	running := make([]int64, len(vals)+1)
-	for i, x := range vals {
-		running[i+1] = running[i] + x
+	if sums.Kind() == schema.KindDecimal {
+		sums.Decimals = make([]column.Decimal, f.n)
+		for i, sum := range sums.Int64s {
+			sums.Decimals[i] = column.DecimalFromInt64(sum, scale)
+		}
+		sums.Int64s = nil
 	}
-	types, states := r.Agg.StateTypes(), r.Agg.NewStates()
-	for i := range f.n {
-		sum := int64(0)
-		for _, s := range f.spans {
-			sum += running[s.hi[i]] - running[s.lo[i]]
-		}
-		rows := f.rows(i)
-		if len(states) > 1 {
-			states[1].Append(column.IntValue(types[1], int64(rows)))
-		}
-		switch {
-		case rows == 0:
-			states[0].AppendNull()
-		case types[0].Kind() == schema.KindDecimal:
-			states[0].Decimals = append(states[0].Decimals, column.DecimalFromInt64(sum, scale))
-			states[0].N++
-		default:
-			states[0].Int64s = append(states[0].Int64s, sum)
-			states[0].N++
-		}
-	}
+	states := r.sumStates(f, sums)
 	if len(states) == 1 && states[0].Kind() == r.Type.Kind() {
 		states[0].Type = r.Type
 		return states[0], nil
@@ -159,21 +193,32 @@ func scaledInts(v *column.Vector) (vals []int64, scale uint8, ok bool) {
 // start is fixed.
 func floatSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
 	v := args[0]
-	at := func(i uint32) float64 { return v.Float64s[i] }
+	vals := v.Float64s
 	if v.Kind() == schema.KindFloat32 {
-		at = func(i uint32) float64 { return float64(v.Float32s[i]) }
-	}
-	states := []*column.Vector{column.New(schema.Float64, f.n), column.New(schema.Int64, f.n)}
-	fold(f, v.N, at, func(a, b float64) float64 { return a + b }, func(i int, sum float64, any bool) {
-		if !any {
-			states[0].AppendNull()
-		} else {
-			states[0].Float64s = append(states[0].Float64s, sum)
-			states[0].N++
+		vals = make([]float64, v.N)
+		for i, x := range v.Float32s[:v.N] {
+			vals[i] = float64(x)
 		}
-		states[1].Append(column.IntValue(schema.Int64, int64(f.rows(i))))
-	})
-	return r.finish(states[:len(r.Agg.StateTypes())], f.n)
+	}
+	sums := make([]float64, f.n)
+	if len(f.spans) == 1 {
+		slidingSums(sums, vals[:v.N], f.spans[0])
+	} else {
+		fold(f, v.N, func(i uint32) float64 { return vals[i] }, func(a, b float64) float64 { return a + b },
+			func(i int, sum float64, _ bool) { sums[i] = sum })
+	}
+	states := r.sumStates(f, &column.Vector{Type: schema.Float64, N: f.n, Float64s: sums})
+	if r.Type != schema.Float64 {
+		return r.finish(states, f.n)
+	}
+	for i, sum := range sums {
+		if sum == 0 {
+			sums[i] = 0 // the aggregate starts at +0, so it never returns -0
+		} else if len(states) > 1 {
+			sums[i] /= float64(states[1].Int64s[i])
+		}
+	}
+	return states[0], nil
 }
 
 // extremes computes min and max by tracking the winning row. The last row wins a tie.

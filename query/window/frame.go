@@ -104,7 +104,7 @@ func (r *run) bound(dst []uint32, b Bound, offset int64, end bool) {
 	case r.Frame.Mode == RowsMode:
 		r.rowBound(dst, b, offset, end)
 	case b == CurrentRow:
-		r.groupBound(dst, 0, end)
+		r.peerBound(dst, end)
 	case r.Frame.Mode == Groups:
 		offset = min(offset, int64(len(r.rows.Peers)))
 		if b == Preceding {
@@ -146,6 +146,24 @@ func (r *run) rowBound(dst []uint32, b Bound, offset int64, end bool) {
 			dst[i] = uint32(min(max(i+move, int(from)), int(to)))
 		}
 	})
+}
+
+// peerBound computes the start or the end of each row's peer group.
+func (r *run) peerBound(dst []uint32, end bool) {
+	bounds, ends, group := r.rows.Peers, r.rows.Peers[1:], 0
+	if end {
+		bounds = ends
+	}
+	if len(ends) == len(dst) {
+		copy(dst, bounds)
+		return
+	}
+	for i := range dst {
+		if uint32(i) == ends[group] {
+			group++
+		}
+		dst[i] = bounds[group]
+	}
 }
 
 // groupBound computes a boundary that is move peer groups from the current row's.

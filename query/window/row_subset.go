@@ -1,10 +1,7 @@
 package window
 
 import (
-	"slices"
-
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -63,36 +60,11 @@ func (k *rowSubset) frames(f frames) frames {
 }
 
 // none is the row index that means no row.
-const none = ^uint32(0)
+const none = kernel.NoRow
 
 // Pick gathers rows of v. Position math.MaxUint32 yields NULL.
 func Pick(v *column.Vector, rows []uint32) *column.Vector {
 	out := &column.Vector{}
-	if v.N == 0 || v.Const || v.Kind() == schema.KindBytes || v.Kind() == schema.KindList {
-		out.Reset(v.Type)
-		for _, r := range rows {
-			if r == none {
-				out.AppendNull()
-			} else {
-				out.AppendFrom(v, int(r))
-			}
-		}
-		return out
-	}
-	var missing []int
-	at := rows
-	for i, r := range rows {
-		if r != none {
-			continue
-		}
-		if missing == nil {
-			at = slices.Clone(rows)
-		}
-		missing, at[i] = append(missing, i), 0
-	}
-	kernel.Gather(v, at, out)
-	for _, i := range missing {
-		out.SetNull(i)
-	}
+	kernel.GatherOuter(v, rows, out)
 	return out
 }

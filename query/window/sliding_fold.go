@@ -1,5 +1,7 @@
 package window
 
+import "math"
+
 // slidingFold is the two-stacks sliding-window aggregation: amortized O(1) per row, with no inverse
 // operation. Rows enter at the back, which keeps one running aggregate, and leave at the front,
 // which keeps suffix aggregates. When the front is empty, the back becomes the front.
@@ -74,5 +76,34 @@ func fold[T any](f *frames, rows int, at func(row uint32) T, join func(a, b T) T
 			}
 		}
 		emit(i, all, any)
+	}
+}
+
+// slidingSums is fold for the sums of one span, without indirect calls. It adds in the same order.
+// The sum of an empty frame is undefined.
+func slidingSums(dst, vals []float64, s span) {
+	identity := math.Copysign(0, -1) // unlike +0, it preserves the sign of a zero
+	var suffix []float64
+	var mid, end uint32
+	back := identity
+	for i := range dst {
+		lo, hi := s.lo[i], s.hi[i]
+		if lo > mid {
+			if suffix == nil && lo < end {
+				suffix = make([]float64, len(vals))
+			}
+			for k, sum := end, identity; k > lo; k-- {
+				sum += vals[k-1]
+				suffix[k-1] = sum
+			}
+			end = max(end, lo)
+			mid, back = end, identity
+		}
+		for ; end < hi; end++ {
+			back += vals[end]
+		}
+		if dst[i] = back; lo < mid {
+			dst[i] += suffix[lo]
+		}
 	}
 }

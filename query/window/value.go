@@ -1,6 +1,8 @@
 package window
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -102,6 +104,10 @@ func lead(r *run) (*column.Vector, error) { return r.shift(1) }
 func (r *run) shift(direction int64) (*column.Vector, error) {
 	k := r.inputRows()
 	rows := make([]uint32, r.rows.N)
+	if far, ok := r.commonDistance(); ok && k.rows == nil {
+		r.eachPartition(func(from, to uint32) { r.shiftPartition(rows[from:to], from, far*direction) })
+		return Pick(r.withDefault(), rows), nil
+	}
 	r.eachPartition(func(from, to uint32) {
 		first, last := int64(from), int64(to)
 		if k.rows != nil {
@@ -133,6 +139,26 @@ func (r *run) shift(direction int64) (*column.Vector, error) {
 		}
 	})
 	return Pick(r.withDefault(), rows), nil
+}
+
+// commonDistance returns the offset of lag or lead if all rows have the same one.
+func (r *run) commonDistance() (int64, bool) {
+	if len(r.Args) == 1 {
+		return 1, true
+	}
+	offsets := r.Args[1].Int32s[:r.rows.N]
+	return int64(offsets[0]), !r.Args[1].HasNulls() && slices.Equal(offsets[1:], offsets[:len(offsets)-1])
+}
+
+// shiftPartition sets dst to the source rows of the partition that starts at row from.
+func (r *run) shiftPartition(dst []uint32, from uint32, offset int64) {
+	for i := range dst {
+		if at := uint64(int64(i) + offset); at < uint64(len(dst)) {
+			dst[i] = from + uint32(at)
+		} else {
+			dst[i] = r.missing(int(from) + i)
+		}
+	}
 }
 
 // distance is the second argument of lag and lead, 1 without one.

@@ -56,6 +56,9 @@ const sectionRows = 1 << 15
 // Compute returns the function's value for each row. rows must not be empty. Partitions are
 // processed in parallel.
 func (c *Call) Compute(rows *Rows, limits Limits) (*column.Vector, error) {
+	if rows.N < 2*sectionRows {
+		return c.section(rows, 0, rows.N, limits)
+	}
 	sections := rows.sections(sectionRows)
 	if len(sections) == 1 {
 		return c.section(rows, 0, rows.N, limits)

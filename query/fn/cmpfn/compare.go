@@ -109,6 +109,8 @@ func compareEval(op cmpOp) fn.EvalFunc {
 			compareFloatSlices(op, a.Float64s, b.Float64s, a.Const, b.Const, out.Bools)
 		case schema.KindBytes:
 			compareBytes(op, a, b, out.Bools)
+		case schema.KindInterval:
+			compareIntervals(op, a, b, out.Bools)
 		default:
 			compareRows(op, a, b, out.Bools)
 		}
@@ -233,6 +235,36 @@ func compareBytes(op cmpOp, a, b *column.Vector, out []bool) {
 			out[i] = op.holds(bytes.Compare(a.Bytes(i), b.Bytes(i)))
 		}
 	}
+}
+
+// compareIntervals compares lengths in microseconds, unless one of them may not fit in 64 bits.
+func compareIntervals(op cmpOp, a, b *column.Vector, out []bool) {
+	var x, y [256]int64
+	for from := 0; from < len(out); from += len(x) {
+		n := min(len(x), len(out)-from)
+		if !intervalLengths(x[:n], a, from) || !intervalLengths(y[:n], b, from) {
+			compareRows(op, a, b, out)
+			return
+		}
+		compareSlices(op, x[:n], y[:n], a.Const, b.Const, out[from:from+n])
+	}
+}
+
+// intervalLengths sets dst to the lengths of the rows starting at from, or only dst[0] if v is
+// constant. It returns false for very long intervals.
+func intervalLengths(dst []int64, v *column.Vector, from int) bool {
+	const maxDays, maxMicros = 1 << 24, 1 << 61
+	if v.Const {
+		dst, from = dst[:1], 0
+	}
+	for i, iv := range v.Intervals[from : from+len(dst)] {
+		days := int64(iv.Months)*30 + int64(iv.Days)
+		if days < -maxDays || days > maxDays || iv.Micros < -maxMicros || iv.Micros > maxMicros {
+			return false
+		}
+		dst[i] = days*kernel.MicrosPerDay + iv.Micros
+	}
+	return true
 }
 
 // compareRows is the row-by-row fallback for kinds that Go's operators cannot compare.

@@ -16,8 +16,8 @@ func registerDateArith(r *fn.Registry) {
 	registerDatePlus(r)
 	registerTimestampPlus(r)
 	registerIntervalArith(r)
-	r.Row("-(timestamp,timestamp) interval", diffRow)
-	r.Row("-(timestamptz,timestamptz) interval", diffRow)
+	vectorizeDifference(r.Row("-(timestamp,timestamp) interval", diffRow))
+	vectorizeDifference(r.Row("-(timestamptz,timestamptz) interval", diffRow))
 	r.Row("age(timestamp,timestamp) interval", func(c *fn.Call, i int) error {
 		return c.PutInterval(age(c.Int64(0, i), c.Int64(1, i)))
 	})
@@ -189,8 +189,12 @@ func registerIntervalArith(r *fn.Registry) {
 		c.PutInterval(iv)
 		return err
 	})
-	r.Row("*(interval,float8) interval", func(c *fn.Call, i int) error { return putScaledInterval(c, c.Interval(0, i), c.Float64(1, i), 1) })
-	r.Row("*(float8,interval) interval", func(c *fn.Call, i int) error { return putScaledInterval(c, c.Interval(1, i), c.Float64(0, i), 1) })
+	vectorizeScaling(r.Row("*(interval,float8) interval", func(c *fn.Call, i int) error {
+		return putScaledInterval(c, c.Interval(0, i), c.Float64(1, i), 1)
+	}), 1)
+	vectorizeScaling(r.Row("*(float8,interval) interval", func(c *fn.Call, i int) error {
+		return putScaledInterval(c, c.Interval(1, i), c.Float64(0, i), 1)
+	}), 0)
 	r.Row("/(interval,float8) interval", func(c *fn.Call, i int) error {
 		if c.Float64(1, i) == 0 {
 			return pgtype.ErrDivZero

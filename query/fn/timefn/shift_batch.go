@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// vectorizeShift gives f, which computes timestamp + sign·interval, a fast path for a constant
-// interval of fixed length.
+// vectorizeShift gives f, which computes timestamp + sign·interval, a fast path for intervals
+// of fixed length.
 func vectorizeShift(f *fn.Func, sign int64) {
 	rowwise := f.Eval
 	f.Eval = func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
@@ -20,6 +20,9 @@ func vectorizeShift(f *fn.Func, sign int64) {
 			if ok && shiftTimestamps(fn.ResetValues[int64](out, f.Ret, n), args[0].Int64s, sign*micros) {
 				return nil
 			}
+		}
+		if !args[1].Const && shiftByColumn(ctx, fn.ResetValues[int64](out, f.Ret, n), args, sign, f.Ret) {
+			return nil
 		}
 		return rowwise(ctx, args, n, sel, out)
 	}
@@ -51,4 +54,22 @@ func shiftTimestamps(dst, src []int64, micros int64) bool {
 		dst[i] = ts + micros
 	}
 	return true
+}
+
+// shiftByColumn is shiftTimestamps for an interval per row. It also returns false if fixedLength
+// would reject an interval.
+func shiftByColumn(ctx *fn.Context, dst []int64, args []*column.Vector, sign int64, t schema.Type) bool {
+	times, step := args[0].Int64s, stride(args[0])
+	var months int32
+	var days, micros uint64 // largest magnitudes
+	for i, iv := range args[1].Intervals[:len(dst)] {
+		ts := times[i*step]
+		if ts < pgtime.MinTimestamp+2*maxShift || ts > pgtime.MaxTimestamp-2*maxShift {
+			return false
+		}
+		months, days, micros = months|iv.Months, max(days, pgtype.AbsUint64(int64(iv.Days))), max(micros, pgtype.AbsUint64(iv.Micros))
+		dst[i] = ts + sign*(int64(iv.Days)*pgtime.MicrosPerDay+iv.Micros)
+	}
+	_, ok := fixedLength(ctx, column.Interval{Months: months, Days: int32(days), Micros: int64(micros)}, t)
+	return ok
 }

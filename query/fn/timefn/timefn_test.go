@@ -106,7 +106,27 @@ func TestShiftBatch(t *testing.T) {
 				iv := column.Interval{Months: r.Int32N(5) / 4, Days: int32(r.Uint32()) >> r.IntN(50), Micros: int64(r.Uint64()) >> r.IntN(64)}
 				ctx := &fn.Context{Zone: []string{"UTC", "Australia/Lord_Howe"}[r.IntN(2)]}
 				fntest.CheckBatch(t, ctx, f, times, &column.Vector{Type: schema.Interval, N: times.N, Const: true, Intervals: []column.Interval{iv}})
+				varying := &column.Vector{Type: schema.Interval, N: times.N, Intervals: make([]column.Interval, times.N)}
+				varying.Intervals[r.IntN(times.N)] = iv
+				fntest.CheckBatch(t, ctx, f, times, varying)
 			}
 		}
+	}
+}
+
+func TestIntervalBatch(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	minus := fntest.Find(t, Register, "-", schema.Timestamp, schema.Timestamp)
+	times := fntest.Find(t, Register, "*", schema.Float64, schema.Interval)
+	for range 2000 {
+		a, b := fntest.ClusteredTimes(r, schema.Timestamp, 10), fntest.ClusteredTimes(r, schema.Timestamp, 10)
+		a.Int64s[0] = []int64{0, 1, 2, pgtime.MinTimestamp, pgtime.MaxTimestamp, pgtime.TimestampInfinity}[r.IntN(6)]
+		fntest.CheckBatch(t, &fn.Context{}, minus, a, b)
+		fntest.CheckBatch(t, &fn.Context{}, minus, b, column.NewConst(a.Value(0), b.N))
+
+		iv := column.Interval{Months: r.Int32N(5) / 3, Days: int32(r.Uint32()) >> r.IntN(60), Micros: int64(r.Uint64()) >> r.IntN(64)}
+		factors := []float64{float64(int64(r.Uint64()) >> r.IntN(64)), []float64{0, 1, -1, 0.5, math.NaN(), math.Inf(1)}[r.IntN(6)]}
+		fntest.CheckBatch(t, &fn.Context{}, times, &column.Vector{Type: schema.Float64, N: 2, Float64s: factors},
+			column.NewConst(column.Value{Type: schema.Interval, Iv: iv}, 2))
 	}
 }

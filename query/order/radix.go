@@ -1,6 +1,10 @@
 package order
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
 
 const (
 	// digitBits is the largest radix width, chosen so that a histogram fits in the L1 cache.
@@ -29,8 +33,11 @@ func sortWords(words []word, n int) []uint32 {
 	for i := range items {
 		items[i].row = uint32(i)
 	}
-	var s radixSorter
-	s.sortRows(items, words)
+	if n >= minParallelRows && resource.Cores() > 1 {
+		sortInParallel(items, words, resource.Cores())
+	} else {
+		new(radixSorter).sortRows(items, words)
+	}
 	rows := make([]uint32, n)
 	for i, it := range items {
 		rows[i] = it.row
@@ -40,10 +47,18 @@ func sortWords(words []word, n int) []uint32 {
 
 // sortRows sorts by the first word, and then each run of ties by the remaining words.
 func (s *radixSorter) sortRows(items []item, words []word) {
-	vals := words[0].vals
+	loadWord(items, words[0])
+	s.sortLoaded(items, words)
+}
+
+func loadWord(items []item, w word) {
 	for i := range items {
-		items[i].val = vals[items[i].row]
+		items[i].val = w.vals[items[i].row]
 	}
+}
+
+// sortLoaded is sortRows for items that already hold their values of the first word.
+func (s *radixSorter) sortLoaded(items []item, words []word) {
 	s.sortValues(items)
 	for len(words) > 1 && len(items) > 1 {
 		n := 1

@@ -1,0 +1,68 @@
+package order
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/safego"
+)
+
+// minParallelRows is the input size from which sorting on several cores pays.
+const minParallelRows = 1 << 18
+
+// sortInParallel is sortRows on up to the given number of goroutines. It distributes the items by
+// leading digits until no bucket dominates, and then sorts the buckets independently.
+func sortInParallel(items []item, words []word, workers int) {
+	loadWord(items, words[0])
+	var s radixSorter
+	tasks := s.split(nil, sortTask{items, words}, len(items)/workers)
+	slices.SortFunc(tasks, func(a, b sortTask) int { return len(b.items) - len(a.items) })
+	var next atomic.Int64
+	drain := func(s *radixSorter) error {
+		for i := next.Add(1); i <= int64(len(tasks)); i = next.Add(1) {
+			s.sortLoaded(tasks[i-1].items, tasks[i-1].words)
+		}
+		return nil
+	}
+	// No task exceeds a worker's share of the scratch space.
+	share := len(s.spare) / workers
+	var g safego.Group
+	for i := 1; i < workers; i++ {
+		g.Start(func() error { return drain(&radixSorter{spare: s.spare[i*share:][:share]}) })
+	}
+	g.Run(func() error { return drain(&radixSorter{spare: s.spare[:share]}) })
+	if err := g.Wait(); err != nil {
+		panic(err) // a worker has panicked; the query's goroutine recovers as for a serial sort
+	}
+}
+
+// sortTask is a range of items that hold their values of words[0].
+type sortTask struct {
+	items []item
+	words []word
+}
+
+// split appends tasks of at most limit items that together sort t.
+func (s *radixSorter) split(tasks []sortTask, t sortTask, limit int) []sortTask {
+	if len(t.items) <= limit {
+		return append(tasks, t)
+	}
+	varying, sorted := varyingBits(t.items)
+	switch {
+	case sorted && len(t.words) == 1:
+		return tasks
+	case varying == 0:
+		loadWord(t.items, t.words[1])
+		return s.split(tasks, sortTask{t.items, t.words[1:]}, limit)
+	}
+	width := min(digitBits, varying)
+	ends, from := make([]uint32, 1<<width), uint32(0)
+	s.distribute(t.items, uint(varying-width), ends)
+	for _, to := range ends {
+		if to-from > 1 {
+			tasks = s.split(tasks, sortTask{t.items[from:to], t.words}, limit)
+		}
+		from = to
+	}
+	return tasks
+}

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Key is a column to sort by.
@@ -47,6 +48,16 @@ func Sort(n int, keys []Key) *Order {
 		o.Rows = sortWords(o.words, n)
 	}
 	return &p.o
+}
+
+// SortWithinGroups makes the rows with equal entries in groups contiguous, and sorts each group by
+// v, ascending with NULLs last.
+func SortWithinGroups(groups []uint32, v *column.Vector) *Order {
+	ids := &column.Vector{Type: schema.Int32, N: len(groups), Int32s: make([]int32, len(groups))}
+	for i, g := range groups {
+		ids.Int32s[i] = int32(g)
+	}
+	return Sort(len(groups), []Key{{Vec: ids}, {Vec: v}})
 }
 
 // Numbers returns a perfect hash of the keys: IDs below count that are equal exactly when the keys

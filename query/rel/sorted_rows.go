@@ -1,12 +1,13 @@
 package rel
 
 import (
-	"cmp"
-	"slices"
+	"sort"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/order"
 )
 
 // sortedRows orders a build side by join key, if any, and then by a value. Rows with a NULL key or
@@ -21,12 +22,7 @@ type sortedRows struct {
 }
 
 // sortedRowBytes is the memory per row, including sort scratch space.
-const sortedRowBytes = 4 + 8 + 8 + 4 + 16
-
-type sortItem struct {
-	word       uint64
-	group, row uint32
-}
+const sortedRowBytes = 4 + 8 + order.BytesPerRow
 
 // sortRows sorts the build rows by value, which has one entry per row.
 func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
@@ -34,44 +30,30 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	if err := s.hold(s.held + int64(n)*sortedRowBytes); err != nil {
 		return nil, err
 	}
-	words, exact := kernel.OrderWords(make([]uint64, 0, n), value, nil)
 	groups := make([]uint32, n)
 	if s.table != nil {
 		s.table.First(s.keysOf(s.rows), groups)
 	}
-	items := make([]sortItem, 0, n)
-	for i, g := range groups {
-		if g != join.None && !value.IsNull(i) {
-			items = append(items, sortItem{word: words[i], group: g, row: uint32(i)})
-		}
-	}
-	slices.SortFunc(items, func(a, b sortItem) int {
-		if a.group != b.group {
-			return cmp.Compare(a.group, b.group)
-		}
-		if a.word != b.word {
-			return cmp.Compare(a.word, b.word)
-		}
-		if !exact {
-			if c := kernel.CompareRows(value, int(a.row), value, int(b.row)); c != 0 {
-				return c
-			}
-		}
-		return cmp.Compare(a.row, b.row)
-	})
-	out := &sortedRows{value: value, rows: make([]uint32, len(items)), words: words[:len(items)]}
-	for i, it := range items {
-		out.rows[i], out.words[i] = it.row, it.word
-	}
+	o := order.SortWithinGroups(groups, value)
+	out := &sortedRows{value: value, rows: make([]uint32, 0, n)}
 	if s.table != nil {
 		out.from, out.to = make([]uint32, n), make([]uint32, n)
-		for i, it := range items {
-			if out.to[it.group] == 0 {
-				out.from[it.group] = uint32(i)
-			}
-			out.to[it.group] = uint32(i) + 1
-		}
 	}
+	for i := range uint32(n) {
+		row := o.Row(i)
+		g := groups[row]
+		if g == join.None || value.IsNull(int(row)) {
+			continue
+		}
+		if at := uint32(len(out.rows)); s.table != nil {
+			if out.to[g] == 0 {
+				out.from[g] = at
+			}
+			out.to[g] = at + 1
+		}
+		out.rows = append(out.rows, row)
+	}
+	out.words, _ = kernel.OrderWords(nil, value, out.rows)
 	return out, nil
 }
 
@@ -88,6 +70,11 @@ func (s *sortedRows) group(first uint32) (from, to int) {
 
 // search returns the first index in [from, to) whose value is > v[i], or >= with orEqual.
 func (s *sortedRows) search(from, to int, v *column.Vector, i int, orEqual bool) int {
+	if v.Kind() == schema.KindInt64 && s.value.Kind() == schema.KindInt64 && !v.Const {
+		// The words are contiguous, which saves a cache miss per step.
+		words, w := s.words[from:to], uint64(v.Int64s[i])^1<<63
+		return from + sort.Search(len(words), func(k int) bool { return words[k] > w || orEqual && words[k] == w })
+	}
 	most := 0
 	if orEqual {
 		most = -1

@@ -2,6 +2,8 @@ package order
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math/bits"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -11,6 +13,13 @@ import (
 
 // code encodes v as order-preserving integers. Entries for NULL rows are undefined.
 func code(dst []uint64, v *column.Vector) {
+	if !codeDirectly(dst, v) {
+		rank(dst, v)
+	}
+}
+
+// codeDirectly is code for values that fit in 64 bits. It returns false for others.
+func codeDirectly(dst []uint64, v *column.Vector) bool {
 	const sign = 1 << 63
 	switch v.Kind() {
 	case schema.KindBool:
@@ -37,16 +46,13 @@ func code(dst []uint64, v *column.Vector) {
 			dst[i] = floatCode(x)
 		}
 	case schema.KindDecimal:
-		if !codeDecimals(dst, v) {
-			rank(dst, v)
-		}
+		return codeDecimals(dst, v)
 	case schema.KindBytes:
-		if kernel.IsStructured(v.Type) || !codeShort(dst, v) {
-			rank(dst, v)
-		}
+		return !kernel.IsStructured(v.Type) && codeShort(dst, v)
 	default:
-		rank(dst, v)
+		return false
 	}
+	return true
 }
 
 // floatCode maps a float to an integer that sorts in PostgreSQL's order: -0 equals 0, and all NaNs
@@ -86,32 +92,69 @@ func codeShort(dst []uint64, v *column.Vector) bool {
 		}
 	}
 	for i := range dst {
-		b := v.Data[v.Offsets[i]:v.Offsets[i+1]]
-		x := uint64(0)
-		for _, c := range b {
-			x = x<<8 | uint64(c)
-		}
-		dst[i] = x<<(8*(shortText-uint(len(b)))+8) | uint64(len(b))
+		from, n := v.Offsets[i], v.Offsets[i+1]-v.Offsets[i]
+		dst[i] = bits.ReverseBytes64(loadPrefix(v.Data[from:], n)) | uint64(n)
 	}
 	return true
 }
 
-// rank encodes each value as its dense rank.
-func rank(dst []uint64, v *column.Vector) {
+// loadPrefix returns the first min(n, 8) bytes of data as a little-endian integer.
+func loadPrefix(data []byte, n uint32) uint64 {
+	if len(data) < 8 {
+		var padded [8]byte
+		copy(padded[:], data)
+		data = padded[:]
+	}
+	return binary.LittleEndian.Uint64(data) & (1<<(8*n) - 1)
+}
+
+// intern encodes each value as its ID in the returned table, whose keys sort like the values.
+func intern(dst []uint64, v *column.Vector) *kernel.KeyTable {
 	table := kernel.NewKeyTable()
+	if kernel.IsBytewise(v.Type) {
+		internStrings(dst, v, table)
+		return table
+	}
 	var key []byte
 	for i := range dst {
-		if v.Nulls.Get(i) {
+		if !v.Nulls.Get(i) {
+			key = kernel.AppendOrderKey(key[:0], v, i, false, false)
+			id, _ := table.Find(key)
+			dst[i] = uint64(id)
+		}
+	}
+	return table
+}
+
+// internStrings looks up strings of up to 16 bytes in a direct-mapped cache before the table.
+func internStrings(dst []uint64, v *column.Vector, table *kernel.KeyTable) {
+	var cache [256]struct {
+		head, tail uint64
+		size, id   uint32 // size is the length plus 1, or 0 for an empty entry
+	}
+	for i := range dst {
+		data, n := v.Data[v.Offsets[i]:], v.Offsets[i+1]-v.Offsets[i]
+		if n > 16 {
+			id, _ := table.Find(data[:n])
+			dst[i] = uint64(id)
 			continue
 		}
-		if kernel.IsBytewise(v.Type) {
-			key = v.Bytes(i)
-		} else {
-			key = kernel.AppendOrderKey(key[:0], v, i, false, false)
+		head, tail := loadPrefix(data, n), uint64(0)
+		if n > 8 {
+			tail = binary.LittleEndian.Uint64(data[n-8:])
 		}
-		id, _ := table.Find(key)
-		dst[i] = uint64(id)
+		e := &cache[kernel.HashWord(head+3*tail)>>56]
+		if e.head != head || e.tail != tail || e.size != n+1 {
+			e.head, e.tail, e.size = head, tail, n+1
+			e.id, _ = table.Find(data[:n])
+		}
+		dst[i] = uint64(e.id)
 	}
+}
+
+// rank encodes each value as its dense rank.
+func rank(dst []uint64, v *column.Vector) {
+	table := intern(dst, v)
 	sorted := make([]uint32, table.Len())
 	for i := range sorted {
 		sorted[i] = uint32(i)

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel/flow"
+	"github.com/alluviumdb/alluvium/query/rel/sortop"
 )
 
 // project computes expressions per row.
@@ -25,6 +26,11 @@ func (b *builder) project(n *plan.Project) (flow.Operator, error) {
 		if c, ok := e.(*plan.Call); ok && c.Fn.Set {
 			return b.projectSet(n, input)
 		}
+	}
+	if op, ok := input.(*instrumentedOperator); ok {
+		sortop.RestrictOutput(op.Operator, n.Exprs)
+	} else {
+		sortop.RestrictOutput(input, n.Exprs)
 	}
 	progs, err := b.CompileAll(n.Exprs)
 	return &project{q: b.Runtime(), sources: sourcesOf(input, n.Exprs), progs: progs}, err

@@ -26,6 +26,8 @@ func TestWindowExtensions(t *testing.T) {
 	f("select id, n from (select id, rank() over (order by grp) n from a) x where 4 >= n order by 2, 1", "0 1,3 1,6 1,1 4,4 4,7 4")
 	f("select count(*) from (select rank() over (order by grp) n, dense_rank() over (order by grp) d from a) x where d = 2", "3")
 	f("select count(*) from (select row_number() over (order by id) n from a) x where n <= 0", "0")
+	// Only a subquery reads id after the sort.
+	f("select (select a.id + i from generate_series(1, 1) i), rank() over (order by id desc) from a where id < 2", "2 1,1 2")
 	// QUALIFY filters window results and can use output aliases.
 	f("select id from a qualify row_number() over (partition by grp order by id desc) = 1 order by id", "6,7,8,9")
 	f("select id, rank() over (order by grp) r from a where id < 9 qualify r <= 3 order by 1", "0 1,3 1,6 1")
@@ -121,6 +123,43 @@ window w as (partition by `+keys+` order by r % 977)) x`, Env{})
 		}
 		if got, want := run(key), run(key+", (select max(i) from generate_series(1, 2) i)"); got != want || !strings.HasPrefix(got, "140000 ") {
 			t.Errorf("partition by %s\n got %s\nwant %s", key, got, want)
+		}
+	}
+}
+
+// TestStackedWindows compares windows that read the partitions of another window as they arrive
+// with the blocking algorithm, which a subquery among the partition keys enforces.
+func TestStackedWindows(t *testing.T) {
+	for _, c := range []struct {
+		key, second, filter string
+		memory              int64
+	}{
+		{"nullif(g % 1000, 7)", "k", "true", 1 << 30},
+		{"'key number ' || g % 3", "g % 2, k", "g % 7 > 0", 1 << 30},
+		{"round(g % 90, g % 3)", "k", "g < 0", 1 << 30},
+		{"g % 1000", "g % 7", "true", 1 << 30},
+		{"least(g / 10, 5000)", "k", "true", 48 << 20}, // a run becomes too large
+	} {
+		run := func(keys string) string {
+			return result(limited(c.memory), `select 'ok', count(*), sum(a * g), sum(b * g) from (
+select g, p, sum((r - p > 500)::int) over w a, rank() over (partition by `+keys+` order by p desc) b
+from (select k, g, r, lag(r) over (partition by k order by r, g) p
+from (select `+c.key+` k, g, g::bigint * g % 1000003 r from generate_series(1, 140000) g) s) x
+where `+c.filter+` window w as (partition by `+keys+` order by r range 9000 preceding)) y`, Env{})
+		}
+		if got, want := run(c.second), run(c.second+", (select max(i) from generate_series(1, 2) i)"); got != want || !strings.HasPrefix(got, "ok") {
+			t.Errorf("%+v\n got %s\nwant %s", c, got, want)
+		}
+	}
+}
+
+// TestTopNInBuckets compares a top-N over many partitions with a filter that is not pushed down.
+func TestTopNInBuckets(t *testing.T) {
+	for _, ranking := range []string{"row_number", "rank", "dense_rank"} {
+		text := `select count(*), sum(n * g), sum(m * g) from (select g, ` + ranking + `() over w n, rank() over w m from generate_series(1, 260000) g
+window w as (partition by g % 30011 order by nullif(g::bigint * g % 11, 3) desc)) x where `
+		if got, want := result(limited(1<<30), text+"n <= 3", Env{}), result(limited(1<<30), text+"abs(n) <= 3", Env{}); got != want || !strings.Contains(got, " ") {
+			t.Errorf("%s\n got %s\nwant %s", ranking, got, want)
 		}
 	}
 }

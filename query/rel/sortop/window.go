@@ -31,8 +31,15 @@ type windows struct {
 	top     *plan.WindowTop
 	ranking string
 	spill   windowSpill
-	chain   *windowChain   // set when streaming over an external sort
-	buckets *windowBuckets // set when evaluating in parallel
+	chain   *windowChain // set when streaming over an external sort
+	pool    *windowPool  // set when evaluating in parallel
+	uses    []columnUse  // by input column
+	// contiguous is the result of contiguousKeys. runs is set while the pool is reading such input.
+	contiguous []int
+	runs       *windowRuns
+	// Only workers have these reusable buffers.
+	partitioner *order.Partitioner
+	sorted      []column.Vector
 }
 
 // windowSort groups the calls that share PARTITION BY and ORDER BY.
@@ -57,6 +64,9 @@ func NewWindow(b flow.Builder, n *plan.Window) (flow.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
+	if keys := contiguousKeys(n); keys != nil && w.parallelSafe() {
+		w.contiguous = keys
+	}
 	return w, nil
 }
 
@@ -67,6 +77,7 @@ func newWindows(b flow.Builder, n *plan.Window) (*windows, error) {
 	}
 	w := &windows{q: b.Runtime(), node: n, input: input, types: flow.TypesOf(n.Input.Columns()), limits: windowLimits{b.Runtime()}}
 	w.rows = flow.NewBatchAccumulator(b.Runtime(), w.types)
+	w.uses = make([]columnUse, len(w.types))
 	if w.top = n.Top; w.top != nil {
 		w.ranking = n.Calls[w.top.Call].Func
 	}
@@ -128,7 +139,12 @@ func compileWindowCall(b flow.Builder, n *plan.WindowCall, number int) (windowCa
 }
 
 func (w *windows) Open() error {
+	w.free()
 	w.ready = false
+	if w.contiguous != nil {
+		w.runs = &windowRuns{w: w}
+		w.pool = newWindowPool(w, w.runs)
+	}
 	return w.input.Open()
 }
 
@@ -142,14 +158,21 @@ func (w *windows) free() {
 	w.held = 0
 	w.spill.close()
 	w.chain.close()
-	w.buckets.close()
-	w.chain, w.buckets = nil, nil
+	w.pool.close()
+	w.chain, w.pool, w.runs = nil, nil, nil
 	w.rows.Free()
 }
 
 func (w *windows) Next() (*column.Batch, error) {
+	input := w.input
+	if w.runs != nil {
+		if b, err := w.pool.next(); b != nil || err != nil {
+			return b, flow.NameOperator(err, "window functions")
+		}
+		input = w.runs
+	}
 	if !w.ready {
-		if err := w.run(); err != nil {
+		if err := w.run(input); err != nil {
 			return nil, flow.NameOperator(err, "window functions")
 		}
 		w.ready = true
@@ -160,16 +183,16 @@ func (w *windows) Next() (*column.Batch, error) {
 		return b, flow.NameOperator(err, "window functions")
 	case w.spill.parts != nil:
 		return w.nextPart()
-	case w.buckets != nil:
-		b, err := w.buckets.next()
+	case w.pool != nil:
+		b, err := w.pool.next()
 		return b, flow.NameOperator(err, "window functions")
 	}
 	return w.out.Next(), nil
 }
 
-func (w *windows) run() error {
+func (w *windows) run(input flow.Operator) error {
 	w.free()
-	if err := w.fill(); err != nil {
+	if err := w.fill(input); err != nil {
 		return err
 	}
 	switch {
@@ -178,8 +201,10 @@ func (w *windows) run() error {
 	case w.spill.parts != nil:
 		return w.spill.parts.Flush()
 	case w.canUseBuckets():
-		var err error
-		w.buckets, err = newWindowBuckets(w)
+		buckets, err := newWindowBuckets(w)
+		if err == nil {
+			w.pool = newWindowPool(w, buckets)
+		}
 		return err
 	}
 	in, err := w.rows.Batch()
@@ -233,19 +258,22 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 		}
 		return nil
 	}
-	o, err := s.order(w.q, in)
+	o, err := w.partition(s, in)
 	if err != nil {
 		return err
 	}
+	if w.top != nil {
+		o = topRows(o, w.ranking, w.top.Limit)
+	}
 	if o.Rows != nil {
-		if err := permute(w.q, in.Cols, o.Rows); err != nil {
+		if err := w.permuteInput(in, o.Rows); err != nil {
 			return err
 		}
 		if err := permute(w.q, r.cols, o.Rows); err != nil {
 			return err
 		}
 	}
-	rows := window.Rows{N: in.N, Partitions: o.Starts(len(s.node.PartitionBy)), Peers: o.Starts(len(s.keys))}
+	rows := window.Rows{N: in.N, Partitions: o.Partitions, Peers: o.Peers}
 	for k := range s.calls {
 		v, err := s.calls[k].compute(w, in, &rows)
 		if err != nil {
@@ -256,19 +284,25 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 	return nil
 }
 
-// order sorts by the partition and order keys.
-func (s *windowSort) order(q *flow.Runtime, in *column.Batch) (*order.Order, error) {
-	if err := q.Mem.Check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
-		return nil, err
+// partition groups in by the partition keys of s and sorts each partition.
+func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned, error) {
+	if err := w.q.Mem.Check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
+		return order.Partitioned{}, err
 	}
-	if err := q.Check(); err != nil {
-		return nil, err
+	if err := w.q.Check(); err != nil {
+		return order.Partitioned{}, err
 	}
-	keys, err := s.sortKeys(q, in)
+	keys, err := s.sortKeys(w.q, in)
 	if err != nil {
-		return nil, err
+		return order.Partitioned{}, err
 	}
-	return order.Sort(in.N, keys), nil
+	split := len(s.node.PartitionBy)
+	// The order of finer partitions breaks the ties of later sorts, so it must not depend on the method.
+	if w.reusesBuffers(in) && (split == len(w.spill.keys) || s == &w.sorts[len(w.sorts)-1]) {
+		return w.partitioner.Sort(in.N, keys[:split], keys[split:]), nil
+	}
+	o := order.Sort(in.N, keys)
+	return order.Partitioned{Rows: o.Rows, Partitions: o.Starts(split), Peers: o.Starts(len(keys))}, nil
 }
 
 // sortKeys evaluates the partition and order keys.
@@ -336,8 +370,10 @@ func (c *windowCall) arguments(q *flow.Runtime, in *column.Batch) ([]*column.Vec
 }
 
 // hold reserves memory for a result.
-func (w *windows) hold(v *column.Vector) error {
-	n := flow.VectorBytes(v)
+func (w *windows) hold(v *column.Vector) error { return w.reserve(flow.VectorBytes(v)) }
+
+// reserve reserves n bytes until the next call of free.
+func (w *windows) reserve(n int64) error {
 	w.held += n
 	return w.q.Mem.Reserve(n)
 }

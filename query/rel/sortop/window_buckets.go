@@ -8,11 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/reduce"
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
@@ -23,30 +23,26 @@ const (
 	minBuckets = 4
 	// maxBuckets keeps a bucket's share of an input batch large enough to copy efficiently.
 	maxBuckets = 128
+	// partBytes is the amount of input that is ordered by bucket at a time, within the CPU cache.
+	partBytes = 768 << 10
 )
 
-// windowBuckets evaluates a large in-memory input in parallel. It hashes the rows into buckets by
-// the PARTITION BY keys common to all calls, and then sorts and evaluates one bucket per worker at a
-// time (Leis et al., "Efficient Processing of Window Functions in Analytical SQL Queries", 2015).
-// The rows of a partition keep their input order, so the results equal those of a single sort. No
-// goroutine outlives a call.
+// windowBuckets is the windowSource for a large in-memory input. It hashes the rows into buckets by
+// the PARTITION BY keys common to all calls (Leis et al., "Efficient Processing of Window Functions
+// in Analytical SQL Queries", 2015). The rows of a partition keep their order.
 type windowBuckets struct {
-	// parts are the input batches, each ordered by bucket. Bucket k of parts[i] is the rows from
+	w *windows
+	// parts are runs of input batches, each ordered by bucket. Bucket k of parts[i] is the rows from
 	// starts[i][k] to starts[i][k+1].
 	parts   []*column.Batch
 	starts  [][]uint32
-	pending []int      // non-empty buckets, largest first so that concurrent ones are of similar size
-	workers []*windows // each has its own runtime and compiled expressions
-	unread  []*windows // workers with results
+	sizes   []int // rows per bucket
+	pending []int // non-empty buckets, largest first so that concurrent ones are of similar size
 }
 
 // canUseBuckets reports whether the buffered input should be evaluated by windowBuckets.
 func (w *windows) canUseBuckets() bool {
-	if w.rows.Rows < minBuckets*bucketRows || len(w.spill.keys) == 0 || w.sorts[0].whole() {
-		return false
-	}
-	// Expressions that servers can evaluate use no state of the statement or the session.
-	if slices.ContainsFunc(plan.NodeExprs(w.node), func(e plan.Expr) bool { return !norm.LeafSafe(e, w.q.Ctx.Dialect) }) {
+	if w.rows.Rows < minBuckets*bucketRows || len(w.spill.keys) == 0 || w.sorts[0].whole() || !w.parallelSafe() {
 		return false
 	}
 	// With skewed keys, one bucket is a copy of the whole input.
@@ -56,15 +52,12 @@ func (w *windows) canUseBuckets() bool {
 // newWindowBuckets distributes the buffered rows of w, which keeps their memory reserved.
 func newWindowBuckets(w *windows) (*windowBuckets, error) {
 	sizes := make([]int, min(w.rows.Rows/bucketRows, maxBuckets))
-	b := &windowBuckets{parts: w.rows.Parts, starts: make([][]uint32, len(w.rows.Parts))}
-	for range min(resource.Cores(), len(sizes)) {
-		worker, err := newWindows(workerBuilder{flow.NewRuntime(w.q.Ctx, nil)}, w.node)
-		if err != nil {
-			return nil, err
-		}
-		b.workers = append(b.workers, worker)
-	}
-	if err := runConcurrently(len(b.workers), func(i int) error { return b.distribute(i, len(sizes)) }); err != nil {
+	b := &windowBuckets{w: w, sizes: sizes}
+	b.restoreScanOrder()
+	groups := groupBatches(w.rows.Parts)
+	b.parts, b.starts = make([]*column.Batch, len(groups)), make([][]uint32, len(groups))
+	workers := min(resource.Cores(), len(sizes))
+	if err := runConcurrently(workers, func(i int) error { return b.distribute(groups, i, workers) }); err != nil {
 		return nil, err
 	}
 	for k := range sizes {
@@ -79,16 +72,62 @@ func newWindowBuckets(w *windows) (*windowBuckets, error) {
 	return b, nil
 }
 
-// distribute orders one worker's share of the parts by bucket.
-func (b *windowBuckets) distribute(worker, buckets int) error {
-	w := b.workers[worker]
+// restoreScanOrder sorts the batches of a scan, which arrive in no particular order, by their first
+// ORDER BY value. If the table is stored in that order, as a time series usually is, then the
+// partitions need no sorting.
+func (b *windowBuckets) restoreScanOrder() {
+	keys := b.w.sorts[0].node.OrderBy
+	if _, isScan := b.w.node.Input.(*plan.Leaf); !isScan || len(keys) == 0 {
+		return
+	}
+	ref, ok := keys[0].Expr.(*plan.ColRef)
+	if !ok || ref.Typ.Kind() != schema.KindInt32 && ref.Typ.Kind() != schema.KindInt64 {
+		return
+	}
+	first := func(part *column.Batch) int64 {
+		if v := part.Cols[ref.Index]; v.N > 0 && !v.IsNull(0) {
+			return v.Value(0).I
+		}
+		return 0
+	}
+	slices.SortStableFunc(b.w.rows.Parts, func(x, y *column.Batch) int { return cmp.Compare(first(x), first(y)) })
+}
+
+// groupBatches divides batches into runs of up to partBytes.
+func groupBatches(batches []*column.Batch) [][]*column.Batch {
+	var groups [][]*column.Batch
+	start, size := 0, int64(0)
+	for i, b := range batches {
+		n := flow.BatchBytes(b)
+		if size += n; size > partBytes && i > start {
+			groups, start, size = append(groups, batches[start:i]), i, n
+		}
+	}
+	return append(groups, batches[start:])
+}
+
+// distribute turns each group in one worker's share into a part.
+func (b *windowBuckets) distribute(groups [][]*column.Batch, worker, workers int) error {
+	w, err := b.w.fork()
+	if err != nil {
+		return err
+	}
 	var hashes []uint64
 	var rows []uint32
-	for i := worker; i < len(b.parts); i += len(b.workers) {
+	var merged column.Batch
+	for i := worker; i < len(b.parts); i += workers {
 		if err := w.q.Check(); err != nil {
 			return err
 		}
-		part := b.parts[i]
+		part := groups[i][0]
+		if len(groups[i]) > 1 {
+			part = &merged
+			w.resetInput(part)
+			for _, src := range groups[i] {
+				w.appendInput(part, src, 0, src.N)
+			}
+		}
+		clear(groups[i]) // the part takes over their reservation
 		keys, err := flow.EvalAll(w.q.Ctx, w.spill.keys, part)
 		if err != nil {
 			return err
@@ -97,7 +136,7 @@ func (b *windowBuckets) distribute(worker, buckets int) error {
 		for _, v := range keys {
 			kernel.HashRows(hashes, v, 0)
 		}
-		b.starts[i] = orderByBucket(rows, hashes, buckets)
+		b.starts[i] = orderByBucket(rows, hashes, len(b.sizes))
 		b.parts[i] = reduce.Take(part, rows)
 	}
 	return nil
@@ -121,52 +160,32 @@ func orderByBucket(rows []uint32, hashes []uint64, buckets int) []uint32 {
 	return starts
 }
 
-// next returns the next batch of results, or nil.
-func (b *windowBuckets) next() (*column.Batch, error) {
-	for {
-		for ; len(b.unread) > 0; b.unread = b.unread[1:] {
-			if out := b.unread[0].out.Next(); out != nil {
-				return out, nil
+// nextSet implements windowSource.
+func (b *windowBuckets) nextSet(dst *column.Batch) (func(), error) {
+	if len(b.pending) == 0 {
+		return nil, nil
+	}
+	k := b.pending[0]
+	b.pending = b.pending[1:]
+	return func() {
+		b.presize(dst, k)
+		for i, part := range b.parts {
+			if from, to := b.starts[i][k], b.starts[i][k+1]; from < to {
+				b.w.appendInput(dst, part, int(from), int(to))
 			}
 		}
-		n := min(len(b.workers), len(b.pending))
-		if n == 0 {
-			return nil, nil
-		}
-		if err := runConcurrently(n, func(i int) error { return b.evaluate(b.workers[i], b.pending[i]) }); err != nil {
-			return nil, err
-		}
-		b.unread, b.pending = b.workers[:n], b.pending[n:]
-	}
+	}, nil
 }
 
-// evaluate replaces the results of worker w with those of bucket k.
-func (b *windowBuckets) evaluate(w *windows, k int) error {
-	w.free()
-	var pieces []*column.Batch
-	for i, part := range b.parts {
-		if from, to := b.starts[i][k], b.starts[i][k+1]; from < to {
-			pieces = append(pieces, part.Slice(int(from), int(to)))
-		}
-	}
-	// Measure the copy, because a slice of an array column counts the elements of its whole part.
-	// canUseBuckets has checked that the copy fits.
-	in := reduce.Concat(pieces)
-	w.held = flow.BatchBytes(in)
-	if err := w.q.Mem.Reserve(w.held); err != nil {
-		return err
-	}
-	return w.compute(in)
-}
-
-// close releases the workers' memory. b may be nil.
-func (b *windowBuckets) close() {
-	if b == nil {
+// presize allocates room for bucket k in dst if the bucket is large, to avoid repeated growth.
+func (b *windowBuckets) presize(dst *column.Batch, k int) {
+	if b.sizes[k] <= maxReusedRows {
 		return
 	}
-	for _, w := range b.workers {
-		w.free()
-		_ = w.q.Mem.Reserve(0) // updates the statement's account; releasing never fails
+	for i, t := range b.w.types {
+		if b.w.uses[i] != unused {
+			dst.Cols[i] = column.New(t, b.sizes[k])
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
@@ -20,11 +21,16 @@ func TestBucketReservesOnlyItsOwnArrayElements(t *testing.T) {
 		arrays.Offsets = append(arrays.Offsets, i*length)
 	}
 	part := &column.Batch{N: rows, Cols: []*column.Vector{arrays}}
-	starts := []uint32{0, rows / 10, rows}
-	b := &windowBuckets{parts: []*column.Batch{part, part}, starts: [][]uint32{starts, starts}}
 
 	q := flow.NewRuntime(&fn.Context{Context: context.Background(), Memory: resource.NewAccount(64 << 20)}, nil)
-	if err := b.evaluate(&windows{q: q, rows: flow.NewBatchAccumulator(q, []schema.Type{arrays.Type})}, 0); err != nil {
+	types := []schema.Type{arrays.Type}
+	op := &windows{q: q, types: types, uses: make([]columnUse, 1), rows: flow.NewBatchAccumulator(q, types), partitioner: &order.Partitioner{}}
+	worker := &windowWorker{op: op}
+	op.resetInput(&worker.input)
+	for range 2 {
+		op.appendInput(&worker.input, part, 0, rows/10)
+	}
+	if err := worker.evaluate(); err != nil {
 		t.Fatal(err)
 	}
 	want := 2 * flow.BatchBytes(part) / 10

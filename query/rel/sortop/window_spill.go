@@ -90,6 +90,7 @@ func (w *windows) nextPart() (*column.Batch, error) {
 		rest := *w
 		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, flow.NewBatchAccumulator(w.q, w.types), 0, flow.BatchScan{}, false
 		rest.spill, rest.chain = windowSpill{keys: d.keys, level: d.level + 1}, nil
+		rest.contiguous = nil
 		d.rest = &rest
 		if err := rest.Open(); err != nil {
 			return nil, err

@@ -7,22 +7,32 @@ import (
 )
 
 // fill reads the input, pruning it periodically for a per-partition top-N.
-func (w *windows) fill() error {
+func (w *windows) fill(input flow.Operator) error {
 	if w.top == nil {
-		return flow.Drain(w.q, w.input, w.add)
+		return flow.Drain(w.q, input, w.add)
 	}
 	kept := 0
-	return flow.Drain(w.q, w.input, func(b *column.Batch, owned bool) error {
+	return flow.Drain(w.q, input, func(b *column.Batch, owned bool) error {
 		if err := w.add(b, owned); err != nil {
 			return err
 		}
-		if w.rows.Rows < 2*kept+16*flow.BatchRows {
+		if w.rows.Rows < 2*kept+16*flow.BatchRows || kept >= bucketRows && w.canDeferPruning() {
 			return nil
 		}
 		err := w.prune()
 		kept = w.rows.Rows
 		return err
 	})
+}
+
+// maxUnprunedBytes limits the input that a top-N buffers in order to evaluate it in buckets.
+const maxUnprunedBytes = 256 << 20
+
+// canDeferPruning reports whether there is memory to keep buffering. With many partitions, one
+// parallel pass over cache-sized buckets is much faster than sorting the survivors repeatedly.
+func (w *windows) canDeferPruning() bool {
+	return w.rows.Held < maxUnprunedBytes && w.canUseBuckets() &&
+		!w.q.Mem.UnderPressure(2*(w.rows.Held+int64(w.rows.Rows)*order.BytesPerRow))
 }
 
 // prune keeps only the current top N rows of each partition.
@@ -32,11 +42,11 @@ func (w *windows) prune() error {
 	if err != nil {
 		return err
 	}
-	o, err := s.order(w.q, all)
+	o, err := w.partition(s, all)
 	if err != nil {
 		return err
 	}
-	first := firstRows(o, len(s.node.PartitionBy), len(s.keys), w.ranking, w.top.Limit)
+	first := topRows(o, w.ranking, w.top.Limit).Rows
 	if len(first) == all.N {
 		return nil
 	}
@@ -46,29 +56,41 @@ func (w *windows) prune() error {
 	return w.rows.Replace(&column.Batch{N: len(first), Cols: all.Cols})
 }
 
-// firstRows returns the rows whose rank within their partition is <= most.
-func firstRows(o *order.Order, partition, keys int, ranking string, most int64) []uint32 {
-	parts, peers := o.Starts(partition), o.Starts(keys)
-	var out []uint32
+// topRows restricts o to the rows whose rank within their partition is at most limit. The Rows of
+// the result are not nil.
+func topRows(o order.Partitioned, ranking string, limit int64) order.Partitioned {
+	out := order.Partitioned{Rows: []uint32{}, Partitions: []uint32{0}, Peers: []uint32{0}}
+	if limit < 1 {
+		return out
+	}
 	peer := 0
-	for p := 1; p < len(parts); p++ {
-		from, to := parts[p-1], parts[p]
-		end := from
-		for group := int64(1); peers[peer] < to; group++ {
-			rank := int64(peers[peer]-from) + 1
-			if ranking == "dense_rank" {
-				rank = group
-			}
+	for p, to := range o.Partitions[1:] {
+		from := o.Partitions[p]
+		for o.Peers[peer] < from {
 			peer++
-			if rank <= most {
-				end = peers[peer]
+		}
+		for first := peer; o.Peers[peer] < to; peer++ {
+			start, end := o.Peers[peer], o.Peers[peer+1]
+			before := int64(start - from)
+			switch ranking {
+			case "dense_rank":
+				before = int64(peer - first)
+			case "row_number":
+				end = from + uint32(min(int64(end-from), limit))
 			}
+			if before >= limit {
+				break
+			}
+			for i := start; i < end; i++ {
+				out.Rows = append(out.Rows, i)
+			}
+			out.Peers = append(out.Peers, uint32(len(out.Rows)))
 		}
-		if ranking == "row_number" {
-			end = uint32(min(int64(end), int64(from)+max(most, 0)))
-		}
-		for i := from; i < end; i++ {
-			out = append(out, o.Row(i))
+		out.Partitions = append(out.Partitions, uint32(len(out.Rows)))
+	}
+	if o.Rows != nil {
+		for i, pos := range out.Rows {
+			out.Rows[i] = o.Rows[pos]
 		}
 	}
 	return out

@@ -1,0 +1,147 @@
+package sortop
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+)
+
+// windowRuns is the windowSource for input whose partitions are already contiguous, because it
+// comes from another window operator, as in sessionization. It cuts the input at partition
+// boundaries while it is being read. It leaves the last run to the blocking algorithm, which can
+// spill, and also all remaining input once a run is too large.
+type windowRuns struct {
+	w *windows
+	// batch is the current input batch, of which the rows before pos have been consumed.
+	batch *column.Batch
+	pos   int
+	rest  *column.Batch // the run that was not scheduled
+	ended bool          // the input is exhausted
+}
+
+// contiguousKeys returns input columns of n such that the rows with equal values are contiguous and
+// consist of whole partitions of every call. It returns nil if there are none.
+func contiguousKeys(n *plan.Window) []int {
+	keys := clusteredBy(n.Input)
+	for _, c := range n.Calls {
+		for _, k := range keys {
+			if indexOfColumn(c.PartitionBy, k) < 0 {
+				return nil
+			}
+		}
+	}
+	return keys
+}
+
+// clusteredBy returns output columns of n such that the rows with equal values are contiguous.
+func clusteredBy(n plan.Node) []int {
+	switch n := n.(type) {
+	case *plan.Filter:
+		return clusteredBy(n.Input)
+	case *plan.Project:
+		keys := clusteredBy(n.Input)
+		for i, k := range keys {
+			if keys[i] = indexOfColumn(n.Exprs, k); keys[i] < 0 {
+				return nil
+			}
+		}
+		return keys
+	case *plan.Window:
+		return sortedPartitionKeys(n)
+	}
+	return nil
+}
+
+// sortedPartitionKeys returns the PARTITION BY columns of n, if all calls have the same ones and n
+// sorts its input.
+func sortedPartitionKeys(n *plan.Window) []int {
+	exprs := n.Calls[0].PartitionBy
+	if !slices.ContainsFunc(n.Calls, func(c plan.WindowCall) bool { return len(c.OrderBy) > 0 }) ||
+		slices.ContainsFunc(n.Calls, func(c plan.WindowCall) bool { return !plan.EqualLists(c.PartitionBy, exprs) }) {
+		return nil
+	}
+	var keys []int
+	for _, e := range exprs {
+		ref, ok := e.(*plan.ColRef)
+		if !ok {
+			return nil
+		}
+		keys = append(keys, ref.Index)
+	}
+	return keys
+}
+
+func indexOfColumn(exprs []plan.Expr, col int) int {
+	return slices.IndexFunc(exprs, func(e plan.Expr) bool {
+		ref, ok := e.(*plan.ColRef)
+		return ok && ref.Index == col
+	})
+}
+
+// nextSet implements windowSource.
+func (r *windowRuns) nextSet(dst *column.Batch) (func(), error) {
+	for r.fits(dst) {
+		if err := r.w.q.Check(); err != nil {
+			return nil, err
+		}
+		if r.batch == nil {
+			b, err := r.w.input.Next()
+			if err != nil {
+				return nil, err
+			}
+			if r.ended = b == nil; r.ended {
+				break
+			}
+			r.batch, r.pos = b, 0
+		}
+		end := r.nextBoundary(r.pos + max(bucketRows-dst.N, 1))
+		if r.pos < end {
+			r.w.appendInput(dst, r.batch, r.pos, end)
+		}
+		if r.pos = end; end < r.batch.N {
+			return func() {}, nil
+		}
+		r.batch = nil
+	}
+	r.rest = dst
+	return nil, nil
+}
+
+// fits reports whether every worker could evaluate a run of this size without spilling.
+func (r *windowRuns) fits(run *column.Batch) bool {
+	return run.N < maxReusedRows && !r.w.q.Mem.UnderPressure(int64(poolSize())*(2*flow.BatchBytes(run)+int64(run.N)*order.BytesPerRow))
+}
+
+// nextBoundary returns the first row of the batch, from row from > 0 on, whose keys differ from
+// those of the row before it. It returns the row count if there is none.
+func (r *windowRuns) nextBoundary(from int) int {
+	for i := from; i < r.batch.N; i++ {
+		for _, k := range r.w.contiguous {
+			if v := r.batch.Cols[k]; !kernel.SameKey(v, i-1, v, i) {
+				return i
+			}
+		}
+	}
+	return r.batch.N
+}
+
+// Next returns the rows that nextSet has not scheduled.
+func (r *windowRuns) Next() (b *column.Batch, err error) {
+	switch {
+	case r.rest != nil:
+		b, r.rest = r.rest, nil
+	case r.batch != nil:
+		b, r.batch = r.batch.Slice(r.pos, r.batch.N), nil
+	case !r.ended:
+		return r.w.input.Next()
+	}
+	return b, nil
+}
+
+// Open and Close do nothing, because the window operator owns the input.
+func (r *windowRuns) Open() error { return nil }
+func (r *windowRuns) Close()      {}

@@ -97,6 +97,12 @@ func (x *joinFixture) addJoin(t *testing.T) {
 		c := joinableCols[g.r.IntN(len(joinableCols))]
 		j.Residual = call(compareFunc(opNames[g.r.IntN(6)], tableTypes[c]), sideRef(x.seen(), c), sideRef(side, c))
 	}
+	x.join(t, j, build)
+}
+
+// join adds j, with the given build rows, to the leaf and to the expected rows.
+func (x *joinFixture) join(t *testing.T, j plan.LeafJoin, build [][]column.Value) {
+	side := len(x.leaf.Joins) + 1
 	batch := &column.Batch{N: len(build)}
 	for c, typ := range tableTypes {
 		v := column.New(typ, len(build))

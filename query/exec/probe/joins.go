@@ -21,6 +21,7 @@ type step struct {
 	*plan.LeafJoin
 	keys     []int // probe keys, as indexes into Task.Exprs
 	residual int   // residual predicate in Task.Exprs, or -1
+	band     *band // nil if the residual predicate has no usable inequality
 	none     uint32
 	// repeats is true if a document can occur more than once after this step.
 	repeats bool
@@ -90,7 +91,7 @@ func New(t *scan.Task) *Joins {
 			}
 		}
 		if s.Residual != nil {
-			s.residual = t.AddExpr(s.Residual)
+			s.residual, s.band = t.AddExpr(s.Residual), newBand(t, i)
 		}
 		s.none = uint32(s.Table.Rows().N)
 		repeats = repeats || s.HasColumns() && !s.Table.Unique()

@@ -18,6 +18,9 @@ type pairs struct {
 	// match.
 	next uint32
 	hit  bool
+
+	evaluated    int     // number of pairs so far
+	lower, upper []int64 // values of the band's bounds by probe row
 }
 
 // joinResidual joins a chunk under a residual predicate.
@@ -28,7 +31,14 @@ func (p *Run) joinResidual(st *stage, c *scan.Chunk) error {
 		x.pos, x.with, x.good = p.r.Buf.Uint32s(scan.ChunkRows), p.r.Buf.Uint32s(scan.ChunkRows), p.r.Buf.Uint32s(scan.ChunkRows)
 	}
 	x.next, x.hit = 0, false
+	tryBand := st.band != nil
 	for i, r := range st.first[:c.N] {
+		if tryBand && x.evaluated >= bandPairsPerRow*st.Table.Rows().N {
+			if index := p.prepareBand(st, c); index != nil {
+				return p.joinBand(st, c, index, i)
+			}
+			tryBand = false
+		}
 		for ; r != join.None; r = st.Table.Next(r) {
 			if x.n == scan.ChunkRows {
 				if err := p.evalResidual(st, c); err != nil {
@@ -42,6 +52,11 @@ func (p *Run) joinResidual(st *stage, c *scan.Chunk) error {
 			x.n++
 		}
 	}
+	return p.finishChunk(st, c)
+}
+
+// finishChunk outputs the remaining rows of c.
+func (p *Run) finishChunk(st *stage, c *scan.Chunk) error {
 	if err := p.evalResidual(st, c); err != nil {
 		return err
 	}
@@ -55,6 +70,7 @@ func (p *Run) evalResidual(st *stage, c *scan.Chunk) error {
 	if n == 0 {
 		return nil
 	}
+	x.evaluated += n
 	x.n, x.rows.N = 0, 0
 	x.rows.Add(c, x.pos[:n])
 	copy(x.rows.Side(st.index), x.with[:n])

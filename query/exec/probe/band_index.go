@@ -1,0 +1,286 @@
+package probe
+
+import (
+	"cmp"
+	"math"
+	"math/bits"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/join"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+const (
+	// minBandRowsPerKey is the average number of build rows per key from which a search pays.
+	minBandRowsPerKey = 4
+	// bandPairsPerRow is the number of pairs per build row that a worker evaluates before it builds
+	// the index, which costs about as much.
+	bandPairsPerRow = 4
+	// bandRowBytes is the memory per build row of the index and of building it.
+	bandRowBytes = 48 + order.BytesPerRow
+)
+
+// band describes inequalities in a residual predicate that bound the matching build rows of a key,
+// as in "a.k = b.k AND a.t BETWEEN b.t AND b.t + 60". Its index yields a superset of the matches,
+// and the residual predicate still decides.
+type band struct {
+	// The predicate implies lower.build >= lower.probe and upper.build <= upper.probe. One of the two
+	// may be nil.
+	lower, upper *bandBound
+
+	once  sync.Once
+	index *bandIndex // nil if building it failed
+}
+
+// bandBound holds the operands of an inequality.
+type bandBound struct {
+	build plan.Expr // over the build rows
+	probe int       // index into Task.Exprs
+}
+
+// bandIndex lists the build rows by key, and within a key by one of the bounded expressions.
+type bandIndex struct {
+	rows  []uint32
+	spans [][2]uint32 // a key's range in rows, indexed by its first build row
+	// upper holds the values of band.upper.build, and reach the running maximum of band.lower.build.
+	// Both are parallel to rows and ascend within a key.
+	upper, reach []int64
+}
+
+// newBand returns the band of join i of the leaf, or nil if it has none.
+func newBand(t *scan.Task, i int) *band {
+	j, b := &t.Leaf.Joins[i], &band{}
+	if j.Table.Rows().N < minBandRowsPerKey*j.Table.Distinct() {
+		return nil
+	}
+	for _, cond := range plan.Conjuncts(j.Residual) {
+		c, ok := cond.(*plan.Call)
+		if !ok || !isIntegerInequality(c) {
+			continue
+		}
+		for side := range 2 {
+			build, probe, bound := c.Args[side], c.Args[1-side], &b.lower
+			if (c.Fn.Name[0] == '<') == (side == 0) {
+				bound = &b.upper
+			}
+			if *bound == nil && readsOnly(t.Leaf, build, i, true) && readsOnly(t.Leaf, probe, i, false) {
+				*bound = &bandBound{build: overBuildRows(t.Leaf, build), probe: t.AddExpr(probe)}
+			}
+		}
+	}
+	if b.lower == nil && b.upper == nil {
+		return nil
+	}
+	return b
+}
+
+// isIntegerInequality reports whether c is an inequality of values that compare like the integers
+// that represent them.
+func isIntegerInequality(c *plan.Call) bool {
+	if len(c.Args) != 2 || !slices.Contains([]string{"<", "<=", ">", ">="}, c.Fn.Name) {
+		return false
+	}
+	t := c.Args[0].Type()
+	return t == c.Args[1].Type() &&
+		slices.Contains([]schema.Type{schema.Int16, schema.Int32, schema.Int64, schema.Date, schema.Timestamp, schema.TimestampTZ}, t)
+}
+
+// readsOnly reports whether e reads at least one column, and only columns of the build side of join
+// i or, if build is false, of its probe side.
+func readsOnly(l *plan.Leaf, e plan.Expr, i int, build bool) bool {
+	reads := func(build bool) bool {
+		return plan.Contains(e, func(x plan.Expr) bool {
+			c, ok := x.(*plan.ColRef)
+			return ok && (int(l.Cols[c.Index].Join) == i+1) == build
+		})
+	}
+	return reads(build) && !reads(!build)
+}
+
+// overBuildRows renumbers the columns of e from those of the leaf to those of the build side.
+func overBuildRows(l *plan.Leaf, e plan.Expr) plan.Expr {
+	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		if c, ok := x.(*plan.ColRef); ok {
+			return &plan.ColRef{Index: int(l.Cols[c.Index].BuildCol), Name: c.Name, Typ: c.Typ}
+		}
+		return x
+	})
+}
+
+// appendIntegers appends the first n values of v, with null in place of NULL.
+func appendIntegers(dst []int64, v *column.Vector, n int, null int64) []int64 {
+	at := len(dst)
+	if v = v.Flatten(); v.Kind() == schema.KindInt64 {
+		dst = append(dst, v.Int64s[:n]...)
+	} else {
+		dst = append(dst, make([]int64, n)...)
+		kernel.WidenInt32(dst[at:], v.Int32s[:n])
+	}
+	for i := kernel.FirstSet(v.Nulls, 0); i >= 0 && i < n; i = kernel.FirstSet(v.Nulls, i+1) {
+		dst[at+i] = null
+	}
+	return dst
+}
+
+// buildValues evaluates the bound for all build rows. It returns nil for a nil bound.
+func (b *bandBound) buildValues(ctx *fn.Context, rows *column.Batch, null int64) ([]int64, error) {
+	if b == nil {
+		return nil, nil
+	}
+	prog, err := eval.Compile(b.build, nil)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]int64, 0, rows.N)
+	for from := 0; from < rows.N; from += scan.ChunkRows {
+		part := rows.Slice(from, min(from+scan.ChunkRows, rows.N))
+		v, err := prog.Eval(ctx, part, nil)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		out = appendIntegers(out, v, part.N, null)
+	}
+	return out, nil
+}
+
+// buildIndex returns nil if memory is short or a bound fails. The failing row may match no probe
+// row, so only the residual predicate may report the error.
+func (b *band) buildIndex(t *scan.Task, table *join.Table) *bandIndex {
+	rows := table.Rows()
+	size := int64(rows.N) * bandRowBytes
+	if t.Mem.UnderPressure() || t.Mem.Limit > 0 && size > t.Mem.Limit/4 || t.Mem.Reserve(size) != nil {
+		return nil
+	}
+	lower, lowerErr := b.lower.buildValues(t.Ctx, rows, math.MinInt64)
+	upper, upperErr := b.upper.buildValues(t.Ctx, rows, math.MaxInt64)
+	if lowerErr != nil || upperErr != nil {
+		return nil
+	}
+	var keys []*column.Vector
+	for _, k := range table.Keys() {
+		keys = append(keys, rows.Cols[k])
+	}
+	groups := make([]uint32, rows.N)
+	table.First(keys, groups)
+	return newBandIndex(groups, lower, upper)
+}
+
+// newBandIndex takes, per build row, the first row with the same key and the values of the bounds.
+func newBandIndex(groups []uint32, lower, upper []int64) *bandIndex {
+	n := len(groups)
+	by := &column.Vector{Type: schema.Int64, N: n, Int64s: upper}
+	if upper == nil {
+		by.Int64s = lower
+	}
+	o := order.SortWithinGroups(groups, by)
+	x := &bandIndex{rows: make([]uint32, n), spans: make([][2]uint32, n), upper: make([]int64, len(upper)), reach: make([]int64, len(lower))}
+	var reach int64
+	for i := range uint32(n) {
+		row := o.Row(i)
+		if groups[row] == join.None {
+			continue
+		}
+		span := &x.spans[groups[row]]
+		if span[1] == 0 {
+			span[0], reach = i, math.MinInt64
+		}
+		x.rows[i], span[1] = row, i+1
+		if upper != nil {
+			x.upper[i] = upper[row]
+		}
+		if lower != nil {
+			reach = max(reach, lower[row])
+			x.reach[i] = reach
+		}
+	}
+	return x
+}
+
+// candidates returns the build rows with the key of row first that may match probe row i. lower and
+// upper hold the probe values of the bounds.
+func (x *bandIndex) candidates(first uint32, lower, upper []int64, i int) []uint32 {
+	from, to := int(x.spans[first][0]), int(x.spans[first][1])
+	if len(x.reach) > 0 {
+		from += countBelow(x.reach[from:to], lower[i])
+	}
+	if len(x.upper) == 0 {
+		return x.rows[from:to]
+	}
+	if from == to || x.upper[from] > upper[i] {
+		return nil
+	}
+	if upper[i] < math.MaxInt64 {
+		to = from + countBelow(x.upper[from:to], upper[i]+1)
+	}
+	return x.rows[from:to]
+}
+
+// countBelow returns the number of sorted values that are less than x. Unlike slices.BinarySearch,
+// it has no unpredictable branches.
+func countBelow(sorted []int64, x int64) int {
+	const sign = 1 << 63
+	at := 0
+	for n := len(sorted); n > 0; n >>= 1 {
+		step := (n + 1) >> 1
+		_, less := bits.Sub64(uint64(sorted[at+step-1])^sign, uint64(x)^sign, 0)
+		at += step & -int(less)
+	}
+	return at
+}
+
+// prepareBand evaluates the probe values of the band for c, and returns the index. It returns nil if
+// all pairs of c must be evaluated.
+func (p *Run) prepareBand(st *stage, c *scan.Chunk) *bandIndex {
+	b, x := st.band, &st.pairs
+	b.once.Do(func() { b.index = b.buildIndex(p.joins.task, st.Table) })
+	if b.index == nil {
+		return nil
+	}
+	p.r.Next(c)
+	evaluate := func(bound *bandBound, dst *[]int64, null int64) bool {
+		if bound == nil {
+			return true
+		}
+		v, err := p.r.Vector(bound.probe, c)
+		if err != nil {
+			return false // as in buildIndex
+		}
+		*dst = appendIntegers((*dst)[:0], v, c.N, null)
+		return true
+	}
+	if !evaluate(b.lower, &x.lower, math.MaxInt64) || !evaluate(b.upper, &x.upper, math.MinInt64) {
+		return nil
+	}
+	return b.index
+}
+
+// joinBand is joinResidual for the probe rows from start on, with the candidates from index.
+func (p *Run) joinBand(st *stage, c *scan.Chunk, index *bandIndex, start int) error {
+	x := &st.pairs
+	for i := start; i < c.N; i++ {
+		if st.first[i] == join.None {
+			continue
+		}
+		for _, r := range index.candidates(st.first[i], x.lower, x.upper, i) {
+			if x.n == scan.ChunkRows {
+				if err := p.evalResidual(st, c); err != nil {
+					return err
+				}
+				if x.hit && x.next == uint32(i) && !st.HasColumns() {
+					break // semi and anti joins need only one match
+				}
+			}
+			x.pos[x.n], x.with[x.n] = uint32(i), r
+			x.n++
+		}
+	}
+	return p.finishChunk(st, c)
+}

@@ -13,8 +13,9 @@ import (
 // (plan.PartitionTopN). Like topN, it reads only the keys during the scan and materializes the output
 // late. Each worker emits its own candidates, and the broker makes the final selection.
 //
-// A worker passes its remaining rows through if it eliminates few of them, or if it exceeds
-// its memory budget. Unlike the leaf, the operators above it can spill.
+// A worker with many candidates tries a cutoffFilter instead of heaps. It passes its remaining rows
+// through if it eliminates few of them, or if it exceeds its memory budget. Unlike the leaf, the
+// operators above it can spill.
 type partitionTopN struct {
 	*topN
 	partition []int // expression indexes
@@ -92,6 +93,8 @@ type partitionTopSink struct {
 	key         []byte
 	abbrevs     []uint64
 	vecs        []*column.Vector // sort keys
+	filter      *cutoffFilter    // while it is set, parts does not change
+	triedFilter bool
 	passThrough bool
 	rest        *rowSink
 }
@@ -105,7 +108,15 @@ func (s *partitionTopSink) Open(sp *scan.Segment) error {
 func (s *partitionTopSink) Done() bool { return s.op.limit <= 0 }
 
 func (s *partitionTopSink) Bytes() int64 {
-	return s.mem + int64(cap(s.parts))*partitionBytes + s.ids.bytes() + s.rest.Bytes()
+	n := s.mem + int64(cap(s.parts))*partitionBytes + s.ids.bytes() + s.rest.Bytes()
+	if s.filter != nil {
+		n += 8 * int64(cap(s.cutoffs)+cap(s.filter.better))
+	}
+	return n
+}
+
+func (s *partitionTopSink) overBudget() bool {
+	return s.Bytes() > s.budget || s.op.q.Mem.UnderPressure()
 }
 
 func (s *partitionTopSink) Consume(c *scan.Chunk) error {
@@ -116,7 +127,7 @@ func (s *partitionTopSink) Consume(c *scan.Chunk) error {
 	if err != nil {
 		return err
 	}
-	for len(s.parts) < s.ids.table.Len() {
+	for s.filter == nil && len(s.parts) < s.ids.table.Len() {
 		s.parts, s.cutoffs = append(s.parts, nil), append(s.cutoffs, noCutoff)
 	}
 	if s.vecs, err = appendVectors(s.vecs[:0], s.r, s.op.keys, c); err != nil {
@@ -129,6 +140,10 @@ func (s *partitionTopSink) Consume(c *scan.Chunk) error {
 		s.abbrevs, exact = abbreviateKeys(s.abbrevs, s.vecs[0], &s.op.order[0])
 	}
 	exact = exact && len(s.vecs) <= 1
+	s.seen += c.N
+	if s.filter != nil {
+		return s.filterChunk(c, ids, exact)
+	}
 	for i, abbrev := range s.abbrevs[:c.N] {
 		if abbrev > s.cutoffs[ids[i]] {
 			continue
@@ -139,9 +154,10 @@ func (s *partitionTopSink) Consume(c *scan.Chunk) error {
 		}
 		s.offer(ids[i], c, i)
 	}
-	s.seen += c.N
-	s.passThrough = s.Bytes() > s.budget || s.op.q.Mem.UnderPressure() ||
-		s.held > max(passThroughRows, s.seen-s.seen/minDropRatio)
+	if s.held > filterRows && !s.triedFilter && s.op.limit <= maxFilterLimit && len(s.vecs) > 0 {
+		s.startFilter()
+	}
+	s.passThrough = s.overBudget() || s.held > max(passThroughRows, s.seen-s.seen/minDropRatio)
 	return nil
 }
 
@@ -154,7 +170,7 @@ func (s *partitionTopSink) offer(id uint32, c *scan.Chunk, i int) {
 			for k := n/2 - 1; k >= 0; k-- {
 				siftDown(rows, k)
 			}
-			s.cutoffs[id] = rows[0].abbrev
+			s.cutoffs[id] = min(s.cutoffs[id], rows[0].abbrev)
 		}
 		return
 	}
@@ -180,7 +196,7 @@ func (s *partitionTopSink) offer(id uint32, c *scan.Chunk, i int) {
 	}
 	s.store(&top[0], c, i)
 	siftDown(top, 0)
-	s.cutoffs[id] = top[0].abbrev
+	s.cutoffs[id] = min(s.cutoffs[id], top[0].abbrev)
 }
 
 // extend appends an empty row to a partition and returns it.

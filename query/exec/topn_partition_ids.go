@@ -25,6 +25,9 @@ type partitionIDs struct {
 	strides    []uint32
 	codes, ids []uint32
 	vecs       []*column.Vector
+	// The rows of a chunk that byCode lacks, their keys and their IDs.
+	missed, found []uint32
+	missedKeys    []column.Vector
 }
 
 func newPartitionIDs(q *query, r *scan.Reader, exprs []int) *partitionIDs {
@@ -32,7 +35,7 @@ func newPartitionIDs(q *query, r *scan.Reader, exprs []int) *partitionIDs {
 	for i, e := range exprs {
 		types[i] = q.Exprs[e].Expr.Type()
 	}
-	return &partitionIDs{r: r, exprs: exprs, table: kernel.NewRowTable(types),
+	return &partitionIDs{r: r, exprs: exprs, table: kernel.NewRowTable(types), missedKeys: make([]column.Vector, len(exprs)),
 		codes: q.Buf.Uint32s(scan.ChunkRows), ids: q.Buf.Uint32s(scan.ChunkRows)}
 }
 
@@ -75,11 +78,31 @@ func (p *partitionIDs) assign(c *scan.Chunk) ([]uint32, error) {
 	if p.vecs, err = appendVectors(p.vecs[:0], p.r, p.exprs, c); err != nil {
 		return nil, err
 	}
-	p.table.Number(p.vecs, ids)
-	for i, code := range codes {
-		p.byCode[code] = ids[i]
+	if len(codes) == 0 {
+		p.table.Number(p.vecs, ids)
+	} else {
+		p.assignUncached(ids, codes)
 	}
 	return ids, nil
+}
+
+// assignUncached looks up the rows of p.vecs whose ID is kernel.NoRow, and caches their codes.
+func (p *partitionIDs) assignUncached(ids, codes []uint32) {
+	p.missed = p.missed[:0]
+	for i, id := range ids {
+		if id == kernel.NoRow {
+			p.missed = append(p.missed, uint32(i))
+		}
+	}
+	for k, v := range p.vecs {
+		kernel.Gather(v, p.missed, &p.missedKeys[k])
+		p.vecs[k] = &p.missedKeys[k]
+	}
+	p.found = append(p.found[:0], p.missed...)
+	p.table.Number(p.vecs, p.found)
+	for k, i := range p.missed {
+		ids[i], p.byCode[codes[i]] = p.found[k], p.found[k]
+	}
 }
 
 // find returns the partition IDs of at most scan.ChunkRows values of a single partition key, with

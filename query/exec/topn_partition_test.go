@@ -1,7 +1,9 @@
 package exec
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -128,16 +130,6 @@ func TestPartitionTopNSkipsBlocks(t *testing.T) {
 		f := &plan.PartitionTopN{Rows: []int64{1, 2, 20}[variant/4], Ties: variant&2 != 0,
 			PartitionBy: []plan.Expr{ref(colInt)}, OrderBy: []plan.SortKey{{Expr: ref(colTime), Desc: desc}}}
 		leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{ref(colInt), ref(colTime)}, First: f}
-		top := func(times []int64) []int64 {
-			if slices.Sort(times); desc {
-				slices.Reverse(times)
-			}
-			end := min(int(f.Rows), len(times))
-			for f.Ties && end < len(times) && times[end] == times[end-1] {
-				end++
-			}
-			return times[:end]
-		}
 		for i, e := range joinEngines() {
 			batches, st, err := runLeaf(t, e, leaf, segs, Options{})
 			if err != nil {
@@ -151,7 +143,7 @@ func TestPartitionTopNSkipsBlocks(t *testing.T) {
 				got[row[0].I] = append(got[row[0].I], row[1].I)
 			}
 			for key, times := range byKey {
-				if got, want := top(got[key]), top(times); !slices.Equal(got, want) {
+				if got, want := firstValues(got[key], f), firstValues(times, f); !slices.Equal(got, want) {
 					t.Fatalf("variant %d, key %d: got %v, want %v", variant, key, got, want)
 				}
 			}
@@ -182,4 +174,59 @@ func TestPartitionTopNWithManyTies(t *testing.T) {
 			t.Errorf("memory limit %d: %d rows, error %v", limit, rows, err)
 		}
 	}
+}
+
+// TestPartitionTopNWithManyKeys covers the cutoffFilter, with ties and with NULLs, whose abbreviated
+// key equals that of the largest value.
+func TestPartitionTopNWithManyKeys(t *testing.T) {
+	const n, partitions, null = 400_000, 15_000, math.MaxUint64
+	r := rand.New(rand.NewPCG(1, 2))
+	keys, times := column.New(schema.Int32, n), column.New(schema.Timestamp, n)
+	for i := range n {
+		keys.Append(column.IntValue(schema.Int32, int64(i%partitions)))
+		if times.Append(column.IntValue(schema.Timestamp, math.MaxInt64-r.Int64N(int64(1+i%4*(i%5))))); r.IntN(5) == 0 {
+			times.SetNull(i)
+		}
+	}
+	cols := leafCols()
+	for variant := range 8 {
+		seg := testseg.New("s", n, testseg.Col{ID: cols[colInt].ID, Name: "key", Vec: keys, Dict: variant%3 > 0},
+			testseg.Col{ID: cols[colTime].ID, Name: "at", Vec: times})
+		desc := variant&1 != 0
+		f := &plan.PartitionTopN{Rows: []int64{1, 3}[variant/4], Ties: variant&2 != 0,
+			PartitionBy: []plan.Expr{ref(colInt)}, OrderBy: []plan.SortKey{{Expr: ref(colTime), Desc: desc, NullsFirst: desc}}}
+		top := func(batches ...*column.Batch) [][]uint64 {
+			byKey := make([][]uint64, partitions)
+			for _, b := range batches {
+				for i, key := range b.Cols[0].Int32s[:b.N] {
+					at := uint64(b.Cols[1].Int64s[i])
+					if b.Cols[1].IsNull(i) {
+						at = null
+					}
+					byKey[key] = append(byKey[key], at)
+				}
+			}
+			for key, all := range byKey {
+				byKey[key] = firstValues(all, f)
+			}
+			return byKey
+		}
+		leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{ref(colInt), ref(colTime)}, First: f}
+		batches, _, err := runLeaf(t, New(Config{}), leaf, []segment.Segment{seg}, Options{})
+		if err != nil || !slices.EqualFunc(top(batches...), top(&column.Batch{N: n, Cols: []*column.Vector{keys, times}}), slices.Equal) {
+			t.Errorf("variant %d: wrong rows; error %v", variant, err)
+		}
+	}
+}
+
+// firstValues sorts the values of one partition and returns those that f selects.
+func firstValues[T cmp.Ordered](vals []T, f *plan.PartitionTopN) []T {
+	if slices.Sort(vals); f.OrderBy[0].Desc {
+		slices.Reverse(vals)
+	}
+	end := min(int(f.Rows), len(vals))
+	for f.Ties && end < len(vals) && vals[end] == vals[end-1] {
+		end++
+	}
+	return vals[:end]
 }

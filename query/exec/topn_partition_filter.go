@@ -1,0 +1,128 @@
+package exec
+
+import (
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+)
+
+const (
+	// maxFilterLimit is the largest N for a cutoffFilter, which inserts in linear time.
+	maxFilterLimit = 16
+	// filterRows is the number of candidates above which a worker tries a cutoffFilter.
+	filterRows = 1 << 13
+	// maxFilterExcess is the number of emitted rows per heap entry above which heaps are cheaper.
+	maxFilterExcess = 6
+	// filterTrialRows is the number of rows after which a worker with a cutoffFilter may pass rows through.
+	filterTrialRows = 1 << 20
+)
+
+// cutoffFilter replaces the heaps of a partitionTopSink if there are too many partitions for the CPU
+// cache. It stores only the N best abbreviated keys of each partition, in flat arrays, and emits a
+// row at once if it is among the best so far.
+type cutoffFilter struct {
+	// better holds, for each partition, the N-1 keys before its cutoff in ascending order.
+	better   []uint64
+	pos      []uint32
+	selected scan.Rows
+	chunk    scan.Chunk
+	emitted  int
+}
+
+// startFilter switches to a cutoffFilter. The candidates in the heaps are still emitted at the end.
+func (s *partitionTopSink) startFilter() {
+	s.filter, s.cutoffs = &cutoffFilter{emitted: s.held}, s.cutoffs[:0]
+	s.filter.selected.Init(s.op.q.Task, len(s.op.q.Leaf.Joins))
+	s.triedFilter = true
+	s.growFilter()
+	for id, rows := range s.parts {
+		for i := range rows {
+			if rows[i].abbrev < s.cutoffs[id] {
+				s.lowerCutoff(uint32(id), rows[i].abbrev)
+			}
+		}
+	}
+}
+
+// stopFilter returns to the heaps, which cope better with ties of abbreviated keys and with rows that
+// arrive worst first. The cutoffs remain valid, because the rows that set them have been emitted.
+func (s *partitionTopSink) stopFilter() {
+	s.parts = append(s.parts, make([][]topRow, len(s.cutoffs)-len(s.parts))...)
+	s.filter = nil
+}
+
+// growFilter adds entries for new partitions.
+func (s *partitionTopSink) growFilter() {
+	extend := func(keys []uint64, n int) []uint64 {
+		if n > cap(keys) {
+			keys = slices.Grow(keys, n)
+		}
+		for len(keys) < n {
+			keys = append(keys, noCutoff)
+		}
+		return keys
+	}
+	n := s.ids.table.Len()
+	s.cutoffs, s.filter.better = extend(s.cutoffs, n), extend(s.filter.better, n*(s.op.limit-1))
+}
+
+// lowerCutoff inserts a key that sorts before the cutoff of partition id.
+func (s *partitionTopSink) lowerCutoff(id uint32, abbrev uint64) {
+	n := s.op.limit - 1
+	better := s.filter.better[int(id)*n:][:n]
+	for i, b := range better {
+		better[i], abbrev = min(b, abbrev), max(b, abbrev)
+	}
+	s.cutoffs[id] = abbrev
+}
+
+// filterChunk emits the rows of c that may be in the top N. exact is true if equal abbreviated keys,
+// other than the two that can stand for NULL, imply equal sort keys.
+func (s *partitionTopSink) filterChunk(c *scan.Chunk, ids []uint32, exact bool) error {
+	s.growFilter()
+	f, keepTies := s.filter, !exact || s.op.q.Leaf.First.Ties
+	f.pos = slices.Grow(f.pos[:0], c.N)[:c.N]
+	for i := range f.pos {
+		f.pos[i] = uint32(i)
+	}
+	pos := f.pos[:0]
+	for _, i := range s.withinCutoff(f.pos, ids) {
+		switch abbrev, cutoff := s.abbrevs[i], s.cutoffs[ids[i]]; {
+		case abbrev < cutoff:
+			s.lowerCutoff(ids[i], abbrev)
+			pos = append(pos, i)
+		case abbrev == cutoff && (keepTies || abbrev == 0 || abbrev == math.MaxUint64):
+			pos = append(pos, i)
+		}
+	}
+	// Later rows of the chunk may have displaced earlier ones.
+	f.pos = s.withinCutoff(pos, ids)
+	f.emitted += len(f.pos)
+	s.passThrough = s.overBudget() || s.seen > filterTrialRows && f.emitted > s.seen-s.seen/minDropRatio
+	if f.emitted > maxFilterExcess*s.op.limit*len(s.cutoffs) {
+		s.stopFilter()
+	}
+	if len(f.pos) == 0 {
+		return nil
+	}
+	// Read the output columns only for the selected rows.
+	f.selected.N = 0
+	f.selected.Add(c, f.pos)
+	f.chunk = f.selected.Chunk()
+	s.r.Next(&f.chunk)
+	return s.rest.Consume(&f.chunk)
+}
+
+// withinCutoff keeps the rows in pos that do not sort after their partition's cutoff. It has no
+// branches, so that its cache misses overlap.
+func (s *partitionTopSink) withinCutoff(pos, ids []uint32) []uint32 {
+	abbrevs, cutoffs, n := s.abbrevs, s.cutoffs, uint64(0)
+	for _, i := range pos {
+		_, after := bits.Sub64(cutoffs[ids[i]], abbrevs[i], 0)
+		pos[n] = i
+		n += 1 - after
+	}
+	return pos[:n]
+}

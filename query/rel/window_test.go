@@ -163,3 +163,17 @@ window w as (partition by g % 30011 order by nullif(g::bigint * g % 11, 3) desc)
 		}
 	}
 }
+
+// TestWindowTotals compares whole-partition aggregates with the same frames over sorted input.
+func TestWindowTotals(t *testing.T) {
+	for _, keys := range []string{"", "partition by nullif(g % 100, 7), 'key ' || g % 3", "partition by round(g % 90, g % 3)", "partition by g % 40000"} {
+		run := func(window string) string {
+			return result(limited(1<<30), `select count(*), sum(a * g), sum(b * g), sum(c * g) from (
+select g, count(*) over w a, avg(g * 0.5) filter (where g % 5 > 0 and g > 20000) over w b, sum(round(g, g / 16384)) over w c
+from generate_series(1, 50000) g window w as (`+window+`)) x`, Env{})
+		}
+		if got, want := run(keys), run(keys+" rows between unbounded preceding and unbounded following"); got != want || !strings.HasPrefix(got, "50000 ") {
+			t.Errorf("%s\n got %s\nwant %s", keys, got, want)
+		}
+	}
+}

@@ -31,9 +31,10 @@ type windows struct {
 	top     *plan.WindowTop
 	ranking string
 	spill   windowSpill
-	chain   *windowChain // set when streaming over an external sort
-	pool    *windowPool  // set when evaluating in parallel
-	uses    []columnUse  // by input column
+	chain   *windowChain  // set when streaming over an external sort
+	pool    *windowPool   // set when evaluating in parallel
+	totals  *windowTotals // set when aggregating whole partitions batch by batch
+	uses    []columnUse   // by input column
 	// contiguous is the result of contiguousKeys. runs is set while the pool is reading such input.
 	contiguous []int
 	runs       *windowRuns
@@ -159,7 +160,7 @@ func (w *windows) free() {
 	w.spill.close()
 	w.chain.close()
 	w.pool.close()
-	w.chain, w.pool, w.runs = nil, nil, nil
+	w.chain, w.pool, w.runs, w.totals = nil, nil, nil, nil
 	w.rows.Free()
 }
 
@@ -183,6 +184,8 @@ func (w *windows) Next() (*column.Batch, error) {
 		return b, flow.NameOperator(err, "window functions")
 	case w.spill.parts != nil:
 		return w.nextPart()
+	case w.totals != nil:
+		return w.totals.next(), nil
 	case w.pool != nil:
 		b, err := w.pool.next()
 		return b, flow.NameOperator(err, "window functions")
@@ -205,6 +208,10 @@ func (w *windows) run(input flow.Operator) error {
 		if err == nil {
 			w.pool = newWindowPool(w, buckets)
 		}
+		return err
+	}
+	var err error
+	if w.totals, err = newWindowTotals(w); w.totals != nil || err != nil {
 		return err
 	}
 	in, err := w.rows.Batch()

@@ -2,6 +2,7 @@ package sortop
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/rel/flow"
@@ -43,9 +44,39 @@ func (s *windowSort) numbers(q *flow.Runtime, in *column.Batch) (ids []uint32, c
 
 // overPartitions aggregates by partition ID and copies each result to the partition's rows.
 func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, count int) (*column.Vector, error) {
-	args, filter, err := c.arguments(w.q, in)
+	results, err := c.aggregatePartitions(w, []*column.Batch{in}, [][]uint32{ids}, count)
 	if err != nil {
 		return nil, err
+	}
+	if count > 0 {
+		if err := w.q.Mem.Check(flow.VectorBytes(results) / int64(count) * int64(in.N)); err != nil {
+			return nil, err
+		}
+	}
+	out := &column.Vector{}
+	kernel.Gather(results, ids, out)
+	return out, w.hold(out)
+}
+
+// aggregatePartitions returns the aggregate of each of count partitions. ids[i] holds the partition
+// IDs of the rows of batches[i].
+func (c *windowCall) aggregatePartitions(w *windows, batches []*column.Batch, ids [][]uint32, count int) (*column.Vector, error) {
+	acc := c.node.Agg.Spec.New()
+	acc.Grow(count)
+	for i, in := range batches {
+		if err := c.accumulate(w, acc, in, ids[i]); err != nil {
+			return nil, err
+		}
+	}
+	results := column.New(c.node.Typ, count)
+	return results, acc.Final(0, count, results)
+}
+
+// accumulate adds the rows of in to the partitions ids.
+func (c *windowCall) accumulate(w *windows, acc accum.Accumulator, in *column.Batch, ids []uint32) error {
+	args, filter, err := c.arguments(w.q, in)
+	if err != nil {
+		return err
 	}
 	groups, n := ids, in.N
 	if filter != nil {
@@ -57,8 +88,6 @@ func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, 
 			kernel.Gather(v, rows, args[i])
 		}
 	}
-	acc := c.node.Agg.Spec.New()
-	acc.Grow(count)
 	for from := 0; from < n; from += 16 * flow.BatchRows {
 		to := min(from+16*flow.BatchRows, n)
 		part := make([]*column.Vector, len(args))
@@ -66,25 +95,14 @@ func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, 
 			part[i] = v.Slice(from, to)
 		}
 		if err := acc.Update(groups[from:to], to-from, part); err != nil {
-			return nil, err
+			return err
 		}
 		if err := w.q.Check(); err != nil {
-			return nil, err
+			return err
 		}
 		if err := w.q.Mem.Check(acc.Bytes()); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	results := column.New(c.node.Typ, count)
-	if err := acc.Final(0, count, results); err != nil {
-		return nil, err
-	}
-	if count > 0 {
-		if err := w.q.Mem.Check(flow.VectorBytes(results) / int64(count) * int64(in.N)); err != nil {
-			return nil, err
-		}
-	}
-	out := &column.Vector{}
-	kernel.Gather(results, ids, out)
-	return out, w.hold(out)
+	return nil
 }

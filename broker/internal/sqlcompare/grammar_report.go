@@ -6,6 +6,9 @@ func (g *grammar) report() *Syntax {
 	if g.one(6) {
 		return g.dimensionReport()
 	}
+	if g.one(6) {
+		return g.lateralReport()
+	}
 	kinds := []kind{kInt, kInt, g.kind()}
 	with, shared := seq(), g.one(2)
 	if shared {
@@ -65,6 +68,23 @@ func (g *grammar) reportInput(kinds []kind) *Syntax {
 		exprs[1], groupBy = seq("count(*)::int"), " GROUP BY 1, 3"
 	}
 	return seq("SELECT ", selectList(exprs), " FROM ", from, g.where(in), groupBy)
+}
+
+// lateralReport joins each row with the first rows of its key in another table.
+func (g *grammar) lateralReport() *Syntax {
+	left, right := oneOf(g.r, g.tables...), oneOf(g.r, g.tables...)
+	outer, inner := scope{}.with(qualified("o", left.cols)), scope{}.with(qualified("i", right.cols))
+	input := oneOf(g.r, left.name, "(SELECT DISTINCT k, v, w, s, n FROM "+left.name+")")
+	key := func() string {
+		return oneOf(g.r, "i.k = o.k", "o.v = i.w", "i.s = o.s", "i.n = o.n", "i.v % 2 = o.k - 1")
+	}
+	top := seq("LATERAL (SELECT ", selectList(g.exprs(inner, []kind{kInt, kText}, 1)), " FROM ", right.name, " i WHERE ", key(),
+		oneOf(g.r, "", " AND "+key(), " AND i.v > 0"), " ORDER BY ", oneOf(g.r, "", "i.w DESC, "), "1, 2 LIMIT ", oneOf(g.r, "1", "2"), ") l")
+	join := oneOf(g.r, seq(", ", top), seq(oneOf(g.r, " ", " LEFT "), "JOIN ", top, " ON ", oneOf(g.r, "true", "l.c0 > o.v")))
+	if input == left.name {
+		join = seq(join, g.where(outer))
+	}
+	return seq("SELECT o.k, l.* FROM ", input, " o", join)
 }
 
 // keyFilter compares an integer column with constants.

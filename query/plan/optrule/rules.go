@@ -75,6 +75,10 @@ const (
 	// DecorrelateArray turns ARRAY(subquery) into a left join with array_agg, under the
 	// conditions of DecorrelateQuantified and without DISTINCT.
 	DecorrelateArray
+	// DecorrelateLateral turns a lateral subquery with a small constant LIMIT into a join with a top-N
+	// per key, if that is estimated to be cheaper than a scan per outer row. The subquery is not
+	// volatile, only filters and sorts one table, and is correlated only by equalities in WHERE.
+	DecorrelateLateral
 	// WrapSubquery moves the query of IN or EXISTS into a derived table, so that the rules for
 	// subqueries that only filter apply. The query is uncorrelated, or has only GROUP BY and HAVING
 	// and is correlated by equalities, whose columns are added to the group key.
@@ -166,7 +170,7 @@ const (
 // Speculative is the set of rules that may evaluate an expression for rows that the query as
 // written never reaches, and so raise a spurious error. Options.KeepSubqueries disables them.
 const Speculative = InlineSharedCTE | EagerAggregation | EagerKeyAggregation | LateDimensionJoin | SplitAggregation |
-	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray |
+	DecorrelateScalar | DecorrelateExists | DecorrelateQuantified | DecorrelateArray | DecorrelateLateral |
 	WrapSubquery | NotInJoin | PrecomputeSubquery | ParameterizeScan
 
 var ruleNames = map[Set]string{
@@ -186,6 +190,7 @@ var ruleNames = map[Set]string{
 	DecorrelateExists:     "decorrelate_exists",
 	DecorrelateQuantified: "decorrelate_quantified",
 	DecorrelateArray:      "decorrelate_array",
+	DecorrelateLateral:    "decorrelate_lateral",
 	WrapSubquery:          "wrap_subquery",
 	FlattenJoins:          "flatten_joins",
 	ReduceOuterJoin:       "reduce_outer_join",

@@ -20,7 +20,9 @@ type TrialPlanner struct {
 // estimate returns the rows of q and its cost in nanoseconds. Both are 0 if planning fails; the
 // error is reported when the whole statement is planned.
 func (t *TrialPlanner) estimate(q *logical.Query) (rows, nanos float64) {
-	p := newPlanner(t.Ctx, q, t.Statistics, t.Rules)
+	rules := t.Rules
+	rules.Disabled |= optrule.ShareSums | optrule.DistinctToGroup // they modify the query
+	p := newPlanner(t.Ctx, q, t.Statistics, rules)
 	p.est.Sizes = t.Sizes
 	n, err := p.query(q, nil)
 	if err != nil {

@@ -60,6 +60,9 @@ func (u *unnester) query(q *logical.Query) {
 	if !ok {
 		return
 	}
+	if u.rules.Enabled(optrule.DecorrelateLateral) {
+		u.decorrelateLaterals(q, b.From, nil)
+	}
 	if b.Grouped && q.Only(logical.RewritableOutput|logical.ClauseGapFill) {
 		if u.rules.Enabled(optrule.EagerAggregation) {
 			u.aggregateBeforeLeftJoin(b)

@@ -29,11 +29,16 @@ func (j *subJoins) scalar(s *logical.SubqueryExpr) plan.Expr {
 }
 
 func isOne(e plan.Expr) bool {
+	n, ok := constantLimit(e)
+	return ok && n == 1
+}
+
+// constantLimit returns the value of a LIMIT that is an integer constant.
+func constantLimit(e plan.Expr) (int64, bool) {
 	if c, ok := e.(*plan.Cast); ok {
 		e = c.Arg
 	}
-	n, ok := plan.ConstInt(e)
-	return ok && n == 1
+	return plan.ConstInt(e)
 }
 
 // aggregated decorrelates (SELECT f(sum(x), …) …). The aggregates are joined, and f stays in

@@ -1,0 +1,160 @@
+package rewrite
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+)
+
+// The costs that decide between a scan per outer row and one top-N per key, in nanoseconds.
+const (
+	rescanNanos   = 100_000 // dispatching a scan and finding the rows of one key
+	topNRowNanos  = 10      // rejecting a row
+	topNKeptNanos = 1000    // retaining and joining a row
+	// minLateralRows keeps the plan of a lookup of a few keys independent of the inner estimate.
+	minLateralRows = 32
+)
+
+// decorrelateLaterals turns lateral subqueries with a LIMIT into joins:
+//
+//	SELECT … FROM o, LATERAL (SELECT x FROM i WHERE i.k = o.k ORDER BY t LIMIT 3) d
+//	SELECT … FROM o, (SELECT x, k FROM i QUALIFY row_number() OVER (PARTITION BY k ORDER BY t) <= 3) d
+//	WHERE d.k = o.k
+//
+// it is a part of the FROM clause of q. filters are the predicates above it, for estimation only.
+func (u *unnester) decorrelateLaterals(q *logical.Query, it logical.FromItem, filters []plan.Expr) {
+	switch it := it.(type) {
+	case *logical.FromGroup:
+		for i, item := range it.Items {
+			if _, isRel := item.(*logical.RelItem); !isRel {
+				u.decorrelateLaterals(q, item, slices.Concat(filters, it.Where))
+			} else if i > 0 {
+				it.Where = append(slices.Clip(it.Where), u.lateralToJoin(q, it.Items[:i], item, filters, it.Where)...)
+			}
+		}
+	case *logical.JoinItem:
+		u.decorrelateLaterals(q, it.Left, filters)
+		u.decorrelateLaterals(q, it.Right, filters)
+		if it.Plain() && (it.Kind == plan.JoinInner || it.Kind == plan.JoinLeft) {
+			it.On = append(slices.Clip(it.On), u.lateralToJoin(q, []logical.FromItem{it.Left}, it.Right, filters)...)
+		}
+	}
+}
+
+// lateralToJoin decorrelates right from left and returns the join predicates. It returns nil if
+// the rule does not apply.
+func (u *unnester) lateralToJoin(q *logical.Query, left []logical.FromItem, right logical.FromItem, filters ...[]plan.Expr) []plan.Expr {
+	item, ok := right.(*logical.RelItem)
+	if !ok || item.Rel.Query == nil {
+		return nil
+	}
+	sub := item.Rel.Query
+	limit, ok := constantLimit(sub.Limit)
+	if !ok || limit < 1 || limit > plan.MaxPartitionTopN || len(sub.VisibleCols()) != len(item.Rel.Cols) || !readsAllRowsOnce(q) {
+		return nil
+	}
+	outer := &logical.FromGroup{Items: left}
+	outerRels := logical.RelsOf(outer)
+	c, ok := u.correlateTopN(sub, outerRels)
+	if !ok {
+		return nil
+	}
+	outer.Where = slices.DeleteFunc(slices.Concat(filters...), func(e plan.Expr) bool {
+		return !outerRels.Covers(e) && (!logical.HasSubquery(e) || outerRels.UnusedBy(e))
+	})
+	if !u.topNIsCheaper(outer, &c, limit) {
+		return nil
+	}
+	return u.limitPerKey(item.Rel, &c, limit)
+}
+
+// readsAllRowsOnce reports whether the SELECT q is uncorrelated and has no LIMIT that could stop its
+// joins early.
+func readsAllRowsOnce(q *logical.Query) bool {
+	b := q.Body.(*logical.SelectBody)
+	return (q.Limit == nil || b.Grouped || len(b.Order) > 0) && logical.IsClosed(q)
+}
+
+// correlateTopN matches a subquery that filters and sorts one table, and whose only outer references
+// are equalities with the relations in outer.
+func (u *unnester) correlateTopN(q *logical.Query, outer logical.RelSet) (c correlation, ok bool) {
+	b := q.SelectWith(logical.ClauseOrderBy | logical.ClauseLimit)
+	if b == nil || len(b.Order) == 0 || len(b.Targets) != len(q.Cols) || logical.IsVolatile(q) || !u.isEstimable(q) {
+		return c, false
+	}
+	c, ok = u.correlate(q, b)
+	b.EachOutput(func(e plan.Expr) { ok = ok && c.inside.Covers(e) })
+	for _, k := range c.keys {
+		ok = ok && outer.Covers(k.out)
+	}
+	return c, ok && len(c.inside) == 1 && len(c.keys) > 0 && len(c.residual) == 0
+}
+
+// isEstimable reports whether q reads only plain tables of known size, also through derived tables.
+func (u *unnester) isEstimable(q *logical.Query) bool {
+	ok := true
+	for r := range logical.DefinedIn(q) {
+		ok = ok && (r.Query != nil || isPlainTable(r) && u.hasRowCount(r))
+	}
+	logical.EachQueryExpr(q, func(e plan.Expr) {
+		if _, isSubquery := e.(*logical.SubqueryExpr); isSubquery {
+			ok = false
+		}
+	})
+	return ok
+}
+
+func (u *unnester) hasRowCount(r *logical.Relation) bool {
+	if u.statistics == nil {
+		return false
+	}
+	s := u.statistics(r.Table.Table.ID)
+	return s != nil && s.Rows() > 0
+}
+
+// topNIsCheaper compares one top-N over all keys of c with a scan for each row of outer.
+func (u *unnester) topNIsCheaper(outer *logical.FromGroup, c *correlation, limit int64) bool {
+	q := &logical.Query{Body: &logical.SelectBody{From: outer}}
+	if !u.isEstimable(q) || !logical.IsClosed(q) {
+		return false
+	}
+	scans := u.estimator.Rows(q)
+	if scans < minLateralRows {
+		return false
+	}
+	rows := u.estimator.Rows(&logical.Query{Body: &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}}})
+	keys, _, _ := c.grouped(nil)
+	kept := min(rows, u.estimator.Rows(keys.Query)*float64(limit))
+	return rows*topNRowNanos+kept*topNKeptNanos < scans*rescanNanos
+}
+
+// limitPerKey makes the subquery of rel return the first rows of every key, followed by the key
+// columns. It returns the join predicates.
+func (u *unnester) limitPerKey(rel *logical.Relation, c *correlation, limit int64) []plan.Expr {
+	atMost, err := plan.ResolveExact("<=", []schema.Type{schema.Int64, schema.Int64}, u.dialect)
+	if err != nil {
+		return nil
+	}
+	old := rel.Query.Body.(*logical.SelectBody)
+	number := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: "row_number", OrderBy: old.Order, Frame: plan.DefaultFrame, Typ: schema.Int64}}
+	b := &logical.SelectBody{
+		From:    &logical.FromGroup{Items: c.items, Where: c.own},
+		Targets: slices.Clone(old.Targets),
+		Qualify: &plan.Call{Fn: atMost, Args: []plan.Expr{number, &plan.Const{Value: column.IntValue(schema.Int64, limit)}}, Typ: schema.Bool},
+	}
+	rel.Query = &logical.Query{Body: b, Cols: slices.Clone(rel.Query.Cols)}
+	var on []plan.Expr
+	for _, k := range c.keys {
+		col := logical.OutputColumn{Name: logical.ExprName(k.in), Typ: k.in.Type()}
+		number.PartitionBy = append(number.PartitionBy, k.in)
+		b.Targets = append(b.Targets, logical.Target{Name: col.Name, Expr: k.in})
+		rel.Query.Cols = append(rel.Query.Cols, col)
+		rel.AddColumns([]logical.OutputColumn{col})
+		on = append(on, k.with(rel.Ref(len(rel.Cols)-1, -1)))
+	}
+	u.changed = true
+	return on
+}

@@ -2,7 +2,6 @@ package order
 
 import (
 	"math/bits"
-
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
@@ -39,7 +38,11 @@ func sortWords(words []word, n int) []uint32 {
 			s.yield(yieldEveryItems) // page faults make this loop slow
 		}
 	}
-	s.sortRows(items, words)
+	if n >= minParallelRows && resource.Cores() > 1 {
+		sortInParallel(items, words, resource.Cores())
+	} else {
+		s.sortRows(items, words)
+	}
 	rows := make([]uint32, n)
 	for i, it := range items {
 		rows[i] = it.row
@@ -49,10 +52,18 @@ func sortWords(words []word, n int) []uint32 {
 
 // sortRows sorts by the first word, and then each run of ties by the remaining words.
 func (s *radixSorter) sortRows(items []item, words []word) {
-	vals := words[0].vals
+	loadWord(items, words[0])
+	s.sortLoaded(items, words)
+}
+
+func loadWord(items []item, w word) {
 	for i := range items {
-		items[i].val = vals[items[i].row]
+		items[i].val = w.vals[items[i].row]
 	}
+}
+
+// sortLoaded is sortRows for items that already hold their values of the first word.
+func (s *radixSorter) sortLoaded(items []item, words []word) {
 	s.sortValues(items)
 	for len(words) > 1 && len(items) > 1 {
 		n := 1

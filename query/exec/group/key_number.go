@@ -211,7 +211,7 @@ func (r numberRange) appendNumber(dst *column.Vector, code uint64) {
 		dst.AppendNull()
 		return
 	}
-	n := r.least + int64((code-1)*max(r.step, 1))
+	n := r.decode(code)
 	if dst.Kind() == schema.KindInt64 {
 		dst.Int64s = append(dst.Int64s, n)
 		dst.N++
@@ -225,4 +225,9 @@ func (r numberRange) appendNumber(dst *column.Vector, code uint64) {
 		x.D = column.DecimalFromInt64(n, r.scale)
 	}
 	dst.Append(x)
+}
+
+// decode returns the number that a nonzero code stands for.
+func (r numberRange) decode(code uint64) int64 {
+	return r.least + int64((code-1)*max(r.step, 1))
 }

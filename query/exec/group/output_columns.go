@@ -116,7 +116,7 @@ func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 			if code, _ := t.code(k, int(g)); code == 0 {
 				dst.AppendNull()
 			} else {
-				dst.Int64s = append(dst.Int64s, kr.k.numbers.least+int64(code-1))
+				dst.Int64s = append(dst.Int64s, kr.k.numbers.decode(code))
 				dst.N++
 			}
 		}

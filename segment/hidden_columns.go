@@ -2,8 +2,9 @@ package segment
 
 import "github.com/alluviumdb/alluvium/internal/schema"
 
-// hiddenColumns is the first id of the hidden columns, which hold `_seq` and the truncated times of
-// timestamp indexes. Hidden columns are not in the schema and do not contribute to RowSum.
+// hiddenColumns is the first id of the hidden columns, which hold `_seq`, the truncated times of
+// timestamp indexes and jsonb sub-columns. Hidden columns are not in the schema and do not
+// contribute to RowSum.
 const hiddenColumns = 1 << 31
 
 // maxDerivable bounds the ids of columns that can have a timestamp index.

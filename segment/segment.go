@@ -65,6 +65,7 @@ const (
 	EncodingRLE        Encoding = 8  // run-length encoding
 	EncodingALP        Encoding = 9  // floats as scaled integers, with exceptions
 	EncodingDerived    Encoding = 10 // dictionary ids looked up from another column's ids
+	EncodingShredded   Encoding = 11 // jsonb documents split into hidden sub-columns
 )
 
 // ColumnMeta describes one column of one segment.
@@ -92,6 +93,8 @@ type ColumnMeta struct {
 	// Bytes is the size of all buffers of the column, Indexes their names.
 	Bytes   uint64
 	Indexes []string
+	// JSON reads a jsonb column by path. It is nil if the column has no sub-columns.
+	JSON JSONPaths `json:"-"`
 }
 
 // RowError describes a record that ingestion rejected.

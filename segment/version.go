@@ -15,6 +15,8 @@ const (
 	FormatSketches = 5
 	// FormatPages adds compressed pages to the blocks of consuming segments.
 	FormatPages = 5
+	// FormatShredded adds sub-columns for jsonb. Older readers reject such files.
+	FormatShredded = 6
 	// FormatVersion is the newest version that this program reads and writes.
-	FormatVersion = FormatSketches
+	FormatVersion = FormatShredded
 )

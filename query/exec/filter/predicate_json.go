@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
@@ -129,7 +130,7 @@ func extractedPath(e plan.Expr, col int) (jsonmatch.Path, bool) {
 		if !ok {
 			return nil, false
 		}
-		return appendStep(parent, k.Value)
+		return appendStep(parent, call.Args[0].Type(), k.Value)
 	case "jsonextractscalar":
 		if ref, ok := call.Args[0].(*plan.ColRef); !ok || ref.Index != col || len(call.Args) > 3 {
 			return nil, false
@@ -158,16 +159,16 @@ func objectPath(e plan.Expr, col int) (jsonmatch.Path, bool) {
 		if !ok {
 			return nil, false
 		}
-		return appendStep(parent, k.Value)
+		return appendStep(parent, e.Args[0].Type(), k.Value)
 	}
 	return nil, false
 }
 
-func appendStep(p jsonmatch.Path, v column.Value) (jsonmatch.Path, bool) {
+func appendStep(p jsonmatch.Path, doc schema.Type, v column.Value) (jsonmatch.Path, bool) {
 	switch {
 	case v.Type.IsText():
 		return append(p, jsonmatch.Step{Key: string(v.B)}), true
-	case v.Type.IsInteger() && v.I >= 0:
+	case v.Type.IsInteger() && (v.I > 0 || v.I == 0 && doc != schema.JSONB): // element 0 of a jsonb scalar is the scalar
 		return append(p, jsonmatch.Step{Array: true, Index: int(v.I)}), true
 	}
 	return nil, false

@@ -20,14 +20,14 @@ import (
 func registerJSON(r *fn.Registry) {
 	for _, t := range []string{"json", "jsonb"} {
 		r.Row("->("+t+",text) "+t, func(c *fn.Call, i int) error { return putJSON(c, jsontext.Field(c.Bytes(0, i), c.Str(1, i))) })
-		r.Row("->("+t+",int4) "+t, func(c *fn.Call, i int) error { return putJSON(c, jsontext.Element(c.Bytes(0, i), int(c.Int32(1, i)))) })
+		r.Row("->("+t+",int4) "+t, func(c *fn.Call, i int) error { return putJSON(c, elementAt(c, i)) })
 		r.Row("->>("+t+",text) text", func(c *fn.Call, i int) error { return putJSONText(c, jsontext.Field(c.Bytes(0, i), c.Str(1, i))) })
 		r.Row("->>("+t+",int4) text", func(c *fn.Call, i int) error {
-			return putJSONText(c, jsontext.Element(c.Bytes(0, i), int(c.Int32(1, i))))
+			return putJSONText(c, elementAt(c, i))
 		})
-		r.Row("#>("+t+",text[]) "+t, func(c *fn.Call, i int) error { return putJSON(c, LookupPath(c.Bytes(0, i), stringArrayArg(c, 1, i))) })
+		r.Row("#>("+t+",text[]) "+t, func(c *fn.Call, i int) error { return putJSON(c, valueAtPath(c, i)) })
 		r.Row("#>>("+t+",text[]) text", func(c *fn.Call, i int) error {
-			return putJSONText(c, LookupPath(c.Bytes(0, i), stringArrayArg(c, 1, i)))
+			return putJSONText(c, valueAtPath(c, i))
 		})
 		r.Row(t+"_extract_path("+t+",text...) "+t, func(c *fn.Call, i int) error { return putJSON(c, LookupPath(c.Bytes(0, i), stringArgs(c, 1, i))) })
 		r.Row(t+"_extract_path_text("+t+",text...) text", func(c *fn.Call, i int) error {
@@ -60,6 +60,24 @@ func registerJSON(r *fn.Registry) {
 	r.Row("<@(jsonb,jsonb) bool", func(c *fn.Call, i int) error { return containsRow(c, c.Bytes(1, i), c.Bytes(0, i)) })
 	r.Row("?(jsonb,text) bool", func(c *fn.Call, i int) error { return c.PutBool(jsonHas(c.Bytes(0, i), c.Str(1, i))) })
 	r.Row("jsonb_exists(jsonb,text) bool", func(c *fn.Call, i int) error { return c.PutBool(jsonHas(c.Bytes(0, i), c.Str(1, i))) })
+}
+
+// elementAt implements -> with an index. As in PostgreSQL, a jsonb scalar acts as an array of one
+// element.
+func elementAt(c *fn.Call, i int) []byte {
+	b, n := c.Bytes(0, i), int(c.Int32(1, i))
+	if (n == 0 || n == -1) && c.Args[0].Type == schema.JSONB && len(b) > 0 && b[0] != '[' && b[0] != '{' {
+		return b
+	}
+	return jsontext.Element(b, n)
+}
+
+// valueAtPath implements #>. A path that contains NULL leads to no value.
+func valueAtPath(c *fn.Call, i int) []byte {
+	if c.Args[1].Elems.HasNulls() && c.List(1, i).HasNulls() {
+		return nil
+	}
+	return LookupPath(c.Bytes(0, i), stringArrayArg(c, 1, i))
 }
 
 // putJSON appends a JSON value, or NULL if b is nil.

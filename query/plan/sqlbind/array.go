@@ -87,10 +87,10 @@ func (x *exprBinder) subscript(e plan.Expr, s *pg.A_Indices, loc int) (plan.Expr
 		if err != nil {
 			return nil, err
 		}
-		// A string subscript that is an integer also selects an element of an array.
+		// An integer, or a string that is one, selects an array element or an object member.
 		text, literal := typecheck.LiteralText(key)
-		if _, err := strconv.Atoi(text); literal && err == nil || !literal && plan.IsText(key.Type()) {
-			path, err := x.Coerce(key, schema.Text, false, loc)
+		if _, err := strconv.Atoi(text); literal && err == nil || !literal && (plan.IsText(key.Type()) || key.Type() == schema.Int32 || key.Type() == schema.Int16) {
+			path, err := x.Coerce(key, schema.Text, true, loc)
 			if err != nil {
 				return nil, err
 			}

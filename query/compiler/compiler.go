@@ -110,6 +110,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}
+	rewrite.PushJSONPaths(b.Query, opt.Dialect, rules)
 	p, err := physical.Build(ctx, b.Query, opt.Statistics, rules)
 	if err != nil {
 		return nil, err

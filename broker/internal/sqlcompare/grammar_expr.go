@@ -30,9 +30,9 @@ var operators = map[kind][]string{
 	},
 	kText: {"({text} || {text})", "coalesce({text}, {text})", "nullif({text}, {text})", "concat({text}, {int})", "({int})::text", "left({text}, 1)"},
 	kTime: {"date_trunc('day', {timestamp})", "({timestamp})::date::timestamp", "({timestamp} + interval '12 hours')", "coalesce({timestamp}, {timestamp})"},
-	kJSON: {"to_jsonb({int})", "coalesce({jsonb}, {jsonb})", "nullif({jsonb}, {jsonb})", "greatest({jsonb}, {jsonb})", "CASE WHEN {bool} THEN {jsonb} ELSE {jsonb} END"},
+	kJSON: {"({jsonb} -> 'a')", "({jsonb} -> 'a' -> 'a')", "to_jsonb({int})", "coalesce({jsonb}, {jsonb})", "nullif({jsonb}, {jsonb})", "greatest({jsonb}, {jsonb})", "CASE WHEN {bool} THEN {jsonb} ELSE {jsonb} END"},
 	kBool: {
-		"({jsonb} = {jsonb})", "({jsonb} < {=jsonb})", "({jsonb} = ANY (ARRAY[{=jsonb}, {=jsonb}]))", "({jsonb} IS DISTINCT FROM {jsonb})",
+		"({jsonb} ? 'a')", "({jsonb} ->> 'a' = '9')", "({jsonb} = {jsonb})", "({jsonb} < {=jsonb})", "({jsonb} = ANY (ARRAY[{=jsonb}, {=jsonb}]))", "({jsonb} IS DISTINCT FROM {jsonb})",
 		"({int} = {int})", "({int} < {int})", "({int} <> {=int})", "({int} = {=int})", "({int} >= {=int})", "({int} > {=numeric})",
 		"({int} IN ({=int}, {=int}))", "({int} NOT IN ({int}, {=int}))", "({int} BETWEEN {=int} AND {int})", "(({int})::float8 <= {=numeric})",
 		"({numeric} = {=numeric})", "({numeric} <> {=numeric})", "({numeric} < {=numeric})", "({numeric} IN ({=numeric}, {=numeric}))", "({numeric} >= {numeric})",

@@ -6,6 +6,9 @@ func (g *grammar) report() *Syntax {
 	if g.one(6) {
 		return g.dimensionReport()
 	}
+	if g.one(10) {
+		return g.elementReport()
+	}
 	kinds := []kind{kInt, kInt, g.kind()}
 	with, shared := seq(), g.one(2)
 	if shared {
@@ -70,6 +73,18 @@ func (g *grammar) reportInput(kinds []kind) *Syntax {
 // keyFilter compares an integer column with constants.
 func (g *grammar) keyFilter(column string) *Syntax {
 	return seq(column, oneOf(g.r, " IS NULL", " IS NULL", " = 1", " < 3", " >= 2", " > 0", " <> 2", " IN (0, 2, 4)"))
+}
+
+// elementReport counts the elements of JSON arrays.
+func (g *grammar) elementReport() *Syntax {
+	table := oneOf(g.r, g.tables...)
+	in := scope{}.with(qualified("f", table.cols)).with([]col{{"e.v", kJSON}})
+	key := oneOf(g.r, "", "e.v", "e.v, f.s", "e.i, f.j ->> 'a'", "f.j::text", "f.n")
+	from := seq(" FROM ", table.name, " f, jsonb_array_elements(f.j -> 'l') WITH ORDINALITY e(v, i)", g.where(in))
+	if key == "" {
+		return seq("SELECT count(*)", from)
+	}
+	return seq("SELECT ", key, ", count(*)", from, " GROUP BY ", key, oneOf(g.r, "", " HAVING count(*) > 1"))
 }
 
 // dimensionReport aggregates one table by the text columns of another.

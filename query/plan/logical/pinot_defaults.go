@@ -104,6 +104,9 @@ func typeDefault(ctx *fn.Context, t schema.Type, least bool) (column.Value, bool
 // with Pinot's default if required.
 func (r *Relation) ScanColumn(ctx *fn.Context, col, place int) plan.Expr {
 	c := &r.Cols[col]
+	if c.Computed != nil {
+		return replaceColumns(c.Computed, r.ScanColumn(ctx, c.input, place))
+	}
 	ref := &plan.ColRef{Index: place, Name: c.Name, Typ: c.Typ}
 	if !r.Defaulted || c.Pseudo != "" || c.Stored {
 		return ref

@@ -62,6 +62,9 @@ type relationColumn struct {
 	Hidden   bool // not part of * and not found by name
 	Stored   bool // read without Pinot's default
 	Unmasked bool // for references at OwnLocation
+	// Computed, if set, is an expression on column input that the scan of a stored table evaluates.
+	Computed plan.Expr
+	input    int
 }
 
 // recordInfo says where the fields of a record column are.
@@ -352,9 +355,33 @@ func (r *Relation) unmaskedColumn(col int) int {
 	return slices.Index(r.Cols, twin)
 }
 
+// ComputedColumn returns a hidden column of a stored table whose value is e. e must be strict, must
+// not fail, and must read only column input.
+func (r *Relation) ComputedColumn(input int, e plan.Expr) int {
+	if i := slices.IndexFunc(r.Cols, func(c relationColumn) bool { return c.Computed != nil && plan.SameExpr(c.Computed, e) }); i >= 0 {
+		return i
+	}
+	name := plan.ExprString(replaceColumns(e, &plan.ColRef{Name: r.Cols[input].Name, Typ: r.Cols[input].Typ}))
+	r.Cols = append(r.Cols, relationColumn{Name: name, Typ: e.Type(), Source: -1, Hidden: true, Computed: e, input: input})
+	return len(r.Cols) - 1
+}
+
+// replaceColumns replaces every column reference in e.
+func replaceColumns(e, with plan.Expr) plan.Expr {
+	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+		if _, ok := x.(*ColumnVar); ok {
+			return with
+		}
+		return x
+	})
+}
+
 // LeafCol returns the leaf column that reads column i of a stored table.
 func (r *Relation) LeafCol(i int) plan.LeafCol {
 	c := &r.Cols[i]
+	if c.Computed != nil {
+		return r.LeafCol(c.input)
+	}
 	if c.Pseudo == schema.OpColumn && r.Events {
 		return plan.LeafCol{ID: schema.OpColumnID, Name: c.Pseudo, Type: c.Typ}
 	}

@@ -79,6 +79,12 @@ const (
 	// subqueries that only filter apply. The query is uncorrelated, or has only GROUP BY and HAVING
 	// and is correlated by equalities, whose columns are added to the group key.
 	WrapSubquery
+	// PushJSONPath evaluates a constant path on a jsonb column in the scan of the column's table.
+	// The table is not temporal, and no prefix of the path is a group key.
+	PushJSONPath
+	// CountBeforeUnnest groups the rows of a table before jsonb_array_elements expands them. The
+	// only aggregate is count(*), and the query has no other input, subquery or volatile function.
+	CountBeforeUnnest
 	// FlattenJoins merges inner joins into the surrounding product. The join is no ASOF join
 	// and its condition is not volatile.
 	FlattenJoins
@@ -187,6 +193,8 @@ var ruleNames = map[Set]string{
 	DecorrelateQuantified: "decorrelate_quantified",
 	DecorrelateArray:      "decorrelate_array",
 	WrapSubquery:          "wrap_subquery",
+	PushJSONPath:          "push_json_path",
+	CountBeforeUnnest:     "count_before_unnest",
 	FlattenJoins:          "flatten_joins",
 	ReduceOuterJoin:       "reduce_outer_join",
 	LeftToAntiJoin:        "left_to_anti_join",

@@ -53,12 +53,14 @@ func (p *planner) scanTable(r *logical.Relation, where []plan.Expr, outer *outer
 		return nil, nil, err
 	}
 	var all, read []plan.Expr
+	computed := false
 	for i := range r.Cols {
 		if p.uses.Count(r, i) <= 0 {
 			continue
 		}
 		c, place := r.LeafCol(i), -1
-		if r.Cols[i].Stored || r.Restricted { // a variant of the column may already be read
+		computed = computed || r.Cols[i].Computed != nil
+		if r.Cols[i].Stored || r.Restricted || computed { // a variant of the column may already be read
 			place = slices.Index(leaf.Cols, c)
 		}
 		if place < 0 {
@@ -79,7 +81,7 @@ func (p *planner) scanTable(r *logical.Relation, where []plan.Expr, outer *outer
 		if err != nil {
 			return nil, nil, err
 		}
-		if r.Defaulted || r.Restricted {
+		if r.Defaulted || r.Restricted || computed {
 			x = plan.OverLeaf(&plan.Leaf{Output: read}, x)
 		}
 		pushed = append(pushed, x)

@@ -1,0 +1,104 @@
+package rewrite
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+)
+
+// countBeforeUnnest counts equal JSON arrays in the scan, so that the broker expands each distinct
+// array once:
+//
+//	SELECT e, count(*) FROM t, jsonb_array_elements(t.a) e GROUP BY e
+//	SELECT e, sum(d.count) FROM (SELECT a::text, count(*) FROM t GROUP BY 1) d, jsonb_array_elements(d.a::jsonb) e GROUP BY e
+//
+// Arrays are grouped by their text, because [1] and [1.0] are equal as jsonb.
+func (u *unnester) countBeforeUnnest(q *logical.Query) {
+	b := q.SelectWith(logical.RewritableOutput)
+	if b == nil || !b.Grouped || logical.IsVolatile(q) {
+		return
+	}
+	aggs := b.Aggregates()
+	if len(aggs) != 1 || aggs[0].Call.Spec.Name != "count" || len(aggs[0].Call.Args) > 0 || aggs[0].Call.Filter != nil || len(aggs[0].Call.OrderBy) > 0 {
+		return
+	}
+	items, where := logical.Flatten(b.From.Items, b.From.Where, u.rules)
+	table := unnestedTable(items)
+	if table == nil {
+		return
+	}
+	c := correlation{items: items[:1], inside: logical.RelSet{table: true}}
+	out := *b
+	out.From = &logical.FromGroup{Items: slices.Clone(items)}
+	for _, w := range where {
+		if c.inside.Covers(w) && !logical.HasSubquery(w) {
+			c.own = append(c.own, w)
+		} else {
+			out.From.Where = append(out.From.Where, w)
+		}
+	}
+	columns, ok := groupableColumns(&logical.Query{Body: &out}, table)
+	if !ok {
+		return
+	}
+	for _, key := range columns {
+		if key.Type() == schema.JSONB {
+			key = &plan.Cast{Arg: key, Typ: schema.Text}
+		}
+		c.groupBy = append(c.groupBy, key)
+	}
+	counted, _ := u.preAggregate(&out, &c, []partialAgg{{aggs[0], "sum"}})
+	out.From.Items[0] = &logical.RelItem{Rel: counted}
+	*b = out
+	replace := func(e plan.Expr) plan.Expr {
+		v, ok := e.(*logical.ColumnVar)
+		if !ok || v.Rel != table {
+			return e
+		}
+		i := slices.IndexFunc(columns, v.Equal)
+		if v.Typ == schema.JSONB {
+			return &plan.Cast{Arg: counted.Ref(i, -1), Typ: schema.JSONB}
+		}
+		counted.Cols[i].TableOID, counted.Cols[i].AttNum = table.Cols[v.Col].TableOID, table.Cols[v.Col].AttNum
+		return counted.Ref(i, -1)
+	}
+	q.EachSlot(func(e *plan.Expr) { *e = plan.Rewrite(*e, replace) })
+}
+
+// unnestedTable returns the first item if it is a stored table and all other items expand JSON
+// arrays. Otherwise it returns nil.
+func unnestedTable(items []logical.FromItem) *logical.Relation {
+	if len(items) < 2 {
+		return nil
+	}
+	for _, it := range items[1:] {
+		if r, ok := it.(*logical.RelItem); !ok || r.Rel.Call == nil || !strings.HasPrefix(r.Rel.Call.Fn.Name, "jsonb_array_elements") {
+			return nil
+		}
+	}
+	if r, ok := items[0].(*logical.RelItem); ok && isPlainTable(r.Rel) {
+		return r.Rel
+	}
+	return nil
+}
+
+// groupableColumns returns the columns of table that q reads. ok is false if there are none, if q
+// has a subquery, or if grouping could merge distinguishable values of a column.
+func groupableColumns(q *logical.Query, table *logical.Relation) (columns []plan.Expr, ok bool) {
+	ok = true
+	logical.EachQueryExpr(q, func(e plan.Expr) {
+		switch e := e.(type) {
+		case *logical.SubqueryExpr:
+			ok = false
+		case *logical.ColumnVar:
+			if e.Rel == table {
+				columns = appendDistinct(columns, e)
+				ok = ok && slices.Contains([]schema.Type{schema.JSONB, schema.Text, schema.Bool, schema.Int16, schema.Int32, schema.Int64, schema.Date}, e.Typ)
+			}
+		}
+	})
+	return columns, ok && len(columns) > 0
+}

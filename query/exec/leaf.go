@@ -82,6 +82,9 @@ func (q *query) run(segs []segment.Segment, parts []*cacheEntry, emit func(*colu
 	q.joins = probe.New(q.Task)
 	q.op = q.newOperator(emit)
 	q.FindTruncs()
+	if err := q.PlanSubColumns(segs); err != nil {
+		return err
+	}
 	if q.remote = q.expect(segs); q.remote != nil {
 		defer q.remote.unload(segs)
 		if q.Leaf.Aggregate && q.remote.wave(segs, len(segs)) < len(segs) {
@@ -185,7 +188,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		if err := pool.Canceled(q.Ctx); err != nil {
 			return err
 		}
-		if segs[i].NumDocs() == 0 || q.joins.Empty() || !filter.CanMatch(q.Task, segs[i].Metadata()) {
+		if segs[i].NumDocs() == 0 || q.joins.Empty() || !filter.CanMatch(q.Task, segs[i]) {
 			return nil
 		}
 		match, err := filter.BloomsMatch(q.Task, segs[i])

@@ -31,10 +31,16 @@ type fetchGroup struct {
 
 // add adds document ranges of a column to the group.
 func (s *fetchGroup) add(c *scan.Column, docs []segment.DocRange) {
-	id, ok := c.StoredID()
-	if !ok {
-		return
+	if id, ok := c.StoredID(); ok {
+		s.addStored(id, docs)
+	} else if c.Path != nil {
+		for _, id := range c.Path.Reads {
+			s.addStored(id, docs)
+		}
 	}
+}
+
+func (s *fetchGroup) addStored(id uint32, docs []segment.DocRange) {
 	i := slices.IndexFunc(s.rows, func(r segment.Rows) bool { return r.Column == id })
 	if i < 0 {
 		i, s.rows = len(s.rows), append(s.rows, segment.Rows{Column: id})

@@ -45,13 +45,13 @@ func (q *query) expect(segs []segment.Segment) *remoteLeaf {
 	var far *remoteLeaf
 	for _, seg := range segs {
 		r := segment.RemoteOf(seg)
-		if r == nil || !filter.CanMatch(q.Task, seg.Metadata()) {
+		if r == nil || !filter.CanMatch(q.Task, seg) {
 			continue
 		}
 		if far == nil {
 			far = q.newRemoteLeaf(r)
 		}
-		far.costs[seg] = r.Expect(far.needs(q, r))
+		far.costs[seg] = r.Expect(far.needs(q, seg))
 	}
 	return far
 }
@@ -104,28 +104,36 @@ func (q *query) scanned() []int {
 }
 
 // needs classifies the leaf's columns by their use in a segment.
-func (far *remoteLeaf) needs(q *query, r segment.Remote) segment.Needs {
+func (far *remoteLeaf) needs(q *query, seg segment.Segment) segment.Needs {
+	r, leaf := segment.RemoteOf(seg), q.LeafFor(seg)
 	m, searched := r.Metadata(), slices.Clone(far.keys)
 	treed, _ := r.(segment.StarTreeIndexed)
 	n := segment.Needs{Trees: q.Leaf.Aggregate && q.joins == nil && treed != nil && len(treed.StarTrees()) > 0}
-	for _, cond := range conditions(q.Leaf.Filter) {
-		if cols := scan.ColumnsOf(cond); n.Trees || !q.holdsByBounds(cond, cols, m) {
+	for _, cond := range conditions(leaf.Filter) {
+		if cols := scan.ColumnsOf(cond); n.Trees || !holdsByBounds(leaf, cond, cols, m) {
 			searched = append(searched, cols...)
 		}
 	}
-	for i := range q.Leaf.Cols {
-		id := q.Leaf.Cols[i].ID
+	opened, ordered := far.opened, far.ordered
+	if p := q.SubColumns(seg); p != nil {
+		opened, ordered = p.WithInputs(opened), p.WithInputs(ordered)
+		for _, in := range p.Inputs {
+			n.Opened = append(n.Opened, in.Reads...)
+		}
+	}
+	for i := range leaf.Cols {
+		id := leaf.Cols[i].ID
 		switch {
 		case id == 0:
 			continue
 		case slices.Contains(searched, i):
 			n.Opened, n.Searched = append(n.Opened, id), append(n.Searched, id)
-		case slices.Contains(far.opened, i):
+		case slices.Contains(opened, i):
 			n.Opened = append(n.Opened, id)
 		default:
 			n.Late = append(n.Late, id)
 		}
-		if slices.Contains(far.ordered, i) {
+		if slices.Contains(ordered, i) {
 			n.Ordered = append(n.Ordered, id)
 		}
 	}
@@ -136,8 +144,8 @@ func (far *remoteLeaf) needs(q *query, r segment.Remote) segment.Needs {
 
 // holdsByBounds reports whether min/max metadata proves a predicate on one integer column for all
 // rows, as is common for time ranges. The filter then need not fetch the column.
-func (q *query) holdsByBounds(cond plan.Expr, cols []int, m *segment.Metadata) bool {
-	return len(cols) == 1 && isInteger(q.Leaf.Cols[cols[0]].Type.Kind()) && pruning.MustMatch(q.Leaf, cond, pruning.MetadataRanges(m))
+func holdsByBounds(leaf *plan.Leaf, cond plan.Expr, cols []int, m *segment.Metadata) bool {
+	return len(cols) == 1 && isInteger(leaf.Cols[cols[0]].Type.Kind()) && pruning.MustMatch(leaf, cond, pruning.MetadataRanges(m))
 }
 
 // reads reports whether seg is remote and not pruned by metadata.

@@ -101,7 +101,7 @@ func (e *cacheEntry) segPlan(q *query, op *group.Operator) *segPlan {
 	view := &scan.Segment{Task: q.Task, Meta: &p.meta, Docs: p.rows}
 	sp := &segPlan{Filter: filter.None(view, int(p.rows)), part: e}
 	null := nullColumn()
-	for range len(q.Leaf.Cols) + len(q.Truncs) {
+	for range q.Width() - q.Extra {
 		sp.Cols = append(sp.Cols, null)
 	}
 	at := map[int]int{} // expression index to column index

@@ -105,5 +105,8 @@ func (sp *segPlan) finishTrace(method string) stats.Segment {
 	if sp.FromMetadata {
 		t.Method = "metadata"
 	}
+	if sp.SubColumns != nil {
+		t.Method += ", " + sp.SubColumns.String()
+	}
 	return t
 }

@@ -40,7 +40,7 @@ const starTreeOff = "off"
 // scan, or nil.
 func (q *query) starTree(raw *segPlan) (*segPlan, error) {
 	op, ok := q.op.(*group.Operator)
-	if !ok || raw.None || q.joins != nil || q.opt.Settings["star_tree"] == starTreeOff {
+	if !ok || raw.None || raw.SubColumns != nil || q.joins != nil || q.opt.Settings["star_tree"] == starTreeOff {
 		return nil, nil
 	}
 	seg, ok := raw.Source.(segment.StarTreeIndexed)

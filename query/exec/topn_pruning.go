@@ -43,7 +43,7 @@ func (op *topN) inOrder(segs []segment.Segment) []waveSegment {
 	out := make([]waveSegment, len(segs))
 	for i, s := range segs {
 		out[i].seg = s
-		out[i].best, out[i].known = op.bestOf(s.Metadata())
+		out[i].best, out[i].known = op.bestOf(s)
 	}
 	desc := op.order[0].Desc
 	slices.SortStableFunc(out, func(a, b waveSegment) int {
@@ -60,16 +60,20 @@ func (op *topN) inOrder(segs []segment.Segment) []waveSegment {
 
 // bestOf returns the first key's best value in a segment, if the key is an integer column without
 // NULLs.
-func (op *topN) bestOf(m *segment.Metadata) (int64, bool) {
-	ref, ok := op.order[0].Expr.(*plan.ColRef)
+func (op *topN) bestOf(seg segment.Segment) (int64, bool) {
+	key := op.order[0].Expr
+	if p := op.q.SubColumns(seg); p != nil {
+		key = p.Exprs[op.keys[0]]
+	}
+	ref, ok := key.(*plan.ColRef)
 	if !ok {
 		return 0, false
 	}
-	c := &op.q.Leaf.Cols[ref.Index]
+	c := &op.q.LeafFor(seg).Cols[ref.Index]
 	if c.Pseudo != "" || !isInteger(c.Type.Kind()) {
 		return 0, false
 	}
-	cm := m.Column(c.ID)
+	cm := op.q.MetadataFor(seg).Column(c.ID)
 	if cm == nil || !cm.HasRange || cm.Nulls > 0 || !scan.SameValues(cm.Type, c.Type) {
 		return 0, false
 	}

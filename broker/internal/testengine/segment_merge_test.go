@@ -1,7 +1,6 @@
 package testengine
 
 import (
-	"context"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -9,38 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/internal/vfs"
-	"github.com/alluviumdb/alluvium/query/startree"
-	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/build"
-	"github.com/alluviumdb/alluvium/segment/immutable"
 )
-
-// mergeSealed merges a table's sealed segments into one, as a merge task does.
-func (c *Cluster) mergeSealed(t *testing.T, name string) {
-	t.Helper()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	def := c.tables[len(c.tables)-1]
-	if def.Name != name {
-		t.Fatalf("the latest table is %s", def.Name)
-	}
-	var pieces []build.MergeInput
-	for _, seg := range c.sealed[def.ID] {
-		pieces = append(pieces, build.MergeInput{Segment: seg})
-	}
-	fsys := vfs.NewMem()
-	cfg := build.Config{Table: def, Meta: &segment.Metadata{Name: "merged", Table: name, TableID: def.ID}, StarTrees: startree.Compiler{}}
-	if _, err := build.Merge(context.Background(), fsys, "merged", pieces, cfg); err != nil {
-		t.Fatal(err)
-	}
-	merged, err := immutable.Open(fsys, "merged", immutable.Options{VerifyAll: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(merged.Release)
-	c.sealed[def.ID] = []segment.Segment{merged}
-}
 
 // TestMergePreservesResults runs random queries before and after merging segments with different
 // schemas.
@@ -70,7 +38,7 @@ func TestMergePreservesResults(t *testing.T) {
 			queries[i] = pick(r, mixedQuery, mixedQuery, rowsQuery)(r)
 			before[i] = ask(queries[i])
 		}
-		c.mergeSealed(t, "t")
+		c.MergeSealed(t, "t")
 		for i, sql := range queries {
 			if got := ask(sql); got != before[i] {
 				t.Errorf("seed %d, %s:\n%s\nbefore the merge\n%s", seed, sql, got, before[i])

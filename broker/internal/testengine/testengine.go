@@ -133,6 +133,32 @@ func (c *Cluster) put(tb testing.TB, name string, typ schema.TableType, cfg sche
 	c.segs[t.ID] = seg
 }
 
+// MergeSealed merges the latest table's sealed segments into one, as a merge task does.
+func (c *Cluster) MergeSealed(t *testing.T, name string) {
+	t.Helper()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	def := c.tables[len(c.tables)-1]
+	if def.Name != name {
+		t.Fatalf("the latest table is %s", def.Name)
+	}
+	var pieces []build.MergeInput
+	for _, seg := range c.sealed[def.ID] {
+		pieces = append(pieces, build.MergeInput{Segment: seg})
+	}
+	fsys := vfs.NewMem()
+	cfg := build.Config{Table: def, Meta: &segment.Metadata{Name: "merged", Table: name, TableID: def.ID}, StarTrees: startree.Compiler{}}
+	if _, err := build.Merge(context.Background(), fsys, "merged", pieces, cfg); err != nil {
+		t.Fatal(err)
+	}
+	merged, err := immutable.Open(fsys, "merged", immutable.Options{VerifyAll: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(merged.Release)
+	c.sealed[def.ID] = []segment.Segment{merged}
+}
+
 // seal returns the rows of a segment as a sealed one, which is closed at the
 // end of the test.
 func seal(tb testing.TB, t *schema.Table, seg *mutable.Segment) segment.Segment {

@@ -14,7 +14,9 @@ import (
 // Key identifies a column and the type as which it is read.
 type Key struct {
 	Table, Column uint32
-	Type          schema.Type
+	// Path identifies a sub-column of a jsonb column, whose ID differs between segments.
+	Path string
+	Type schema.Type
 }
 
 // Cache holds one global dictionary per column. Without it, each query would rehash every segment

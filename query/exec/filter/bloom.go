@@ -14,13 +14,14 @@ import (
 // BloomsMatch returns false if a segment's Bloom filters prove that no row passes the leaf's
 // filter. It opens no columns.
 func BloomsMatch(t *scan.Task, seg segment.Segment) (bool, error) {
+	leaf := t.LeafFor(seg)
 	reader, ok := seg.(segment.BloomReader)
-	if !ok || t.Leaf.Filter == nil || !hasBlooms(t, seg.Metadata()) {
+	if !ok || leaf.Filter == nil || !hasBlooms(leaf, t.MetadataFor(seg)) {
 		return true, nil
 	}
-	filters := make([]segment.BloomFilter, len(t.Leaf.Cols))
-	for i := range t.Leaf.Cols {
-		c := &t.Leaf.Cols[i]
+	filters := make([]segment.BloomFilter, len(leaf.Cols))
+	for i := range leaf.Cols {
+		c := &leaf.Cols[i]
 		if c.ID == 0 {
 			continue
 		}
@@ -30,24 +31,24 @@ func BloomsMatch(t *scan.Task, seg segment.Segment) (bool, error) {
 		}
 		filters[i] = f
 	}
-	return pruning.CanMatch(t.Leaf, bloomRanges(t, seg.Metadata(), filters)), nil
+	return pruning.CanMatch(leaf, bloomRanges(leaf, t.MetadataFor(seg), filters)), nil
 }
 
 // hasBlooms reports whether any column of the leaf has a Bloom filter in the segment.
-func hasBlooms(t *scan.Task, m *segment.Metadata) bool {
-	return slices.ContainsFunc(t.Leaf.Cols, func(c plan.LeafCol) bool {
+func hasBlooms(leaf *plan.Leaf, m *segment.Metadata) bool {
+	return slices.ContainsFunc(leaf.Cols, func(c plan.LeafCol) bool {
 		meta := m.Column(c.ID)
 		return c.ID != 0 && meta != nil && slices.Contains(meta.Indexes, "bloom")
 	})
 }
 
 // bloomRanges augments min/max ranges with Bloom filter membership tests.
-func bloomRanges(t *scan.Task, m *segment.Metadata, filters []segment.BloomFilter) pruning.RangeFunc {
+func bloomRanges(leaf *plan.Leaf, m *segment.Metadata, filters []segment.BloomFilter) pruning.RangeFunc {
 	ranges := pruning.MetadataRanges(m)
 	return func(c *plan.LeafCol) pruning.Range {
 		r := ranges(c)
-		for i := range t.Leaf.Cols {
-			if f := filters[i]; f != nil && t.Leaf.Cols[i].ID == c.ID {
+		for i := range leaf.Cols {
+			if f := filters[i]; f != nil && leaf.Cols[i].ID == c.ID {
 				r.Holds = func(v column.Value) bool {
 					return !scan.SameValues(r.Type, v.Type) || f.MayContain(segment.ValueHash(v))
 				}

@@ -16,6 +16,6 @@ func describe(e plan.Expr, neg bool) string {
 }
 
 // CanMatch reports whether a segment may hold a row that passes the filter.
-func CanMatch(t *scan.Task, m *segment.Metadata) bool {
-	return pruning.CanMatch(t.Leaf, pruning.MetadataRanges(m))
+func CanMatch(t *scan.Task, seg segment.Segment) bool {
+	return pruning.CanMatch(t.LeafFor(seg), pruning.MetadataRanges(t.MetadataFor(seg)))
 }

@@ -305,7 +305,11 @@ func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predica
 	case x.Volatile:
 		return &predExpr{x: x, src: e, neg: neg}, nil
 	case sp.AllConst(x.Cols):
-		return sp.constPredicate(ctx, x)
+		p, err := sp.constPredicate(ctx, x)
+		if err != nil && sp.SubColumns != nil { // an absent path must fail only if a row reaches it
+			return &predExpr{x: x, src: e, neg: neg}, nil
+		}
+		return p, err
 	case len(x.Cols) == 1:
 		if p, err := sp.indexPredicate(ctx, e, neg, x); p != nil || err != nil {
 			return p, err

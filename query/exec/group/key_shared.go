@@ -76,6 +76,9 @@ func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*doma
 			return nil, nil // Domains merge dictionaries by their bytes.
 		}
 		key = domain.Key{Table: sp.Meta.TableID, Column: c.Meta.ID, Type: c.Type}
+		if c.Path != nil {
+			key.Column, key.Path = q.Leaf.Cols[c.Path.Parent].ID, c.Path.Name
+		}
 		dicts = append(dicts, domain.Source{Identity: c.Dict.Identity(), Values: c.Values, Ordered: c.Ordered, NoNulls: !c.HasNulls()})
 	}
 	if len(dicts) == 0 {

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/subcolumn"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -36,6 +37,11 @@ type Column struct {
 	outer bool
 	// Ordered is true if Values ascend with the ID.
 	Ordered bool
+
+	// Path is set for a path of a jsonb column. If the path is not stored as one sub-column,
+	// assembled replaces Source.
+	Path      *subcolumn.Input
+	assembled segment.JSONReader
 
 	once  sync.Once
 	nulls column.Bitmap // dense, nil without NULLs; built by NullBits

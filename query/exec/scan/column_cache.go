@@ -6,7 +6,7 @@ import "github.com/alluviumdb/alluvium/segment"
 // execution on. The cache key is the address of Leaf.Cols, which all executions of a plan share.
 func (sp *Segment) OpenCached(t *Task, seg segment.Segment) error {
 	s, ok := seg.(segment.Memoizer)
-	if !ok || len(t.Leaf.Cols) == 0 || t.sides != nil {
+	if !ok || len(t.Leaf.Cols) == 0 || t.sides != nil || t.SubColumns(seg) != nil {
 		return sp.Open(t, seg)
 	}
 	key := &t.Leaf.Cols[0]
@@ -24,7 +24,7 @@ func (sp *Segment) OpenCached(t *Task, seg segment.Segment) error {
 	case []*Column:
 		if len(cols) == len(t.Leaf.Cols) {
 			sp.Task, sp.Source, sp.Meta, sp.Docs, sp.Cols = t, seg, seg.Metadata(), seg.NumDocs(), cols
-			return sp.openTruncs()
+			return sp.openHidden()
 		}
 	}
 	return sp.Open(t, seg)

@@ -180,9 +180,14 @@ func (r *ColumnReader) readRaw(ctx *fn.Context, c *Chunk) (*column.Vector, error
 	if r.c.Cast {
 		dst = &r.raw
 	}
-	if c.Docs == nil {
+	switch {
+	case r.c.assembled != nil && c.Docs == nil:
+		err = r.c.assembled.Read(c.From, c.N, dst)
+	case r.c.assembled != nil:
+		err = r.c.assembled.Gather(c.Docs, dst)
+	case c.Docs == nil:
 		err = r.c.Source.Read(c.From, c.N, dst)
-	} else {
+	default:
 		err = r.c.Source.Gather(c.Docs, dst)
 	}
 	if err != nil {

@@ -51,6 +51,8 @@ type ExprPlan struct {
 	Col  int // input column for ModeColumn and ModeDict
 	// x is the expression rewritten for this segment, or nil.
 	x *Expr
+	// rewritten is true if x reads JSON sub-columns. The original columns may then not be open.
+	rewritten bool
 
 	once, scaled sync.Once
 	// vals holds the result per dictionary ID followed by the result for NULL, or the single result

@@ -33,7 +33,7 @@ type exprReader struct {
 	x    *Expr
 	s    *ExprPlan
 	prog *eval.Program
-	// own replaces x on star-tree records.
+	// own replaces x on star-tree records and on JSON sub-columns.
 	own     *Expr
 	ownProg *eval.Program
 
@@ -203,7 +203,7 @@ func (r *Reader) compute(x *exprReader, c *Chunk) (*column.Vector, error) {
 // prepare compiles x on first use, and returns the program and its input batch for c.
 func (r *Reader) prepare(x *exprReader, c *Chunk) (*eval.Program, *column.Batch, error) {
 	e, prog := x.x, &x.prog
-	if r.Segment.records && x.s.x != nil {
+	if x.s.rewritten || r.Segment.records && x.s.x != nil {
 		if x.own != x.s.x {
 			x.own, x.ownProg = x.s.x, nil
 		}
@@ -288,5 +288,7 @@ func (r *Reader) IDs(i int, c *Chunk) []uint32 {
 // ColumnIDs is IDs for a column that has a dictionary.
 func (r *Reader) ColumnIDs(col int, c *Chunk) []uint32 { return r.Cols[col].readNullIDs(c) }
 
-// Evaluates reports whether expression i is computed from the columns of each row.
-func (sp *Segment) Evaluates(i int) bool { return sp.Exprs[i].Mode == ModeEval && !sp.records }
+// Evaluates reports whether expression i is computed from its original columns for each row.
+func (sp *Segment) Evaluates(i int) bool {
+	return sp.Exprs[i].Mode == ModeEval && !sp.records && !sp.Exprs[i].rewritten
+}

@@ -1,6 +1,9 @@
 package scan
 
 import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/exec/subcolumn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -12,7 +15,9 @@ type Segment struct {
 	Source segment.Segment
 	Meta   *segment.Metadata
 	Docs   uint32
-	Cols   []*Column // the leaf's columns, then the hidden columns of Task.Truncs
+	Cols   []*Column // the leaf's columns, then the hidden columns of Task.Truncs and SubColumns
+	// SubColumns is the rewrite of the leaf for the segment's JSON sub-columns, or nil.
+	SubColumns *subcolumn.Plan
 	// hasTruncs is true if the segment has a hidden column for any of Task.Truncs.
 	hasTruncs bool
 	// records is true if the documents are star-tree records, whose only columns are dimensions.
@@ -31,18 +36,22 @@ type Segment struct {
 func (sp *Segment) Open(t *Task, seg segment.Segment) error {
 	sp.Task, sp.Source, sp.Meta, sp.Docs = t, seg, seg.Metadata(), seg.NumDocs()
 	sp.Cols = make([]*Column, 0, t.Width())
+	sp.SubColumns = t.SubColumns(seg)
 	cols := make([]Column, len(t.Leaf.Cols))
 	for i := range cols {
 		if t.sides != nil && t.sides[i] != nil {
 			sp.Cols = append(sp.Cols, t.sides[i])
 			continue
 		}
+		sp.Cols = append(sp.Cols, &cols[i])
+		if sp.SubColumns != nil && slices.Contains(sp.SubColumns.Unread, i) {
+			continue
+		}
 		if err := cols[i].open(t.Ctx, seg, &t.Leaf.Cols[i]); err != nil {
 			return err
 		}
-		sp.Cols = append(sp.Cols, &cols[i])
 	}
-	return sp.openTruncs()
+	return sp.openHidden()
 }
 
 // OpenRecords opens the records of a star-tree as a segment. Columns used only by metrics are NULL
@@ -61,7 +70,7 @@ func OpenRecords(rows *Segment, recs segment.Segment) (*Segment, error) {
 		}
 		sp.Cols = append(sp.Cols, c)
 	}
-	return sp, sp.openTruncs()
+	return sp, sp.openHidden()
 }
 
 // PlanExprs chooses how the leaf's expressions are computed for about rows rows.
@@ -69,6 +78,10 @@ func (sp *Segment) PlanExprs(rows float64) {
 	sp.Exprs = make([]*ExprPlan, 0, len(sp.Task.Exprs))
 	plans := make([]ExprPlan, len(sp.Task.Exprs))
 	for i, x := range sp.Task.Exprs {
+		if plans[i].chooseRewritten(sp, i, rows) {
+			sp.Exprs = append(sp.Exprs, &plans[i])
+			continue
+		}
 		plans[i].choose(sp, x, rows)
 		sp.Exprs = append(sp.Exprs, x.sidePlan(sp, &plans[i]))
 	}
@@ -83,4 +96,4 @@ func (sp *Segment) Computed(i int) *Expr {
 }
 
 // FilterExpr returns the leaf's filter as rewritten for this segment.
-func (sp *Segment) FilterExpr() plan.Expr { return sp.truncated(sp.Task.Leaf.Filter) }
+func (sp *Segment) FilterExpr() plan.Expr { return sp.truncated(sp.Task.LeafFor(sp.Source).Filter) }

@@ -4,8 +4,10 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/subcolumn"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // Task is the state shared by all operators and workers of a running leaf: its plan, resources and
@@ -20,6 +22,10 @@ type Task struct {
 	// Truncs lists the leaf's uses of date_trunc on columns.
 	Truncs []truncSlot
 	sides  []*Column // build-side columns by leaf column index; nil for the table's own
+	// subColumns holds the rewrites for segments with JSON sub-columns, and subColumnSlots the
+	// largest number of inputs that one of them has.
+	subColumns     map[segment.Segment]*subcolumn.Plan
+	subColumnSlots int
 	// Extra is the number of additional columns for cached partial results.
 	Extra int
 
@@ -55,4 +61,4 @@ func sameColumn(a, b plan.Expr) bool {
 }
 
 // Width is the number of columns that every segment has.
-func (t *Task) Width() int { return len(t.Leaf.Cols) + len(t.Truncs) + t.Extra }
+func (t *Task) Width() int { return len(t.Leaf.Cols) + len(t.Truncs) + t.subColumnSlots + t.Extra }

@@ -1,0 +1,115 @@
+package scan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/subcolumn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/pruning"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// PlanSubColumns rewrites the leaf for each segment that has JSON sub-columns. It must be called
+// after FindTruncs, when all expressions are registered, and before any segment is opened.
+func (t *Task) PlanSubColumns(segs []segment.Segment) error {
+	if !slices.ContainsFunc(t.Leaf.Cols, func(c plan.LeafCol) bool { return c.Type == schema.JSONB }) {
+		return nil
+	}
+	planner := subcolumn.Planner{Ctx: t.Ctx, Leaf: t.Leaf, FirstInput: len(t.Leaf.Cols) + len(t.Truncs)}
+	for _, x := range t.Exprs {
+		planner.Exprs = append(planner.Exprs, x.Expr)
+	}
+	// Planning a consuming segment extracts the paths from its new rows, which may take long.
+	consuming := 0
+	for _, seg := range segs {
+		if m := seg.Metadata(); m.Consuming && m.NumDocs >= ChunkRows {
+			consuming++
+		}
+	}
+	plans := make([]*subcolumn.Plan, len(segs))
+	err := t.Helpers.Parallel(len(segs), max(consuming, 1), func(_, i int) (err error) {
+		if pruning.CanMatch(t.Leaf, pruning.MetadataRanges(segs[i].Metadata())) {
+			plans[i], err = planner.Plan(segs[i])
+		}
+		return cmp.Or(pool.Canceled(t.Ctx), err)
+	})
+	t.subColumns = map[segment.Segment]*subcolumn.Plan{}
+	for i, p := range plans {
+		if p != nil {
+			t.subColumns[segs[i]], t.subColumnSlots = p, max(t.subColumnSlots, len(p.Inputs))
+		}
+	}
+	return err
+}
+
+// MetadataFor returns the metadata of a segment with that of all columns of LeafFor.
+func (t *Task) MetadataFor(seg segment.Segment) *segment.Metadata {
+	if p := t.SubColumns(seg); p != nil {
+		return p.Meta
+	}
+	return seg.Metadata()
+}
+
+// SubColumns returns the rewrite of the leaf for a segment, or nil.
+func (t *Task) SubColumns(seg segment.Segment) *subcolumn.Plan {
+	if len(t.subColumns) == 0 {
+		return nil
+	}
+	return t.subColumns[seg]
+}
+
+// LeafFor returns a leaf with the columns and the filter that apply to a segment. Its other fields
+// are undefined.
+func (t *Task) LeafFor(seg segment.Segment) *plan.Leaf {
+	if p := t.SubColumns(seg); p != nil {
+		return p.Leaf
+	}
+	return t.Leaf
+}
+
+// openHidden appends the columns of timestamp indexes and then the JSON sub-columns to Cols.
+func (sp *Segment) openHidden() error {
+	if err := sp.openTruncs(); err != nil {
+		return err
+	}
+	for i := range sp.Task.subColumnSlots {
+		c := &Column{} // an unused slot is never read
+		if sp.SubColumns != nil && i < len(sp.SubColumns.Inputs) {
+			if err := sp.openInput(c, &sp.SubColumns.Inputs[i]); err != nil {
+				return err
+			}
+		}
+		sp.Cols = append(sp.Cols, c)
+	}
+	return nil
+}
+
+func (sp *Segment) openInput(c *Column, in *subcolumn.Input) error {
+	c.Path = in
+	if in.ID != 0 {
+		return c.open(sp.Task.Ctx, sp.Source, &in.LeafCol)
+	}
+	reader := sp.Meta.Column(sp.Task.Leaf.Cols[in.Parent].ID).JSON.Open(sp.Source, in.Keys)
+	c.Type, c.StoredType, c.assembled = in.Type, in.Type, reader
+	c.Meta = &segment.ColumnMeta{Name: in.Name, Type: in.Type}
+	for _, id := range in.Reads {
+		if m := sp.Meta.Column(id); m != nil {
+			c.Meta.Bytes += m.Bytes
+		}
+	}
+	return nil
+}
+
+// chooseRewritten plans expression i of the task on sub-columns. It returns false if the expression
+// uses none.
+func (s *ExprPlan) chooseRewritten(sp *Segment, i int, rows float64) bool {
+	if sp.SubColumns == nil || sp.SubColumns.Exprs[i] == sp.Task.Exprs[i].Expr {
+		return false
+	}
+	s.x, s.rewritten = NewExpr(sp.SubColumns.Exprs[i]), true
+	s.choose(sp, s.x, rows)
+	return true
+}

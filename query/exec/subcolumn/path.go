@@ -1,0 +1,312 @@
+package subcolumn
+
+import (
+	"cmp"
+	"math"
+	"math/bits"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// maxKeys limits the length of a path. Further steps are evaluated on its value.
+const maxKeys = 64
+
+// typeSet is a set of JSON types.
+type typeSet uint8
+
+const (
+	stringType  typeSet = 1 << segment.JSONString
+	boolType    typeSet = 1 << segment.JSONBool
+	nullType    typeSet = 1 << segment.JSONNull
+	arrayType   typeSet = 1 << segment.JSONArray
+	objectType  typeSet = 1 << segment.JSONObject
+	integerType typeSet = 1 << segment.JSONInt
+	numberTypes typeSet = integerType | 1<<segment.JSONNumber
+	allTypes    typeSet = 1<<segment.NumJSONTypes - 1
+)
+
+// path is a list of object keys in a jsonb column.
+type path struct {
+	doc    *plan.ColRef
+	column *segment.ColumnMeta // of doc
+	keys   []string
+	// always is true if the path is known to exist in every row.
+	always bool
+
+	// The remaining fields are set on demand by rewriter.types, because a lookup in a consuming
+	// segment reads documents.
+	lookedUp bool
+	types    typeSet
+	columns  [segment.NumJSONTypes]uint32
+}
+
+func (p *path) child(key string) *path {
+	keys := append(slices.Clip(p.keys), key)
+	return &path{doc: p.doc, column: p.column, keys: keys}
+}
+
+// follow applies steps as the operator #> does. It stops at a step that may be an array index, and
+// returns the remaining steps.
+func (r *rewriter) follow(p *path, steps []string) (_ *path, rest []string) {
+	for i, step := range steps {
+		if len(p.keys) >= maxKeys || isIndex(step) && r.types(p)&arrayType != 0 {
+			return p, steps[i:]
+		}
+		p = p.child(step)
+	}
+	return p, nil
+}
+
+func isIndex(step string) bool {
+	_, err := strconv.Atoi(strings.TrimSpace(step))
+	return err == nil
+}
+
+// pathOf returns the path whose jsonb value is e, or nil.
+func (r *rewriter) pathOf(e plan.Expr) *path {
+	ref, ok := e.(*plan.ColRef)
+	if !ok {
+		if p, asText := r.extraction(e); !asText {
+			return p
+		}
+		return nil
+	}
+	c := &r.Leaf.Cols[ref.Index]
+	if r.pathsOf(c) == nil {
+		return nil
+	}
+	m := r.meta.Column(c.ID)
+	return &path{doc: ref, column: m, always: m.Nulls == 0}
+}
+
+// parentOf is like pathOf for an expression of which only members are read. It ignores Pinot's
+// default document, JSON null, which has no members either.
+func (r *rewriter) parentOf(e plan.Expr) *path {
+	if ref, with, ok := plan.DefaultedColumn(e); ok && string(with.Value.B) == "null" {
+		e = ref
+	}
+	return r.pathOf(e)
+}
+
+// extraction matches an operator that extracts a non-empty constant path, as jsonb or as text.
+func (r *rewriter) extraction(e plan.Expr) (_ *path, asText bool) {
+	call, ok := e.(*plan.Call)
+	if !ok {
+		return nil, false
+	}
+	p, rest := r.extractedPrefix(call)
+	if len(rest) > 0 {
+		return nil, false
+	}
+	return p, call.Typ != schema.JSONB
+}
+
+// extractedPrefix is like extraction, but also returns the steps that may enter arrays.
+func (r *rewriter) extractedPrefix(call *plan.Call) (p *path, rest []string) {
+	member := call.Fn.Name == "->" || call.Fn.Name == "->>"
+	if !member && !slices.Contains([]string{"#>", "#>>", "jsonb_extract_path", "jsonb_extract_path_text"}, call.Fn.Name) {
+		return nil, nil
+	}
+	steps := constantStrings(call.Args[1:]...)
+	if len(steps) == 0 {
+		return nil, nil
+	}
+	if p = r.parentOf(call.Args[0]); p == nil || len(p.keys) >= maxKeys {
+		return nil, nil
+	}
+	if member {
+		return p.child(steps[0]), nil
+	}
+	if p, rest = r.follow(p, steps); len(p.keys) == 0 {
+		return nil, nil
+	}
+	return p, rest
+}
+
+// constantStrings flattens text and text[] constants. It returns nil if an argument is anything
+// else, or is or contains NULL.
+func constantStrings(args ...plan.Expr) []string {
+	var out []string
+	for _, arg := range args {
+		switch k, ok := arg.(*plan.Const); {
+		case !ok || k.Value.Null:
+			return nil
+		case k.Value.Type == schema.Text.AsList() && !k.Value.List.HasNulls():
+			for i := range k.Value.List.N {
+				out = append(out, string(k.Value.List.Bytes(i)))
+			}
+		case !k.Value.Type.List && k.Value.Type.IsText():
+			out = append(out, string(k.Value.B))
+		default:
+			return nil
+		}
+	}
+	return out
+}
+
+// types returns a superset of the types of the values at p.
+func (r *rewriter) types(p *path) typeSet {
+	if p.lookedUp {
+		return p.types
+	}
+	p.lookedUp, p.types = true, allTypes
+	if r.lookups++; r.err != nil || r.lookups > maxLookups {
+		return p.types
+	}
+	found, ok, err := p.column.JSON.Lookup(r.Ctx, p.keys)
+	if r.err = err; err != nil || !ok {
+		return p.types
+	}
+	p.types, p.columns = 0, found.Columns
+	for t, n := range found.Counts {
+		if n > 0 {
+			p.types |= 1 << t
+		}
+	}
+	return p.types
+}
+
+// stored returns the sub-column that holds all values of the given types at p, or nil.
+func (r *rewriter) stored(p *path, types typeSet) *segment.ColumnMeta {
+	if types &= r.types(p); bits.OnesCount8(uint8(types)) != 1 {
+		return nil
+	}
+	id := p.columns[bits.TrailingZeros8(uint8(types))]
+	if id == 0 {
+		return nil
+	}
+	if m := r.meta.Column(id); m != nil {
+		return m
+	}
+	c, err := r.seg.Column(id) // the metadata of a consuming segment omits sub-columns
+	if err != nil || c == nil {
+		r.err = cmp.Or(r.err, err)
+		return nil
+	}
+	extended := *r.meta
+	extended.Columns = append(slices.Clip(extended.Columns), *c.Meta())
+	r.meta = &extended
+	return c.Meta()
+}
+
+// value returns the jsonb value at a non-empty path.
+func (r *rewriter) value(p *path) plan.Expr { return r.valueOfTypes(p, r.types(p)) }
+
+// valueOfTypes is like value, but may yield NULL for values of other types.
+func (r *rewriter) valueOfTypes(p *path, types typeSet) plan.Expr {
+	if types &= r.types(p); types == 0 {
+		return null(schema.JSONB)
+	}
+	m := r.stored(p, types)
+	if m != nil && m.Type == schema.JSONB {
+		return r.input(p, m)
+	}
+	return apply(asJSONB, r.input(p, m))
+}
+
+// valueAt returns the jsonb value that is reached from p by steps, as with #>.
+func (r *rewriter) valueAt(p *path, steps []string) plan.Expr {
+	if len(steps) == 0 {
+		return r.value(p)
+	}
+	return lookup(r.valueOfTypes(p, arrayType|objectType), steps)
+}
+
+// text returns the value at a non-empty path as ->> does.
+func (r *rewriter) text(p *path) plan.Expr {
+	types := r.types(p) &^ nullType
+	switch m := r.stored(p, types); {
+	case types == 0:
+		return null(schema.Text)
+	case m == nil || m.Type == schema.JSONB:
+		return apply(asText, r.input(p, m))
+	case m.Type == schema.Text:
+		return r.input(p, m)
+	default:
+		return &plan.Cast{Arg: r.input(p, m), Typ: schema.Text}
+	}
+}
+
+// exists returns a condition, never NULL, for the rows that have p.
+func (r *rewriter) exists(p *path) plan.Expr {
+	if len(p.keys) == 0 {
+		return notNull(p.doc)
+	}
+	var columns []*segment.ColumnMeta
+	for t := range segment.NumJSONTypes {
+		if r.types(p)&(1<<t) != 0 {
+			columns = append(columns, r.stored(p, 1<<t))
+		}
+	}
+	if slices.Contains(columns, nil) {
+		return notNull(r.value(p))
+	}
+	var tests []plan.Expr
+	for _, m := range columns {
+		tests = append(tests, notNull(r.input(p, m)))
+	}
+	return or(tests...)
+}
+
+// nullTest uses the NULL bitmaps of sub-columns for IS NULL.
+func (r *rewriter) nullTest(e *plan.IsNull) plan.Expr {
+	p, asText := r.extraction(e.Arg)
+	switch {
+	case p == nil:
+		return nil
+	case asText && r.types(p)&nullType != 0:
+		return nil
+	case e.Negated:
+		return r.exists(p)
+	}
+	return &plan.Not{Arg: r.exists(p)}
+}
+
+// cast reads a cast of a path directly from a typed sub-column, if the cast cannot fail.
+func (r *rewriter) cast(e *plan.Cast) plan.Expr {
+	p, asText := r.extraction(e.Arg)
+	if p == nil {
+		return nil
+	}
+	types := r.types(p)
+	if asText { // casting a jsonb null is an error
+		types &^= nullType
+	}
+	return r.converted(p, r.stored(p, types), e.Typ)
+}
+
+// converted reads sub-column m, which may be nil, as type to. It applies only if the result equals
+// that of parsing the text of each value.
+func (r *rewriter) converted(p *path, m *segment.ColumnMeta, to schema.Type) plan.Expr {
+	switch {
+	case m == nil || m.Type != schema.Int64 && m.Type != schema.Bool:
+		return nil
+	case m.Type == to:
+		return r.input(p, m)
+	case m.Type == schema.Bool:
+		return nil
+	case to == schema.Float64 || holdsIntegers(to, m):
+		return &plan.Cast{Arg: r.input(p, m), Typ: to}
+	}
+	return nil
+}
+
+// holdsIntegers reports whether the numeric type t represents every value of a bigint column.
+func holdsIntegers(t schema.Type, m *segment.ColumnMeta) bool {
+	within := func(limit int64) bool { return m.HasRange && m.Min.I >= -limit && m.Max.I <= limit }
+	return t == schema.Numeric || t == schema.Int32 && within(math.MaxInt32) || t == schema.Int16 && within(math.MaxInt16)
+}
+
+func null(t schema.Type) plan.Expr { return &plan.Const{Value: column.NullValue(t)} }
+
+func notNull(e plan.Expr) plan.Expr { return &plan.IsNull{Arg: e, Negated: true} }
+
+func and(args ...plan.Expr) plan.Expr { return plan.FoldLogic(args, false) }
+
+func or(args ...plan.Expr) plan.Expr { return plan.FoldLogic(args, true) }

@@ -1,0 +1,241 @@
+// Package subcolumn rewrites the expressions of a leaf so that they read the sub-columns into which
+// one segment divides its jsonb columns (segment.JSONPaths), instead of whole documents.
+//
+// The rewrite is per segment, because the same path can be a bigint column in one segment, have
+// mixed types in the next and be absent from a third. A rewritten expression has the same values
+// and raises the same errors as the original. Expressions that no rule matches stay unchanged.
+package subcolumn
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// maxAssembled limits the assembled paths of a segment. Each searches the remainder separately, so
+// beyond this number it is cheaper to assemble the documents once.
+const maxAssembled = 32
+
+// maxLookups limits the path lookups per segment. Further paths are assembled.
+const maxLookups = 1024
+
+// Input is a column that rewritten expressions read: a stored sub-column, or, if ID is 0, a path
+// that segment.JSONPaths.Open assembles.
+//
+// An assembled path has no NULL bitmap. It is therefore referenced only as a function argument, for
+// which the executor reads the values.
+type Input struct {
+	plan.LeafCol
+	// Parent is the index of the jsonb column in Leaf.Cols.
+	Parent int
+	Keys   []string
+	// Reads lists the IDs of the columns from which the path is assembled.
+	Reads []uint32
+}
+
+// Plan holds the expressions of a leaf as rewritten for one segment. It is read-only.
+type Plan struct {
+	// Leaf has only Table, Cols and Filter, which is enough for pruning. Cols ends with Inputs.
+	Leaf *plan.Leaf
+	// Meta is the metadata of the segment, including that of all stored Inputs.
+	Meta   *segment.Metadata
+	Exprs  []plan.Expr
+	Inputs []Input
+	// Unread lists the jsonb columns that no rewritten expression references.
+	Unread []int
+	// whole names the columns with sub-columns that are still referenced.
+	whole []string
+}
+
+// Planner rewrites one leaf for any number of segments. It is safe for concurrent use.
+type Planner struct {
+	Ctx  context.Context
+	Leaf *plan.Leaf
+	// Exprs lists every expression of the leaf that is evaluated, except for the filter.
+	Exprs []plan.Expr
+	// FirstInput is the column index of the first Input, at least len(Leaf.Cols).
+	FirstInput int
+
+	parsed sync.Map // parsed constant arguments, by *plan.Call
+}
+
+// Plan returns the plan for a segment, or nil if the segment is read without sub-columns.
+func (p *Planner) Plan(seg segment.Segment) (*Plan, error) {
+	r := rewriter{Planner: p, seg: seg, meta: seg.Metadata()}
+	if !slices.ContainsFunc(p.Leaf.Cols, func(c plan.LeafCol) bool { return r.pathsOf(&c) != nil }) {
+		return nil, nil
+	}
+	filter := r.condition(p.Leaf.Filter)
+	exprs, changed := plan.RewriteList(p.Exprs, r.expr)
+	if r.err != nil || !changed && filter == p.Leaf.Filter || r.assembled > maxAssembled {
+		return nil, r.err
+	}
+	out := &Plan{Leaf: &plan.Leaf{Table: p.Leaf.Table, Cols: make([]plan.LeafCol, p.FirstInput), Filter: filter}, Meta: r.meta, Exprs: exprs, Inputs: r.inputs}
+	copy(out.Leaf.Cols, p.Leaf.Cols)
+	for _, in := range r.inputs {
+		out.Leaf.Cols = append(out.Leaf.Cols, in.LeafCol)
+	}
+	for i := range p.Leaf.Cols {
+		switch c := &p.Leaf.Cols[i]; {
+		case r.pathsOf(c) == nil:
+		case out.references(i):
+			out.whole = append(out.whole, c.Name)
+		default:
+			out.Unread, out.Leaf.Cols[i].ID = append(out.Unread, i), 0
+		}
+	}
+	return out, nil
+}
+
+func (p *Plan) references(col int) bool {
+	reads := func(e plan.Expr) bool {
+		return plan.Contains(e, func(x plan.Expr) bool {
+			ref, ok := x.(*plan.ColRef)
+			return ok && ref.Index == col
+		})
+	}
+	return reads(p.Leaf.Filter) || slices.ContainsFunc(p.Exprs, reads)
+}
+
+// WithInputs returns the column indexes cols and those of the inputs whose parent is among them.
+func (p *Plan) WithInputs(cols []int) []int {
+	out := slices.Clone(cols)
+	for i, in := range p.Inputs {
+		if slices.Contains(cols, in.Parent) {
+			out = append(out, len(p.Leaf.Cols)-len(p.Inputs)+i)
+		}
+	}
+	return out
+}
+
+// String lists the inputs for EXPLAIN ANALYZE.
+func (p *Plan) String() string {
+	var parts []string
+	for _, in := range p.Inputs {
+		if in.ID == 0 {
+			parts = append(parts, in.Name+" assembled")
+		} else {
+			parts = append(parts, in.Name+" "+in.Type.String())
+		}
+	}
+	for _, name := range p.whole {
+		parts = append(parts, "all of "+name)
+	}
+	if len(parts) == 0 {
+		return "no sub-columns needed"
+	}
+	return "sub-columns (" + strings.Join(parts, ", ") + ")"
+}
+
+// parseOnce caches the result of parse for a call of the leaf.
+func parseOnce[T any](p *Planner, call *plan.Call, parse func() T) T {
+	v, ok := p.parsed.Load(call)
+	if !ok {
+		v, _ = p.parsed.LoadOrStore(call, parse())
+	}
+	return v.(T)
+}
+
+// rewriter rewrites expressions for one segment. Its rules return nil if they do not apply.
+type rewriter struct {
+	*Planner
+	seg       segment.Segment
+	meta      *segment.Metadata
+	inputs    []Input
+	assembled int
+	lookups   int
+	err       error // the first error of the segment
+}
+
+// pathsOf returns the paths of a leaf column, or nil if the column has no sub-columns.
+func (r *rewriter) pathsOf(c *plan.LeafCol) segment.JSONPaths {
+	if c.ID == 0 || c.Type != schema.JSONB {
+		return nil
+	}
+	if m := r.meta.Column(c.ID); m != nil && m.Type == schema.JSONB {
+		return m.JSON
+	}
+	return nil
+}
+
+// input returns a reference to sub-column m of p, or to the assembled path if m is nil.
+func (r *rewriter) input(p *path, m *segment.ColumnMeta) *plan.ColRef {
+	in := Input{Parent: p.doc.Index, Keys: p.keys}
+	in.Name = r.Leaf.Cols[in.Parent].Name + "." + strings.Join(p.keys, ".")
+	if m == nil {
+		in.Type, in.Reads = schema.JSONB, p.column.JSON.Inputs(p.keys)
+	} else {
+		in.ID, in.Type = m.ID, m.Type
+	}
+	i := slices.IndexFunc(r.inputs, func(x Input) bool { return x.ID == in.ID && x.Parent == in.Parent && slices.Equal(x.Keys, in.Keys) })
+	if i < 0 {
+		i, r.inputs = len(r.inputs), append(r.inputs, in)
+		if m == nil {
+			r.assembled++
+		}
+	}
+	return &plan.ColRef{Index: r.FirstInput + i, Name: in.Name, Typ: in.Type}
+}
+
+// expr rewrites an expression.
+func (r *rewriter) expr(e plan.Expr) plan.Expr {
+	var out plan.Expr
+	switch e := e.(type) {
+	case *plan.Call:
+		out = r.call(e)
+	case *plan.Cast:
+		out = r.cast(e)
+	case *plan.IsNull:
+		out = r.nullTest(e)
+	}
+	if out != nil {
+		return out
+	}
+	return r.simplifyComparison(plan.RewriteChildren(e, r.expr))
+}
+
+func (r *rewriter) call(e *plan.Call) plan.Expr {
+	switch p, rest := r.extractedPrefix(e); {
+	case p == nil:
+	case e.Typ == schema.JSONB:
+		return r.valueAt(p, rest)
+	case len(rest) == 0:
+		return r.text(p)
+	default:
+		return apply(asText, r.valueAt(p, rest))
+	}
+	if p, result := r.documentCall(e); result != nil {
+		if p.always {
+			return result
+		}
+		return &plan.Case{Whens: []plan.When{{Cond: r.exists(p), Then: result}}, Typ: e.Typ}
+	}
+	return r.pinotExtraction(e)
+}
+
+// condition rewrites an expression for which NULL and FALSE are equivalent. e may be nil.
+func (r *rewriter) condition(e plan.Expr) plan.Expr {
+	if e == nil || r.prefersJSONIndex(e) {
+		return e
+	}
+	switch x := e.(type) {
+	case *plan.And, *plan.Or, *plan.Case: // CASE keeps its form, because it can be a security barrier
+		return plan.RewriteChildren(e, r.condition)
+	case *plan.Call:
+		if p, result := r.documentCall(x); result != nil {
+			if p.always || falseIfMissing[x.Fn.Name] {
+				return r.withPrefilter(result)
+			}
+			return &plan.Case{Whens: []plan.When{{Cond: r.exists(p), Then: result}}, Else: plan.BoolConst(false), Typ: schema.Bool}
+		}
+		if result := r.mixedEquals(x); result != nil {
+			return result
+		}
+	}
+	return r.withPrefilter(r.expr(e))
+}

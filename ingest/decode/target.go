@@ -2,6 +2,7 @@ package decode
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -69,6 +70,8 @@ type target struct {
 	bytes     BytesFormat
 	nulls     column.Bitmap // reusable buffer for vec.Nulls
 	maxDepth  int           // opJSON: bounds JSON inside strings
+
+	canonical column.Vector // scratch for canonicalizeJSONB
 }
 
 // newTarget compiles a field.
@@ -336,7 +339,7 @@ func (t *target) finish() {
 	}
 	v := t.vec
 	if t.typ.ID == schema.TypeJSONB {
-		canonicalizeJSONB(v)
+		canonicalizeJSONB(v, &t.canonical)
 	}
 	if !v.Nulls.Any() {
 		if v.Nulls != nil {
@@ -351,20 +354,23 @@ func (t *target) finish() {
 }
 
 // canonicalizeJSONB normalizes documents as SQL does, so that equal values have equal bytes.
-func canonicalizeJSONB(v *column.Vector) {
-	out := column.New(v.Type, v.N)
+// It swaps the memory of v with that of the scratch vector out.
+func canonicalizeJSONB(v, out *column.Vector) {
+	out.Nulls = nil // the target may have retained this bitmap
+	out.Reset(v.Type)
+	out.Data = slices.Grow(out.Data, len(v.Data)+len(v.Data)/8)
 	for i := range v.N {
 		if v.IsNull(i) {
 			out.AppendNull()
 			continue
 		}
-		doc, err := jsonb.Canonical(v.Bytes(i))
-		if err != nil {
-			doc = v.Bytes(i)
+		var err error
+		if out.Data, err = jsonb.AppendCanonical(out.Data, v.Bytes(i)); err != nil {
+			out.Data = append(out.Data, v.Bytes(i)...)
 		}
-		out.AppendBytes(doc)
+		out.AppendBytes(nil)
 	}
-	*v = *out
+	*v, *out = *out, *v
 }
 
 // truncate shortens a vector to n rows, and drops the elements of a list that was not finished.

@@ -17,11 +17,11 @@ import (
 
 // Canonical returns the canonical form of a JSON document.
 func Canonical(s []byte) ([]byte, error) {
-	v, err := Decode(s)
+	doc, err := AppendCanonical(make([]byte, 0, len(s)+len(s)/8), s)
 	if err != nil {
 		return nil, err
 	}
-	return Append(nil, v), nil
+	return doc, nil
 }
 
 // Member is a key and value of an object, in the order of the text.

@@ -1,0 +1,57 @@
+package jsonb
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+func randomText(rng *rand.Rand, depth int) string {
+	pick := func(s ...string) string { return s[rng.IntN(len(s))] }
+	space := func() string { return pick("", "", " ", "\n\t\r") }
+	var parts []string
+	switch kind := rng.IntN(5); {
+	case kind < 2 && depth < 4:
+		for range rng.IntN(5) {
+			key := pick("a", "b", "", "ab", "a!", "é", "zz", "a long key", "a long kez", pick("c", "d", `\u0061`, `\n`))
+			parts = append(parts, space()+`"`+key+`"`+space()+":"+space()+randomText(rng, depth+1)+space())
+		}
+		return "{" + strings.Join(parts, ",") + space() + "}"
+	case kind == 2 && depth < 4:
+		for range rng.IntN(3) {
+			parts = append(parts, space()+randomText(rng, depth+1)+space())
+		}
+		return "[" + strings.Join(parts, ",") + space() + "]"
+	case kind == 3:
+		for range rng.IntN(5) {
+			parts = append(parts, pick("x", "abcdefg", "é", "語", "\x7f", "#!] ", `\"`, `\\`, `\/`, `\b`, `\u000A`, `\u001F`, `\u0022`, `\u00e9`,
+				`\ud83d\ude00`, pick(`\u0000`, `\ud83d`, `\ude00`, `\ufffd`, "\xff", "\xa2")))
+		}
+		return `"` + strings.Join(parts, "") + `"`
+	}
+	return pick("true", "false", "null", "0", "-0", "-0.00", "0.0", "1.0", "-0.010", "1e2", "1.50E-3", "1e+99999", "-17", strings.Repeat("9", 50))
+}
+
+func TestCanonicalMatchesDecodedTree(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 50_000 {
+		doc := []byte(randomText(rng, 0))
+		switch at := rng.IntN(len(doc)); rng.IntN(6) {
+		case 0:
+			const noise = "{}[],:\"\\0-.e \x00\x1f"
+			doc[at] = noise[rng.IntN(len(noise))]
+		case 1:
+			doc = doc[:at]
+		case 2:
+			doc = append(doc[:at], doc[at+1:]...)
+		}
+		want := []byte("prefix")
+		tree, wantErr := Decode(doc)
+		if wantErr == nil {
+			want = Append(want, tree)
+		}
+		if got, err := AppendCanonical([]byte("prefix"), doc); string(got) != string(want) || (err == nil) != (wantErr == nil) {
+			t.Fatalf("%q: got %q, %v; want %q, %v", doc, got, err, want, wantErr)
+		}
+	}
+}

@@ -82,7 +82,7 @@ var rules = []rule{
 
 	// The interfaces that queries and storage share.
 	{"segment", []string{"internal/schema", "internal/column", "internal/sqlerr", "internal/json/jsonmatch", "internal/fulltext", "internal/geo"}},
-	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
+	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsonb", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
 
 	{"internal/hive", nil},
 	{"internal/csvtext", nil},

@@ -9,6 +9,7 @@ package build
 import (
 	"context"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -217,6 +218,9 @@ func (b *builder) column(p *plan, d *data) error {
 		return err
 	}
 	p.bases = &b.bases
+	if b.shreds(d, p) {
+		return b.addShredded(d, p)
+	}
 	return b.add(d, p)
 }
 
@@ -235,6 +239,10 @@ func (b *builder) add(d *data, p *plan) error {
 	}
 	if b.cfg.supports(segment.FormatStripes) {
 		addStripes(&c, e, d.n)
+	}
+	if d.typ == schema.JSONB && !segment.Hidden(p.field.ID) && b.cfg.supports(segment.FormatShredded) {
+		// Bytewise bounds do not follow the order of jsonb. The refresh task recognizes older files by them.
+		c.Meta.HasRange, c.Meta.Truncated, c.Meta.Min, c.Meta.Max = false, false, column.Value{}, column.Value{}
 	}
 	c.Meta.ID, c.Meta.Name = p.field.ID, p.field.Name
 	b.trees.retain(p.field, d)

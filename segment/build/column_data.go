@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
+	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
 // data holds one column during a build. It has one of three forms:
@@ -34,6 +35,8 @@ type data struct {
 
 	chunks   []byte // cached compressed encoding of chunksOf
 	chunksOf *column.Vector
+
+	paths *shred.Directory // set if sub-columns store the values
 }
 
 func rawInt64s(v []int64) *data {
@@ -55,9 +58,7 @@ func (d *data) nullBits() column.Bitmap {
 		return nil
 	}
 	bits := column.NewBitmap(d.n)
-	for it := d.nulls.Iterator(); it.HasNext(); {
-		bits.Set(int(it.Next()))
-	}
+	d.nulls.WriteDenseTo(bits)
 	return bits
 }
 

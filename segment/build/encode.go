@@ -55,6 +55,10 @@ func encode(d *data, p *plan) (*encodedColumn, error) {
 		}
 		e.buffer(format.RoleNulls, b)
 	}
+	if d.paths != nil {
+		e.entry.Meta.Encoding, e.entry.Meta.JSON = segment.EncodingShredded, d.paths
+		return e, e.indexes(d, p)
+	}
 	dict, err := useDictionary(d, p)
 	if err != nil {
 		return nil, err

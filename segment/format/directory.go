@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
 // Role identifies the content of a buffer. The numbers are part of the format.
@@ -109,6 +110,7 @@ const (
 	extConst        = 1
 	extDecimalScale = 2
 	extChild        = 3
+	extJSONPaths    = 4
 )
 
 func appendColumns(f *Footer) []byte {
@@ -174,6 +176,9 @@ func appendExtensions(w *writer, c *Column) {
 	if c.Const != nil {
 		ext(extConst, column.AppendValueOf(nil, *c.Const))
 	}
+	if d, ok := c.Meta.JSON.(*shred.Directory); ok {
+		ext(extJSONPaths, appendJSONPaths(d))
+	}
 	if c.HasDecimalScale {
 		ext(extDecimalScale, []byte{c.DecimalScale})
 	}
@@ -189,7 +194,7 @@ func (f *Footer) readColumns(r *reader, limit uint64) {
 	n := r.count(8)
 	f.Meta.Columns = make([]segment.ColumnMeta, n)
 	f.Columns = make([]Column, n)
-	ids := make(map[uint32]bool, n)
+	ids := make(map[uint32]*segment.ColumnMeta, n)
 	for i := range f.Columns {
 		c := &f.Columns[i]
 		c.Meta = &f.Meta.Columns[i]
@@ -198,10 +203,15 @@ func (f *Footer) readColumns(r *reader, limit uint64) {
 		if r.err = e.err; r.err != nil {
 			return
 		}
-		if ids[c.Meta.ID] {
+		if ids[c.Meta.ID] != nil {
 			r.fail("duplicate column id")
 		}
-		ids[c.Meta.ID] = true
+		ids[c.Meta.ID] = c.Meta
+	}
+	for i := range f.Columns {
+		if !validSubColumns(f.Columns[i].Meta, ids) {
+			r.fail("invalid sub-columns of a jsonb column")
+		}
 	}
 }
 
@@ -249,6 +259,8 @@ func (c *Column) readExtension(r *reader, limit uint64) {
 		c.Const = &v
 	case extDecimalScale:
 		c.DecimalScale, c.HasDecimalScale = e.byte(), true
+	case extJSONPaths:
+		c.Meta.JSON = readJSONPaths(e)
 	case extChild:
 		c.readChild(e, limit)
 	default:

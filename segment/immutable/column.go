@@ -85,6 +85,8 @@ func (c *Column) openForward() error {
 	switch c.meta.Encoding {
 	case segment.EncodingConst:
 		return c.openConst()
+	case segment.EncodingShredded:
+		return c.openShredded()
 	case segment.EncodingRLE, segment.EncodingRaw, segment.EncodingFOR, segment.EncodingDelta, segment.EncodingChunked, segment.EncodingALP:
 		return c.openValues()
 	}

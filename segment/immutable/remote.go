@@ -152,7 +152,7 @@ func newPieces(c *format.Column, rows uint32) *columnPieces {
 		p.buffers[i].Sum = rangeOf(&c.Buffers[i])
 	}
 	switch b := c.Buffer(format.RoleForward); {
-	case p.err != nil, c.Meta.Encoding == segment.EncodingConst:
+	case p.err != nil, c.Meta.Encoding == segment.EncodingConst, c.Meta.Encoding == segment.EncodingShredded:
 	case c.Child != nil:
 		p.list = &blockcache.Piece{}
 		cover(p.list, slices.Concat(c.Buffers, c.Child.Buffers))

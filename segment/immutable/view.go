@@ -62,7 +62,8 @@ func (v *View) Expect(n segment.Needs) (bytes int64) {
 	v.Unload()
 	v.needs, v.open = n, nil
 	all := v.toLoad()
-	v.each(n.Late, func(p *columnPieces) { all = p.appendCore(all) })
+	late := slices.Concat(n.Late, v.subColumns(n.Late...), v.subColumns(n.Opened...))
+	v.each(late, func(p *columnPieces) { all = p.appendCore(all) })
 	v.each(n.Searched, func(p *columnPieces) {
 		all = appendNonNil(all, p.buffer(format.RoleText), p.buffer(format.RoleJSON), p.buffer(format.RoleGeo))
 	})
@@ -171,6 +172,7 @@ func (v *View) Fetch(rows []segment.Rows) segment.Prefetch {
 			all = p.appendCore(all)
 		}
 		all = p.appendRows(all, r.Docs)
+		v.each(v.subColumns(r.Column), func(sub *columnPieces) { all = sub.appendRows(sub.appendCore(all), r.Docs) })
 	}
 	return prefetch{v.session.Pin(v.object, all...), v}
 }

@@ -160,6 +160,8 @@ func (v *View) openDictionary(c *Column, p *columnPieces) (err error) {
 func (v *View) openRows(c *Column, p *columnPieces) (err error) {
 	switch {
 	case c.meta.Encoding == segment.EncodingConst:
+	case c.meta.Encoding == segment.EncodingShredded:
+		c.vals = shreddedValues{c.meta.JSON.Open(v, nil)}
 	case c.meta.Encoding == segment.EncodingSortedRuns:
 		c.runs, err = openPiece(v, p.buffer(format.RoleForward), func(s *Segment) (*encoding.Runs, error) {
 			return encoding.NewRuns(s.data, int(c.rows), int(c.meta.Cardinality))

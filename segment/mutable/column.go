@@ -15,8 +15,9 @@ import (
 type Column struct {
 	st      *columnState
 	rows    uint32
-	dict    *dictView       // nil unless all blocks are dictionary-encoded
-	vectors *growingVectors // nil without a vector index
+	dict    *dictView         // nil unless all blocks are dictionary-encoded
+	vectors *growingVectors   // nil without a vector index
+	paths   segment.JSONPaths // nil unless the column is jsonb
 
 	onceMeta, onceNulls, onceZones sync.Once
 
@@ -340,7 +341,7 @@ func (c *Column) Meta() *segment.ColumnMeta {
 func (c *Column) describe() {
 	m := &c.meta
 	*m = segment.ColumnMeta{
-		ID: c.st.id, Name: c.st.name, Type: c.st.typ, Encoding: segment.EncodingRaw, Nulls: c.st.nulls,
+		ID: c.st.id, Name: c.st.name, Type: c.st.typ, Encoding: segment.EncodingRaw, Nulls: c.st.nulls, JSON: c.paths,
 	}
 	if c.dict != nil {
 		m.Encoding, m.Cardinality = segment.EncodingDict, uint32(c.dict.values.N)

@@ -11,7 +11,7 @@
 //     accessed atomically.
 //   - A part, dictView or state is immutable once published.
 //
-// The only mutex guards the lazily built vector index, and the writer never takes it.
+// The only locks guard the lazily built vector index and jsonb sub-columns. The writer takes neither.
 package mutable
 
 import (
@@ -103,7 +103,8 @@ type Segment struct {
 	growth  *segment.Identity
 	cols    []*columnWriter
 	vectors map[int]*growingVectors // by column index; the map is immutable
-	rows    uint32                  // appended, published or not
+	paths   pathCache
+	rows    uint32 // appended, published or not
 	marks   []segment.SeqMark
 	errors  []segment.RowError
 	// Reusable buffers: scratch for one block of IDs, and runs for Append's input.
@@ -367,7 +368,7 @@ func (s *Segment) Oldest() (at int64, ok bool) {
 // Bytes returns the memory that the segment holds, with arrays at their full
 // capacity. Memory that only older views still hold is not counted.
 func (s *Segment) Bytes() int64 {
-	n := s.bytes.Load()
+	n := s.bytes.Load() + s.paths.bytes.Load()
 	for _, x := range s.vectors {
 		n += x.bytes.Load()
 	}

@@ -24,6 +24,8 @@ type state struct {
 	views []atomic.Pointer[Column]
 	once  sync.Once
 	meta  *segment.Metadata
+	// subColumns maps the ids that viewPaths.Lookup has returned to their *Column.
+	subColumns sync.Map
 }
 
 // column returns the reader of column i.
@@ -33,6 +35,9 @@ func (st *state) column(i int) *Column {
 	}
 	c := newColumn(&st.cols[i], st.rows)
 	c.vectors = st.seg.vectors[i]
+	if c.st.typ == schema.JSONB {
+		c.paths = viewPaths{st, i}
+	}
 	st.views[i].CompareAndSwap(nil, c)
 	return st.views[i].Load()
 }
@@ -125,6 +130,9 @@ func (v *View) Column(id uint32) (segment.Column, error) {
 		if v.st.cols[i].id == id {
 			return v.st.column(i), nil
 		}
+	}
+	if c, ok := v.st.subColumns.Load(id); ok {
+		return c.(*Column), nil
 	}
 	return nil, nil
 }

@@ -48,7 +48,7 @@ func pickedMeta(m *segment.ColumnMeta) *segment.ColumnMeta {
 // add adds or overrides column id with c.
 func (v *view) add(id uint32, c segment.Column) {
 	meta := *gathered(c.Meta())
-	meta.ID = id
+	meta.ID, meta.JSON = id, nil // the view does not expose the sub-columns of c
 	v.own = append(v.own, &renamed{c, &meta})
 	if old := v.meta.Column(id); old != nil {
 		*old = meta

@@ -1,0 +1,145 @@
+package build
+
+import (
+	"math"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/encoding"
+	"github.com/alluviumdb/alluvium/segment/shred"
+)
+
+// minShreddedRows is the number of documents below which sub-columns would be mostly metadata.
+const minShreddedRows = 32
+
+// shreds reports whether a column should be stored as sub-columns. A config that needs a dictionary
+// of whole documents, or the PASS_THROUGH codec, keeps the documents as text.
+func (b *builder) shreds(d *data, p *plan) bool {
+	return d.typ == schema.JSONB && b.cfg.supports(segment.FormatShredded) && d.n-d.nullCount() >= minShreddedRows &&
+		!p.dict && !p.sorted && p.codec != encoding.CodecNone && !d.needsDictionary()
+}
+
+// A jsonb column is repetitive if it has more than repetitiveBytes of text and its documents occur
+// minRepeats times on average.
+const (
+	repetitiveBytes = 64 << 20
+	minRepeats      = 32
+)
+
+// needsDictionary reports whether a jsonb column is repetitive or exceeds 4 GiB. Shredding would
+// expand every row of such a column in memory. The result does not depend on the form of d.
+func (d *data) needsDictionary() bool {
+	var size uint64
+	nulls := d.nullBits()
+	text := func(i int) []byte {
+		switch {
+		case nulls.Get(i):
+			return nil
+		case d.dict != nil:
+			return d.dict.Bytes(int(d.ids[i]))
+		}
+		return d.values.Bytes(i)
+	}
+	for i := range d.n {
+		size += uint64(len(text(i)))
+	}
+	if size <= repetitiveBytes || size > math.MaxUint32 {
+		return size > repetitiveBytes
+	}
+	limit, seen := (d.n-d.nullCount())/minRepeats, map[uint64]struct{}{}
+	for i := 0; i < d.n && len(seen) <= limit; i++ {
+		seen[xxhash.Sum64(text(i))] = struct{}{}
+	}
+	return len(seen) <= limit
+}
+
+// addShredded writes a jsonb column, which keeps only its NULLs and indexes, and then its sub-columns.
+func (b *builder) addShredded(d *data, p *plan) error {
+	d.materialise()
+	firstID := segment.FirstSubColumnID + uint32(len(b.footer.Columns))
+	dir, subs := shred.Split(d.values, d.nullBits(), nil, firstID, p.yield)
+	d.paths = dir
+	if err := b.add(d, p); err != nil {
+		return err
+	}
+	for i, sub := range subs {
+		if err := b.ctx.Err(); err != nil {
+			return err
+		}
+		if err := b.add(spread(sub, d.n), subColumnPlan(sub, p)); err != nil {
+			return err
+		}
+		subs[i] = nil
+	}
+	return nil
+}
+
+// subColumnPlan returns the options of a sub-column of the column that parent describes.
+func subColumnPlan(sub *shred.SubColumn, parent *plan) *plan {
+	v := sub.Values
+	return &plan{
+		yielder:   parent.yielder,
+		field:     &schema.Field{ID: sub.ID, Name: "$" + parent.field.Name + sub.Name, Type: v.Type},
+		codec:     parent.codec,
+		packTexts: parent.packTexts,
+		dict:      v.Kind() == schema.KindBool,
+		noDict:    v.Kind() == schema.KindBytes && nearlyUnique(v),
+	}
+}
+
+// nearlyUnique estimates whether 90% of many strings are distinct. Documents are full of identifiers
+// and free text, whose dictionaries would dominate the build time. Sampling by hash includes all
+// occurrences of a sampled value.
+func nearlyUnique(v *column.Vector) bool {
+	const samples = 2048
+	if v.N < samples {
+		return false
+	}
+	limit, seen := math.MaxUint64/uint64(v.N)*samples, make(map[uint64]struct{}, samples)
+	for i := range v.N {
+		if h := xxhash.Sum64(v.Bytes(i)); h <= limit {
+			seen[h] = struct{}{}
+		}
+	}
+	return len(seen) >= samples*9/10
+}
+
+// spread returns a sub-column with n rows, NULL where it has no value.
+func spread(sub *shred.SubColumn, n int) *data {
+	src := sub.Values
+	if src.N == n {
+		return &data{typ: src.Type, n: n, values: src}
+	}
+	v := &column.Vector{Type: src.Type, N: n}
+	switch src.Kind() {
+	case schema.KindInt64:
+		v.Int64s = spreadValues(src.Int64s, sub.Rows, n)
+	case schema.KindBool:
+		v.Bools = spreadValues(src.Bools, sub.Rows, n)
+	default:
+		v.Data, v.Offsets = src.Data, make([]uint32, n+1)
+		for i, row := range sub.Rows {
+			v.Offsets[row+1] = src.Offsets[i+1]
+		}
+		var end uint32
+		for i, offset := range v.Offsets {
+			end = max(end, offset)
+			v.Offsets[i] = end
+		}
+	}
+	nulls := roaring.BitmapOf(sub.Rows...)
+	nulls.Flip(0, uint64(n))
+	return &data{typ: src.Type, n: n, values: v, nulls: nulls}
+}
+
+func spreadValues[T any](values []T, rows []uint32, n int) []T {
+	out := make([]T, n)
+	for i, row := range rows {
+		out[row] = values[i]
+	}
+	return out
+}

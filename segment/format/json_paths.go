@@ -1,0 +1,69 @@
+package format
+
+import (
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/shred"
+)
+
+func appendJSONPaths(d *shred.Directory) []byte {
+	var w writer
+	w.uvarint(uint64(d.Shapes))
+	w.uvarint(uint64(d.Remainder))
+	w.uvarint(uint64(len(d.Paths)))
+	for i := range d.Paths {
+		p := &d.Paths[i]
+		w.byte(byte(len(p.Keys)))
+		w.string(p.Key())
+		for t, count := range p.Counts {
+			w.uvarint(uint64(count))
+			if count > 0 && segment.JSONType(t) != segment.JSONObject {
+				w.uvarint(uint64(p.Columns[t]))
+			}
+		}
+	}
+	return w.b
+}
+
+func readJSONPaths(r *reader) *shred.Directory {
+	d := &shred.Directory{Shapes: r.uint32v(), Remainder: r.uint32v()}
+	n := r.count(2 + uint64(segment.NumJSONTypes))
+	if n == 0 || n > shred.MaxPaths {
+		r.fail("invalid number of JSON paths")
+	}
+	for range n {
+		p := d.Add(int(r.byte()), r.string())
+		if p == nil {
+			r.fail("a JSON path has no parent")
+			break
+		}
+		for t := range segment.NumJSONTypes {
+			if p.Counts[t] = r.uint32v(); p.Counts[t] > 0 && t != segment.JSONObject {
+				p.Columns[t] = r.uint32v()
+			}
+		}
+	}
+	return d
+}
+
+// validSubColumns reports whether c has a path directory exactly if it is shredded, and whether its
+// sub-columns have the expected types. Sub-columns are not shredded, which rules out cycles.
+func validSubColumns(c *segment.ColumnMeta, byID map[uint32]*segment.ColumnMeta) bool {
+	d, ok := c.JSON.(*shred.Directory)
+	if !ok {
+		return c.Encoding != segment.EncodingShredded
+	}
+	valid := func(id uint32, t schema.Type) bool {
+		sub := byID[id]
+		return sub != nil && sub.Type == t && sub.JSON == nil
+	}
+	for i := range d.Paths {
+		for t := range segment.JSONObject {
+			if p := &d.Paths[i]; p.Counts[t] > 0 && !valid(p.Columns[t], t.ColumnType()) {
+				return false
+			}
+		}
+	}
+	return c.Encoding == segment.EncodingShredded && c.Type == schema.JSONB &&
+		valid(d.Shapes, schema.Bytea) && (d.Remainder == 0 || valid(d.Remainder, schema.Bytea))
+}

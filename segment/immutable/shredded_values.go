@@ -1,0 +1,38 @@
+package immutable
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// shreddedValues reads whole jsonb documents from their sub-columns.
+type shreddedValues struct{ documents segment.JSONReader }
+
+func (c *Column) openShredded() error {
+	// The footer validates the sub-columns of top-level columns only.
+	if c.seg.byID == nil || c.seg.Metadata().Column(c.meta.ID) != c.meta {
+		return segment.Corruptf("a nested column has sub-columns")
+	}
+	c.vals = shreddedValues{c.meta.JSON.Open(c.seg, nil)}
+	return nil
+}
+
+func (s shreddedValues) read(from uint32, n int, dst *column.Vector) error {
+	return s.documents.Read(from, n, dst)
+}
+
+func (s shreddedValues) gather(docs []uint32, dst *column.Vector) error {
+	return s.documents.Gather(docs, dst)
+}
+
+func (shreddedValues) match(uint32, int, segment.ValueRange, column.Bitmap) bool { return false }
+
+// subColumns returns the hidden columns that store the listed columns.
+func (v *View) subColumns(ids ...uint32) (out []uint32) {
+	v.each(ids, func(p *columnPieces) {
+		if paths := p.entry.Meta.JSON; paths != nil {
+			out = append(out, paths.Inputs(nil)...)
+		}
+	})
+	return out
+}

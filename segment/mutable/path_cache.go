@@ -1,0 +1,235 @@
+package mutable
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/shred"
+)
+
+const (
+	// maxCachedPaths bounds the paths per segment. Queries read further paths from the documents.
+	maxCachedPaths = 128
+	// extractRows is the batch size of an extraction. It divides segment.BlockRows.
+	extractRows = 1024
+	// missing marks a row without a value in cachedPath.types.
+	missing = segment.NumJSONTypes
+)
+
+// pathCache holds the sub-columns of the jsonb paths that queries have used. Readers derive it from
+// the documents, so the writer, the journal and the sealed file do not depend on it.
+type pathCache struct {
+	mu    sync.Mutex
+	paths []*cachedPath
+	bytes atomic.Int64
+}
+
+// cachedPath holds the values at one path for a prefix of the segment's rows.
+type cachedPath struct {
+	parent  uint32
+	keys    []string
+	firstID uint32 // the sub-column of type t has id firstID + t
+
+	lock    chan struct{} // a mutex whose waiters can be canceled; guards the fields below
+	types   []segment.JSONType
+	counts  [missing + 1]uint32
+	writers [segment.JSONObject]*columnWriter // nil until the type occurs
+	held    int64
+	// broken is true after an eviction, an incomplete append, or a value that cannot be stored.
+	broken bool
+}
+
+// path finds or adds a path. It returns nil if the cache is full.
+func (c *pathCache) path(parent uint32, keys []string) *cachedPath {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.paths {
+		if p.parent == parent && slices.Equal(p.keys, keys) {
+			return p
+		}
+	}
+	slot := len(c.paths)
+	if slot < maxCachedPaths {
+		c.paths = append(c.paths, nil)
+	} else if slot = slices.IndexFunc(c.paths, c.tryEvict); slot < 0 {
+		return nil
+	}
+	id := segment.FirstSubColumnID + uint32(slot)*uint32(segment.NumJSONTypes)
+	c.paths[slot] = &cachedPath{parent: parent, keys: slices.Clone(keys), firstID: id, lock: make(chan struct{}, 1)}
+	return c.paths[slot]
+}
+
+// tryEvict discards p if it is idle and no document has the path. Such a path has published no
+// column id, so its ids can be reused.
+func (c *pathCache) tryEvict(p *cachedPath) bool {
+	select {
+	case p.lock <- struct{}{}:
+		defer func() { <-p.lock }()
+	default:
+		return false
+	}
+	if int(p.counts[missing]) < len(p.types) {
+		return false
+	}
+	p.broken = true
+	c.bytes.Add(-p.held)
+	return true
+}
+
+// viewPaths implements segment.JSONPaths for column i of a state.
+type viewPaths struct {
+	st *state
+	i  int
+}
+
+// Lookup implements segment.JSONPaths.
+func (v viewPaths) Lookup(ctx context.Context, keys []string) (segment.JSONPath, bool, error) {
+	out, cache := segment.JSONPath{Keys: keys}, &v.st.seg.paths
+	p := cache.path(v.st.cols[v.i].id, keys)
+	if p == nil {
+		return out, false, nil
+	}
+	select {
+	case p.lock <- struct{}{}:
+		defer func() { <-p.lock }()
+	case <-ctx.Done():
+		return out, false, ctx.Err()
+	}
+	if err := p.catchUp(ctx, v.st.column(v.i), cache); err != nil || p.broken {
+		return out, false, err
+	}
+	counts := p.counts
+	for _, t := range p.types[v.st.rows:] {
+		counts[t]--
+	}
+	copy(out.Counts[:], counts[:])
+	for t, w := range p.writers {
+		if counts[t] == 0 {
+			continue
+		}
+		out.Columns[t] = w.id
+		if _, ok := v.st.subColumns.Load(w.id); !ok {
+			v.st.subColumns.Store(w.id, p.snapshot(w, v.st.rows, counts[t]))
+		}
+	}
+	return out, true, nil
+}
+
+// Open implements segment.JSONPaths.
+func (v viewPaths) Open(seg segment.Segment, keys []string) segment.JSONReader {
+	return shred.OpenText(seg, v.st.cols[v.i].id, keys)
+}
+
+// Inputs implements segment.JSONPaths.
+func (v viewPaths) Inputs([]string) []uint32 { return []uint32{v.st.cols[v.i].id} }
+
+// Stats implements segment.JSONPaths.
+func (v viewPaths) Stats(ctx context.Context, seg segment.Segment, limit int) ([]segment.JSONPath, error) {
+	return shred.TextStats(ctx, seg, v.st.cols[v.i].id, limit)
+}
+
+// snapshot returns a reader of the first rows of w, of which present are not NULL.
+func (p *cachedPath) snapshot(w *columnWriter, rows, present uint32) *Column {
+	st := w.state()
+	if int(rows) == len(p.types) {
+		return newColumn(&st, rows)
+	}
+	// A newer view has advanced the cache. As in a masked segment, the dictionary and the bounds
+	// then cover values that no visible row has.
+	st.nulls = rows - present
+	c := newColumn(&st, rows)
+	c.Meta().Truncated = true
+	return c
+}
+
+// catchUp extracts the path from the rows of docs that are not cached yet.
+func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache) error {
+	defer runtime.KeepAlive(docs) // closed blocks may be mapped
+	var batch column.Vector
+	var values [segment.JSONObject]column.Vector
+	for from := len(p.types); from < int(docs.rows) && !p.broken; from = len(p.types) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := docs.Read(uint32(from), min(extractRows-from%extractRows, int(docs.rows)-from), &batch); err != nil {
+			return err
+		}
+		p.broken = true // stays set after a panic
+		ok := p.extract(&batch, &values)
+		for t := range segment.JSONObject {
+			ok = ok && (p.counts[t] == 0 || p.append(t, &values[t], from) == nil)
+		}
+		p.broken = !ok
+		held := int64(cap(p.types))
+		for _, w := range p.writers {
+			if w != nil {
+				held += w.heldBytes()
+			}
+		}
+		cache.bytes.Add(held - p.held)
+		p.held = held
+	}
+	return nil
+}
+
+// extract distributes the path's values over one vector per type. The vectors lack trailing NULLs.
+func (p *cachedPath) extract(docs *column.Vector, values *[segment.JSONObject]column.Vector) bool {
+	for t := range segment.JSONObject {
+		values[t].Reset(t.ColumnType())
+	}
+	for i := range docs.N {
+		t := missing
+		if text := shred.Find(docs.Bytes(i), p.keys); text != nil && !docs.IsNull(i) {
+			v, ok := shred.ParseValue(text)
+			if !ok {
+				return false
+			}
+			if t = v.Type; t != segment.JSONObject {
+				extendWithNulls(&values[t], i)
+				v.AppendTo(&values[t])
+			}
+		}
+		p.types = append(p.types, t)
+		p.counts[t]++
+	}
+	return true
+}
+
+func extendWithNulls(v *column.Vector, n int) {
+	for v.N < n {
+		v.AppendNull()
+	}
+}
+
+// append writes the extracted rows, which start at row from, to the sub-column of type t.
+func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from int) error {
+	scratch := scratches.Get().(*[segment.BlockRows]uint32)
+	defer scratches.Put(scratch)
+	if p.writers[t] == nil {
+		w, err := newColumnWriter(&schema.Field{ID: p.firstID + uint32(t), Type: t.ColumnType()}, storage{dictionary: true})
+		if err != nil {
+			return err
+		}
+		w.storage.dictionary = false // every type starts with a dictionary, but may abandon it
+		nulls := column.New(w.typ, 0)
+		extendWithNulls(nulls, min(from, extractRows))
+		for at := 0; at < from; at += extractRows {
+			w.take(&column.Encoded{N: nulls.N, Values: nulls}, 0, min(extractRows, from-at), at%segment.BlockRows, scratch[:])
+		}
+		p.writers[t] = w
+	}
+	extendWithNulls(values, len(p.types)-from)
+	padNulls(values)
+	rows := column.Encoded{N: values.N, Values: values}
+	if err := p.writers[t].check(&rows, rows.N); err != nil {
+		return err
+	}
+	p.writers[t].take(&rows, 0, rows.N, from%segment.BlockRows, scratch[:])
+	return nil
+}

@@ -1,0 +1,247 @@
+package shred
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// assembler prints the values at one path of a directory. For each batch of rows it reads the shapes,
+// then the values that the shapes refer to, and then prints the rows. Shapes are untrusted.
+type assembler struct {
+	dir  *Directory
+	seg  segment.Segment
+	root int
+}
+
+// assembly is the scratch memory of one read.
+type assembly struct {
+	docs   []uint32
+	shapes cursor
+	spans  [][]byte  // per row, the part of its shape that describes the root path
+	inputs []*cursor // by operation; opRare has the remainder
+	used   []uint16  // the operations whose inputs have rows
+}
+
+var assemblies = sync.Pool{New: func() any { return new(assembly) }}
+
+// cursor iterates over the values of some rows of a column.
+type cursor struct {
+	docs    []uint32
+	values  column.Vector
+	isRange bool // values has all rows from the first to the last of docs
+	at      int
+}
+
+// load reads c.docs, which is not empty. A sequential scan decompresses every chunk anyway, so it
+// uses range reads, which bypass the chunk cache.
+func (c *cursor) load(seg segment.Segment, id uint32, sequential bool) error {
+	col, err := openColumn(seg, id)
+	if err != nil {
+		return err
+	}
+	span := int(c.docs[len(c.docs)-1]-c.docs[0]) + 1
+	c.at, c.isRange = 0, sequential && (span == len(c.docs) || col.Meta().Encoding == segment.EncodingChunked)
+	if c.isRange {
+		return col.Read(c.docs[0], span, &c.values)
+	}
+	return col.Gather(c.docs, &c.values)
+}
+
+// next returns the position of the next row in c.values.
+func (c *cursor) next() int {
+	if c.at++; c.isRange {
+		return int(c.docs[c.at-1] - c.docs[0])
+	}
+	return c.at - 1
+}
+
+// Read implements segment.JSONReader.
+func (a *assembler) Read(from uint32, n int, dst *column.Vector) error {
+	w := assemblies.Get().(*assembly)
+	defer assemblies.Put(w)
+	w.docs = w.docs[:0]
+	for i := range uint32(n) {
+		w.docs = append(w.docs, from+i)
+	}
+	return a.assemble(w, w.docs, true, dst)
+}
+
+// Gather implements segment.JSONReader.
+func (a *assembler) Gather(docs []uint32, dst *column.Vector) error {
+	w := assemblies.Get().(*assembly)
+	defer assemblies.Put(w)
+	return a.assemble(w, docs, false, dst)
+}
+
+func (a *assembler) assemble(w *assembly, docs []uint32, sequential bool, dst *column.Vector) error {
+	resetOutput(dst, len(docs))
+	for batch := range slices.Chunk(docs, batchRows) {
+		if err := a.load(w, batch, sequential); err != nil {
+			return err
+		}
+		for _, span := range w.spans {
+			out, ok := a.print(w, dst.Data, span)
+			if !ok {
+				return errCorrupt
+			}
+			if uint64(len(out)) > math.MaxUint32 {
+				return segment.Unsupportedf("more than 4 GiB of text in one block of rows")
+			}
+			if len(span) == 0 {
+				dst.Nulls.Set(dst.N)
+			}
+			dst.Data = out
+			dst.AppendBytes(nil)
+		}
+	}
+	trimNulls(dst)
+	return nil
+}
+
+// load fills w.spans and w.inputs for docs.
+func (a *assembler) load(w *assembly, docs []uint32, sequential bool) error {
+	for _, op := range w.used {
+		w.inputs[op].docs = w.inputs[op].docs[:0]
+	}
+	if need := (len(a.dir.Paths) + 1) << 3; len(w.inputs) < need {
+		w.inputs = append(w.inputs, make([]*cursor, need-len(w.inputs))...)
+	}
+	w.used, w.spans, w.shapes.docs = w.used[:0], w.spans[:0], docs
+	if err := w.shapes.load(a.seg, a.dir.Shapes, sequential); err != nil {
+		return err
+	}
+	for i, doc := range docs {
+		var shape []byte
+		if !w.shapes.values.IsNull(i) {
+			shape = w.shapes.values.Bytes(i)
+		}
+		span, ok := a.plan(w, doc, shape)
+		if !ok {
+			return errCorrupt
+		}
+		w.spans = append(w.spans, span)
+	}
+	for _, op := range w.used {
+		id := a.dir.Remainder
+		if path, t := splitOp(op); op != opRare {
+			id = a.dir.Paths[path].Columns[t]
+		}
+		if id == 0 {
+			return errCorrupt
+		}
+		if err := w.inputs[op].load(a.seg, id, sequential); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// plan validates and returns the part of a shape that describes the root path, and requests the
+// values that it refers to. The span is empty if the path is missing.
+func (a *assembler) plan(w *assembly, doc uint32, shape []byte) (span []byte, ok bool) {
+	for len(shape) >= 2 && int(binary.LittleEndian.Uint16(shape)>>3) != a.root+1 {
+		shape = shape[2:]
+	}
+	depth, last, hasRare := 0, -1, false
+	for i := 0; i+2 <= len(shape); i += 2 {
+		op := binary.LittleEndian.Uint16(shape[i:])
+		switch path, t := splitOp(op); {
+		case op == opEnd:
+			depth--
+		case op == opRare:
+			if !hasRare {
+				w.request(op, doc)
+			}
+			hasRare = true
+		case path <= last || path >= len(a.dir.Paths) || t > segment.JSONObject:
+			return nil, false
+		case t == segment.JSONObject:
+			depth, last = depth+1, path
+		default:
+			w.request(op, doc)
+			last = path
+		}
+		if depth == 0 {
+			return shape[:i+2], true
+		}
+	}
+	return nil, len(shape) == 0
+}
+
+func (w *assembly) request(op uint16, doc uint32) {
+	c := w.inputs[op]
+	if c == nil {
+		c = new(cursor)
+		w.inputs[op] = c
+	}
+	if len(c.docs) == 0 {
+		w.used = append(w.used, op)
+	}
+	c.docs = append(c.docs, doc)
+}
+
+// print appends the text of one row.
+func (a *assembler) print(w *assembly, dst, span []byte) (_ []byte, ok bool) {
+	var rare []byte
+	first := true // the next member starts an object
+	for i := 0; i < len(span); i += 2 {
+		op := binary.LittleEndian.Uint16(span[i:])
+		if op == opEnd {
+			dst, first = append(dst, '}'), false
+			continue
+		}
+		if !first {
+			dst = append(dst, ',', ' ')
+		}
+		c := w.inputs[op]
+		path, t := splitOp(op)
+		first = t == segment.JSONObject
+		if op == opRare {
+			if rare == nil {
+				rare = c.values.Bytes(c.next())
+			}
+			if dst, rare = a.printRun(dst, rare); rare == nil {
+				return nil, false
+			}
+			continue
+		}
+		if i > 0 {
+			dst = append(dst, a.dir.Paths[path].label...)
+		}
+		if first {
+			dst = append(dst, '{')
+		} else {
+			dst = appendText(dst, t, &c.values, c.next())
+		}
+	}
+	return dst, true
+}
+
+// printRun appends the next run of rare members below the root path. It returns the entries after
+// the run, or nil if there is no such run.
+func (a *assembler) printRun(dst, entries []byte) (out, rest []byte) {
+	started := false
+	for !started || len(entries) > 0 {
+		var m rareMember
+		if rest = m.decode(entries); rest == nil {
+			return nil, nil
+		}
+		if started && !m.continues {
+			break
+		}
+		entries = rest
+		if m.parent < uint64(a.root) || m.parent >= uint64(a.dir.Paths[a.root].end) {
+			continue
+		}
+		if started {
+			dst = append(dst, ',', ' ')
+		}
+		dst, started = append(append(appendQuoted(dst, m.key), ':', ' '), m.value...), true
+	}
+	return dst, entries
+}

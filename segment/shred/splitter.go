@@ -1,0 +1,226 @@
+package shred
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// Path selection. Replicas must agree on these values to build identical files.
+const (
+	sampleRows = 4096
+	// A path is frequent if at least one in frequencyDivisor sampled documents has it, and at least
+	// minOccurrences do.
+	frequencyDivisor = 128
+	minOccurrences   = 4
+	maxFrequentPaths = 256
+	// The sample tracks initialCandidates paths, and candidatesPerRow more after each document. A
+	// document with a million keys thus cannot hide the paths of later documents.
+	initialCandidates = 2048
+	candidatesPerRow  = 16
+)
+
+// SubColumn holds the values of one hidden column.
+type SubColumn struct {
+	ID uint32
+	// Name is a suffix for the name of the jsonb column. It serves only diagnostics.
+	Name string
+	// Path is nil for the shapes and the remainder.
+	Path *Path
+	// Rows lists the rows that have a value, in order. Values has one element for each.
+	Rows   []uint32
+	Values *column.Vector
+}
+
+// Split shreds the documents that are not marked in nulls. The paths in forced get sub-columns
+// however rare they are, within the limits on depth and key length. Column ids count up from firstID.
+// yield is called regularly. The result depends only on the arguments.
+//
+// Split returns a nil Directory if it could not reproduce some document byte for byte.
+func Split(docs *column.Vector, nulls column.Bitmap, forced [][]string, firstID uint32, yield func()) (*Directory, []*SubColumn) {
+	s := splitter{
+		dir:       new(Directory),
+		shapes:    &SubColumn{Name: "$shape", Values: column.New(schema.Bytea, docs.N)},
+		remainder: &SubColumn{Name: "$remainder", Values: column.New(schema.Bytea, 0)},
+	}
+	s.addPaths(selectPaths(docs, nulls, forced))
+	for row := range docs.N {
+		if row%batchRows == 0 {
+			yield()
+		}
+		if row == sampleRows {
+			s.reserve(docs)
+		}
+		if nulls.Get(row) {
+			continue
+		}
+		s.row, s.doc = uint32(row), docs.Bytes(row)
+		if len(s.doc) == 0 || s.value(s.nodes[0], 0) != len(s.doc) || !s.shapes.endRow(s.row) || !s.remainder.endRow(s.row) {
+			return nil, nil
+		}
+	}
+	return s.dir, s.finish(firstID)
+}
+
+// selectPaths returns the tree of the forced paths and the most frequent paths of a sample.
+func selectPaths(docs *column.Vector, nulls column.Bitmap, forced [][]string) *pathNode {
+	c := newPathCounter(initialCandidates)
+	root := c.nodes[0]
+	for _, keys := range forced {
+		c.path(keys).markSelected()
+	}
+	stride := max(1, docs.N/sampleRows)
+	for from := 0; from+stride <= docs.N; from += stride {
+		// The pseudo-random offset keeps periodic data from biasing the sample.
+		if row := from + int(uint64(from)*0x9e3779b97f4a7c15>>33)%stride; !nulls.Get(row) {
+			c.count(root, docs.Bytes(row), 0)
+			c.limit += candidatesPerRow
+		}
+	}
+	threshold := max(minOccurrences, root.rows()/frequencyDivisor)
+	frequent := slices.DeleteFunc(c.nodes, func(n *pathNode) bool { return n.rows() < threshold })
+	slices.SortStableFunc(frequent, func(a, b *pathNode) int { return b.rows() - a.rows() })
+	for _, n := range frequent[:min(len(frequent), maxFrequentPaths)] {
+		n.markSelected()
+	}
+	return root
+}
+
+// markSelected selects n, which may be nil, and its ancestors.
+func (n *pathNode) markSelected() {
+	for ; n != nil && n.parent != nil && !n.selected; n = n.parent {
+		n.selected, n.parent.children = true, append(n.parent.children, n)
+	}
+}
+
+// splitter is the state of Split.
+type splitter struct {
+	dir               *Directory
+	nodes             []*pathNode // parallel to dir.Paths
+	shapes, remainder *SubColumn
+	row               uint32
+	doc               []byte
+}
+
+// addPaths adds a tree of selected paths to the directory, and discards the other candidates.
+func (s *splitter) addPaths(n *pathNode) {
+	n.index, n.byKey = len(s.nodes), make(map[string]*pathNode, len(n.children))
+	s.nodes = append(s.nodes, n)
+	s.dir.Add(n.depth, n.key)
+	slices.SortFunc(n.children, func(a, b *pathNode) int { return compareKeys([]byte(a.key), []byte(b.key)) })
+	for i, child := range n.children {
+		child.rank, n.byKey[child.key] = i, child
+		s.addPaths(child)
+	}
+}
+
+// reserve extrapolates the sizes of the columns from the first sampleRows rows, because append would
+// copy each column several times. The estimate is proportional to the size of the input.
+func (s *splitter) reserve(docs *column.Vector) {
+	done, all := docs.Offsets[sampleRows]-docs.Offsets[0], docs.Offsets[docs.N]-docs.Offsets[0]
+	factor := 1.1*min(float64(docs.N)/sampleRows, float64(all)/float64(max(done, 1))) - 1
+	more := func(n int) int { return max(0, int(float64(n)*factor)) }
+	columns := []*SubColumn{s.shapes, s.remainder}
+	for _, n := range s.nodes {
+		columns = append(columns, n.columns[:]...)
+	}
+	for _, c := range columns {
+		if c != nil {
+			v := c.Values
+			c.Rows, v.Int64s = slices.Grow(c.Rows, more(v.N)), slices.Grow(v.Int64s, more(len(v.Int64s)))
+			v.Data, v.Offsets = slices.Grow(v.Data, more(len(v.Data))), slices.Grow(v.Offsets, more(len(v.Offsets)))
+		}
+	}
+}
+
+// endRow turns the bytes appended since the last row, if any, into a value. It returns false if the
+// offsets would overflow.
+func (c *SubColumn) endRow(row uint32) bool {
+	v := c.Values
+	if len(v.Data) > int(v.Offsets[v.N]) {
+		c.Rows = append(c.Rows, row)
+		v.AppendBytes(nil)
+	}
+	return uint64(len(v.Data)) <= math.MaxUint32
+}
+
+func (s *splitter) emit(op uint16) {
+	s.shapes.Values.Data = binary.LittleEndian.AppendUint16(s.shapes.Values.Data, op)
+}
+
+// value stores the value of path n that starts at position i, and returns its end or -1.
+func (s *splitter) value(n *pathNode, i int) int {
+	if s.doc[i] == '{' {
+		return s.object(n, i)
+	}
+	v, end := scanValue(s.doc, i)
+	c := n.columns[v.Type]
+	if c == nil {
+		c = &SubColumn{Values: column.New(v.Type.ColumnType(), 0)}
+		n.columns[v.Type] = c
+	}
+	c.Rows = append(c.Rows, s.row)
+	v.AppendTo(c.Values)
+	s.emit(valueOp(n.index, v.Type))
+	return end
+}
+
+func (s *splitter) object(n *pathNode, i int) int {
+	s.dir.Paths[n.index].Counts[segment.JSONObject]++
+	s.emit(valueOp(n.index, segment.JSONObject))
+	m, expected, inRun := memberScanner{text: s.doc, pos: i + 1}, 0, false
+	for m.next() {
+		var child *pathNode
+		if expected < len(n.children) {
+			if child = n.children[expected]; child.key != string(m.key) {
+				child = n.byKey[string(m.key)]
+			}
+		}
+		if child != nil {
+			m.pos, expected, inRun = s.value(child, m.pos), child.rank+1, false
+			continue
+		}
+		end := skipValue(s.doc, m.pos)
+		if end < 0 {
+			return end
+		}
+		if !inRun {
+			s.emit(opRare)
+		}
+		rare := rareMember{parent: uint64(n.index), continues: inRun, key: m.key, value: s.doc[m.pos:end]}
+		s.remainder.Values.Data = rare.appendTo(s.remainder.Values.Data)
+		m.pos, inRun = end, true
+	}
+	s.emit(opEnd)
+	return m.pos
+}
+
+var typeNames = [segment.JSONObject]string{"string", "integer", "boolean", "null", "number", "array"}
+
+// finish assigns the column ids and completes the directory.
+func (s *splitter) finish(firstID uint32) (columns []*SubColumn) {
+	add := func(c *SubColumn) uint32 {
+		c.ID = firstID + uint32(len(columns))
+		columns = append(columns, c)
+		return c.ID
+	}
+	s.dir.Shapes = add(s.shapes)
+	if len(s.remainder.Rows) > 0 {
+		s.dir.Remainder = add(s.remainder)
+	}
+	for i, n := range s.nodes {
+		p := &s.dir.Paths[i]
+		for t, c := range n.columns {
+			if c != nil {
+				c.Path, c.Name = p, "."+strings.Join(p.Keys, ".")+"$"+typeNames[t]
+				p.Counts[t], p.Columns[t] = uint32(len(c.Rows)), add(c)
+			}
+		}
+	}
+	return columns
+}

@@ -1,0 +1,94 @@
+package exec
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/immutable"
+)
+
+// documentSegment returns 3,000 documents, numbered from first, in the given file format.
+func documentSegment(t *testing.T, first int, format uint32) segment.Segment {
+	docs := column.New(schema.JSONB, 0)
+	for i := first; i < first+3000; i++ {
+		rare := ""
+		if i%1000 == 7 {
+			rare = `, "rare": "x"`
+		}
+		docs.AppendString(fmt.Sprintf(`{"k": "v%d", "n": %d, "mix": %s%s}`, i%5, i, []string{"1", `"1"`, `{"a": 2}`}[i%3], rare))
+	}
+	table := &schema.Table{ID: 1, Name: "t", Schema: &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSONB}}}}
+	fs, name := vfs.NewMem(), fmt.Sprint("docs", first)
+	cfg := build.Config{Table: table, Meta: &segment.Metadata{Name: name}, Format: format}
+	if _, err := build.FromBatches(t.Context(), fs, name, []*column.Batch{{N: docs.N, Cols: []*column.Vector{docs}}}, cfg); err != nil {
+		t.Fatal(err)
+	}
+	seg, err := immutable.Open(fs, name, immutable.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(seg.Release)
+	return seg
+}
+
+// TestSubColumns checks the access paths for local and remote segments with sub-columns, alongside a
+// segment in the previous format, and compares the results with those of that format alone.
+func TestSubColumns(t *testing.T) {
+	op := func(name string, left plan.Expr, right column.Value) plan.Expr {
+		f, err := plan.ResolveExact(name, []schema.Type{left.Type(), right.Type}, fn.Postgres)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &plan.Call{Fn: f, Args: []plan.Expr{left, &plan.Const{Value: right}}, Typ: f.Ret}
+	}
+	doc := &plan.ColRef{Name: "doc", Typ: schema.JSONB}
+	member := func(key string) plan.Expr { return op("->>", doc, column.TextValue(key)) }
+	n := &plan.Cast{Arg: member("n"), Typ: schema.Int32}
+
+	var old []segment.Segment
+	for i := range 3 {
+		old = append(old, documentSegment(t, 3000*i, segment.FormatShredded-1))
+	}
+	local := []segment.Segment{documentSegment(t, 0, segment.FormatShredded), documentSegment(t, 3000, segment.FormatShredded), old[2]}
+	far := newRemoteStore(t, 1<<10, local...)
+	for _, c := range []struct {
+		filter, output plan.Expr
+		trace          string
+	}{
+		{op("=", member("k"), column.TextValue("v1")), n, "(doc.k text, doc.n bigint)"},
+		{op(">", n, column.IntValue(schema.Int32, 5990)), member("k"), "pruned"},
+		{op("=", member("mix"), column.TextValue("1")), member("mix"), "(doc.mix text, doc.mix bigint, doc.mix assembled)"},
+		{op("?", doc, column.TextValue("rare")), member("rare"), "(doc.rare assembled, doc.$remainder bytea)"},
+		{op("@>", doc, column.BytesValue(schema.JSONB, []byte(`{"n": 5, "mix": {"a": 2}}`))), doc, "(doc.n bigint, doc.mix.a bigint, all of doc)"},
+	} {
+		rows := plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Name: "doc", Type: schema.JSONB}}, Filter: c.filter, Output: []plan.Expr{c.output}, Limit: -1}
+		top := rows
+		top.OrderBy, top.Limit = []plan.SortKey{{Expr: n}}, 3
+		run := func(leaf *plan.Leaf, segs []segment.Segment) (result []string, trace string) {
+			batches, st, err := runLeaf(t, eager(), leaf, segs, Options{Trace: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return slices.Sorted(slices.Values(texts(batchRowsOf(batches)))), fmt.Sprint(st.Segments)
+		}
+		for _, leaf := range []*plan.Leaf{&rows, &top} {
+			want, _ := run(leaf, old)
+			for name, segs := range map[string][]segment.Segment{"local": local, "remote": far.views(t.Context())} {
+				got, trace := run(leaf, segs)
+				compareTexts(t, name+": "+leafText(leaf), got, want)
+				if leaf == &rows && !strings.Contains(trace, c.trace) {
+					t.Errorf("%s: %s: the trace lacks %q: %s", name, leafText(leaf), c.trace, trace)
+				}
+			}
+		}
+	}
+}

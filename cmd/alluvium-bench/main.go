@@ -55,7 +55,7 @@ alluvium binary in the same directory as alluvium-bench.`,
 	root.AddCommand(
 		benchAll(), benchIngest(), benchFreshness(), benchMarketplace(), benchInsert(), benchKernels(), benchLevels(), benchQPS(),
 		benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchControllers(), benchScale(),
-		benchRemote(), benchLoad(), benchKfake(),
+		benchRemote(), benchJSON(), benchLoad(), benchKfake(),
 	)
 	return root
 }

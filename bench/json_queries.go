@@ -1,0 +1,78 @@
+package bench
+
+import "strings"
+
+// The tables of the JSON benchmark. The WITH clause is left open for the stream options.
+const (
+	documentTable = `CREATE TABLE events (doc jsonb) WITH (paths = 'doc = $'`
+	// declaredTable has a column for every path, except for the unbounded keys.
+	declaredTable = `CREATE TABLE events (did text, time_us bigint, kind text, active boolean, seq bigint, rev text,
+		collection text, rkey text, operation text, cid text, type text, created_at text, via text, subject json,
+		langs text[], facets json, body text)
+	WITH (paths = 'active = $.account.active, seq = $.account.seq, rev = $.commit.rev, collection = $.commit.collection,
+		rkey = $.commit.rkey, operation = $.commit.operation, cid = $.commit.cid, type = $.commit.record.$type,
+		created_at = $.commit.record.createdAt, via = $.commit.record.via, subject = $.commit.record.subject,
+		langs = $.commit.record.langs, facets = $.commit.record.facets, body = $.commit.record.text'`
+)
+
+// jsonSyntax selects one spelling of the placeholders in jsonQueries.
+type jsonSyntax int
+
+const (
+	documentSyntax jsonSyntax = iota
+	declaredSyntax
+	clickHouseSyntax
+)
+
+// jsonPlaceholders lists the spellings of each placeholder, indexed by jsonSyntax.
+var jsonPlaceholders = map[string][3]string{
+	"{did}":        {"doc->>'did'", "did", "doc.did.:String"},
+	"{kind}":       {"doc->>'kind'", "kind", "doc.kind.:String"},
+	"{time}":       {"(doc->>'time_us')::bigint", "time_us", "doc.time_us.:Int64"},
+	"{collection}": {"doc->'commit'->>'collection'", "collection", "doc.commit.collection.:String"},
+	"{operation}":  {"doc->'commit'->>'operation'", "operation", "doc.commit.operation.:String"},
+	"{via}":        {"doc#>>'{commit,record,via}'", "via", "doc.commit.record.via.:String"},
+	"{hour}": {
+		"(doc->>'time_us')::bigint / 3600000000 % 24", "time_us / 3600000000 % 24", "intDiv(doc.time_us.:Int64, 3600000000) % 24",
+	},
+	"{each language}": {
+		", jsonb_array_elements_text(doc#>'{commit,record,langs}') lang", ", unnest(langs) lang",
+		"ARRAY JOIN doc.commit.record.langs.:`Array(Nullable(String))` AS lang",
+	},
+	"{in German}": {
+		`doc @> '{"commit": {"record": {"langs": ["de"]}}}'`, "'de' = ANY (langs)", "has(doc.commit.record.langs.:`Array(Nullable(String))`, 'de')",
+	},
+	"{each facet}": {
+		", jsonb_array_elements(doc#>'{commit,record,facets}') facet", ", json_array_elements(facets) facet",
+		"ARRAY JOIN doc.commit.record.facets[].tag.:String AS tag",
+	},
+	"{tag}": {"facet->>'tag'", "facet->>'tag'", "tag"},
+}
+
+const createdEvents = "FROM events WHERE {kind} = 'commit' AND {operation} = 'create'"
+
+// jsonQueries begins with the five query shapes of JSONBench. All results are totally ordered.
+var jsonQueries = []query{
+	{Name: "events by type", SQL: "SELECT {collection}, count(*) FROM events GROUP BY 1 ORDER BY 2 DESC, 1"},
+	{Name: "users by type", SQL: "SELECT {collection}, count(*), count(DISTINCT {did}) " + createdEvents + " GROUP BY 1 ORDER BY 2 DESC, 1"},
+	{Name: "events by hour", SQL: "SELECT {collection}, {hour}, count(*) " + createdEvents +
+		" AND {collection} IN ('app.bsky.feed.post', 'app.bsky.feed.repost', 'app.bsky.feed.like') GROUP BY 1, 2 ORDER BY 2, 1"},
+	{Name: "first posters", SQL: "SELECT {did}, min({time}) " + createdEvents + " AND {collection} = 'app.bsky.feed.post' GROUP BY 1 ORDER BY 2, 1 LIMIT 3"},
+	{Name: "longest activity", SQL: "SELECT {did}, max({time}) - min({time}) " + createdEvents +
+		" AND {collection} = 'app.bsky.feed.post' GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 3"},
+	{Name: "array of strings", SQL: "SELECT lang, count(*) FROM events {each language} GROUP BY 1 ORDER BY 2 DESC, 1"},
+	{Name: "array contains", SQL: "SELECT count(*) FROM events WHERE {in German}"},
+	{Name: "array of objects", SQL: "SELECT {tag}, count(*) FROM events {each facet} GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 10"},
+	{Name: "rare path", SQL: "SELECT {via}, count(*) FROM events WHERE {via} IS NOT NULL GROUP BY 1 ORDER BY 2 DESC, 1"},
+}
+
+// wholeDocuments is timed, but it is not part of the mean, and its rows are not compared.
+var wholeDocuments = query{Name: "1,000 whole documents", SQL: "SELECT * FROM events LIMIT 1000"}
+
+// spell replaces the placeholders of q.
+func (s jsonSyntax) spell(q query) *query {
+	for placeholder, spellings := range jsonPlaceholders {
+		q.SQL = strings.ReplaceAll(q.SQL, placeholder, spellings[s])
+	}
+	return &q
+}

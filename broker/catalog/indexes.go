@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
@@ -250,4 +251,9 @@ func (s *snapshot) indexNamed(space, name string) *index {
 		}
 	}
 	return nil
+}
+
+// SupportsFormat reports whether all brokers, servers and minions know a segment format.
+func (c *Catalog) SupportsFormat(format uint32) bool {
+	return !slices.ContainsFunc(c.src.Instances(), func(i sysinfo.Instance) bool { return i.SegmentFormat != 0 && i.SegmentFormat < format })
 }

@@ -27,6 +27,8 @@ type Index struct {
 	IDs []uint32 `json:"ids,omitempty"`
 	// Lists names the config list of each column. If absent, Method determines the list.
 	Lists []string `json:"lists,omitempty"`
+	// Paths maps positions in Columns to the JSON paths that are indexed instead of the columns.
+	Paths map[int]string `json:"paths,omitempty"`
 	// Unique is true if the schema has a unique key with the index's name.
 	Unique bool `json:"unique,omitempty"`
 	// Parts and Where are the SQL of a non-unique expression or partial index. Names maps the
@@ -105,7 +107,7 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 		case e.Expr != nil && x.Unique: // enforced by scanning
 			continue
 		case e.Expr != nil:
-			err = t.indexExpression(out, special.Parts[i])
+			err = t.indexExpression(out, special.Parts[i], e.Expr)
 		default:
 			err = t.indexColumn(out, e.Name)
 		}
@@ -228,6 +230,10 @@ func (t *Table) DropIndex(x *Index, name string, others []*Index) {
 		}
 		if x.Method == vectorMethod {
 			t.dropVectorIndex(t.Schema.Fields[at].Name)
+			continue
+		}
+		if path, ok := x.Paths[i]; ok {
+			t.dropPath(&t.Schema.Fields[at], path, others)
 			continue
 		}
 		name, key := t.Schema.Fields[at].Name, x.list(t.Schema, i, at)

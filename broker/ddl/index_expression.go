@@ -111,8 +111,8 @@ func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
 	return ok
 }
 
-// indexExpression indexes the column of a single-column expression.
-func (t *Table) indexExpression(x *Index, part string) error {
+// indexExpression indexes the JSON path or else the column of a single-column expression.
+func (t *Table) indexExpression(x *Index, part string, expr *pg.Node) error {
 	fields := storedexpr.ReferencedFields(t.Schema, part)
 	if len(fields) > 1 {
 		t.notice("queries will evaluate " + part + " for each row because an expression over multiple columns cannot be indexed")
@@ -124,6 +124,9 @@ func (t *Table) indexExpression(x *Index, part string) error {
 		return noMethod(x.Method)
 	}
 	f, key := &t.Schema.Fields[fields[0]], "invertedIndexColumns"
+	if t.indexPath(x, f, expr) {
+		return nil
+	}
 	switch {
 	case f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB:
 		key = "jsonIndexColumns"

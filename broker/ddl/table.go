@@ -31,6 +31,8 @@ type Table struct {
 	Notices []string
 	// LooseKeys omits foreign keys and accepts constraints that cannot be enforced.
 	LooseKeys bool
+	// PathIndexes is true if all nodes support indexes on the paths of jsonb columns.
+	PathIndexes bool
 	// Backfill lists new columns whose default must be written to existing rows.
 	Backfill []string
 	// Rewrites lists type changes that must convert existing rows.

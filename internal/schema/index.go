@@ -14,6 +14,7 @@ type IndexingConfig struct {
 	Range        []string               // range indexes
 	Bloom        map[string]BloomConfig // by column
 	JSON         map[string]JSONIndexConfig
+	JSONPaths    map[string][]string          `json:",omitempty"` // indexed paths such as $.a.b, by jsonb column
 	Text         []string                     `json:",omitempty"` // full-text indexes
 	FST          []string                     `json:",omitempty"` // Pinot's FST indexes, implemented as sorted dictionaries
 	Geo          map[string]GeoIndexConfig    `json:",omitempty"`

@@ -42,7 +42,7 @@ func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
 	out.Dictionary, out.Range = filterNames(ix.Dictionary, encodable), filterNames(ix.Range, has)
 	out.Text, out.FST, out.Geo = filterNames(ix.Text, has), filterNames(ix.FST, has), filterKeys(ix.Geo, has)
 	out.Bloom, out.JSON, out.Timestamps = filterKeys(ix.Bloom, has), filterKeys(ix.JSON, has), filterKeys(ix.Timestamps, has)
-	out.Vector = filterKeys(ix.Vector, has)
+	out.Vector, out.JSONPaths = filterKeys(ix.Vector, has), filterKeys(ix.JSONPaths, has)
 	out.Compression, out.Partition = filterKeys(ix.Compression, has), filterKeys(ix.Partition, has)
 	out.StarTrees = nil
 	for _, t := range ix.StarTrees {

@@ -61,7 +61,7 @@ func (d *data) needsDictionary() bool {
 func (b *builder) addShredded(d *data, p *plan) error {
 	d.materialise()
 	firstID := segment.FirstSubColumnID + uint32(len(b.footer.Columns))
-	dir, subs := shred.Split(d.values, d.nullBits(), nil, firstID, p.yield)
+	dir, subs := shred.Split(d.values, d.nullBits(), p.indexedPaths, firstID, p.yield)
 	d.paths = dir
 	if err := b.add(d, p); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (b *builder) addShredded(d *data, p *plan) error {
 		if err := b.ctx.Err(); err != nil {
 			return err
 		}
-		if err := b.add(spread(sub, d.n), subColumnPlan(sub, p)); err != nil {
+		if err := b.add(spread(sub, d.n), withPathIndex(subColumnPlan(sub, p), sub, p)); err != nil {
 			return err
 		}
 		subs[i] = nil

@@ -23,6 +23,7 @@ type plan struct {
 	granularities []schema.Granularity
 	bloom         *schema.BloomConfig // nil for no filter
 	json          *segment.JSONOptions
+	indexedPaths  [][]string // of a jsonb column
 	text          bool
 	geo           bool
 	geoLevel      int                       // S2 cell level
@@ -126,6 +127,9 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 	}
 	var err error
 	if p.json, err = planJSON(f, ix); err != nil {
+		return p, err
+	}
+	if p.indexedPaths, err = planPathIndexes(f, ix); err != nil {
 		return p, err
 	}
 	if p.text, err = planText(f, ix); err != nil {

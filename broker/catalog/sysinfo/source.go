@@ -95,6 +95,8 @@ type Instance struct {
 	Started  time.Time // zero means unknown
 	// Processor is the CPU model and Kernels the SIMD instruction set in use; "" means unknown.
 	Processor, Kernels string
+	// SegmentFormat is the newest segment format that the instance knows; 0 if it reports none.
+	SegmentFormat uint32
 }
 
 // QueryStat holds the statistics of one statement fingerprint.

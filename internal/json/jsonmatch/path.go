@@ -53,6 +53,31 @@ func ParsePath(s string) (Path, error) {
 	return p, nil
 }
 
+// ParseKeys reads a path of one or more object keys, such as $.a.b.
+func ParseKeys(s string) ([]string, error) {
+	p, err := ParsePath(s)
+	if err != nil {
+		return nil, err
+	}
+	if len(p) == 0 || p.lastArray() > 0 {
+		return nil, fmt.Errorf("invalid JSON path %q: expected one or more object keys", s)
+	}
+	keys := make([]string, len(p))
+	for i, step := range p {
+		keys[i] = step.Key
+	}
+	return keys, nil
+}
+
+// FormatKeys returns the text of the path that consists of object keys.
+func FormatKeys(keys []string) string {
+	p := make(Path, len(keys))
+	for i, key := range keys {
+		p[i].Key = key
+	}
+	return p.String()
+}
+
 func parseStep(s string) (Step, string, error) {
 	switch s[0] {
 	case '.':

@@ -8,12 +8,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// readJSONIndexes reads jsonIndexColumns and jsonIndexConfigs of
+// readJSONIndexes reads jsonIndexColumns, jsonIndexConfigs and jsonPathIndexes of
 // tableIndexConfig.
 func (r *tableReader) readJSONIndexes(o *object) {
 	for _, column := range o.names("jsonIndexColumns") {
 		r.addJSON(column, schema.JSONIndexConfig{})
 	}
+	r.readPathIndexes(o.child("jsonPathIndexes"))
 	configs := o.child("jsonIndexConfigs")
 	if configs == nil {
 		return
@@ -21,6 +22,39 @@ func (r *tableReader) readJSONIndexes(o *object) {
 	for _, column := range slices.Sorted(maps.Keys(configs.keys)) {
 		if c := configs.child(column); c != nil {
 			r.readJSONIndex(c, column)
+		}
+	}
+}
+
+// readPathIndexes reads a map from columns to lists of paths. o may be nil.
+func (r *tableReader) readPathIndexes(o *object) {
+	if o == nil {
+		return
+	}
+	r.cfg.Indexing.JSONPaths = map[string][]string{}
+	for _, column := range slices.Sorted(maps.Keys(o.keys)) {
+		r.cfg.Indexing.JSONPaths[column] = o.names(column)
+	}
+}
+
+// maxPathIndexes limits the indexed paths of a column, each of which always gets sub-columns.
+const maxPathIndexes = 64
+
+func (v *validator) pathIndexes(ix *schema.IndexingConfig) {
+	const key = "tableIndexConfig.jsonPathIndexes"
+	names := slices.Sorted(maps.Keys(ix.JSONPaths))
+	v.columns(key, names)
+	for _, n := range names {
+		if i := v.schema.Index(n); i >= 0 && v.schema.Fields[i].Type != schema.JSONB {
+			v.fail("%s: column %q is not of type jsonb", key, n)
+		}
+		if len(ix.JSONPaths[n]) > maxPathIndexes {
+			v.fail("%s: column %q has more than %d indexed paths", key, n, maxPathIndexes)
+		}
+		for _, p := range ix.JSONPaths[n] {
+			if _, err := jsonmatch.ParseKeys(p); err != nil {
+				v.fail("%s: %q: %w", key, n, err)
+			}
 		}
 	}
 }
@@ -64,6 +98,7 @@ func (r *tableReader) readJSONIndex(o *object, column string) {
 }
 
 func (v *validator) jsonIndexes(ix *schema.IndexingConfig) {
+	v.pathIndexes(ix)
 	const path = "tableIndexConfig.jsonIndexColumns"
 	names := slices.Sorted(maps.Keys(ix.JSON))
 	v.columns(path, names)

@@ -219,4 +219,4 @@ func (r *renamer) expression(text string, kind schema.ExpressionKind) string {
 
 // byColumn are the objects whose keys are names of columns.
 var byColumn = map[string]bool{"jsonIndexConfigs": true, "bloomFilterConfigs": true, "columnPartitionMap": true, "noDictionaryConfig": true,
-	"partialUpsertStrategies": true, "fieldToFunctionMap": true}
+	"partialUpsertStrategies": true, "fieldToFunctionMap": true, "jsonPathIndexes": true}

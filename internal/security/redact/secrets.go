@@ -259,7 +259,7 @@ func (r rules) below(key string) rules {
 // columns as keys; expressionKeys hold expressions.
 var (
 	columnKeys = setOf("columnPartitionMap", "partialUpsertStrategies", "noDictionaryConfig", "bloomFilterConfigs",
-		"jsonIndexConfigs", "multiColumnTextIndexConfig", "columnMajorSegmentBuilder", "fieldToFunctionMap", "prefixesToRename")
+		"jsonIndexConfigs", "jsonPathIndexes", "multiColumnTextIndexConfig", "columnMajorSegmentBuilder", "fieldToFunctionMap", "prefixesToRename")
 	expressionKeys = setOf("transformFunction", "filterFunction", "aggregationFunction", "fieldToFunctionMap", "expression", "columnName", "query", "description")
 )
 

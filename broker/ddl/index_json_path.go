@@ -1,0 +1,110 @@
+package ddl
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// pathIndexes is the key in tableIndexConfig that maps jsonb columns to their indexed paths.
+const pathIndexes = "jsonPathIndexes"
+
+// indexPath indexes the sub-columns of a path of column f. It returns false if expr is not such a
+// path, or if path indexes are not available yet.
+func (t *Table) indexPath(x *Index, f *schema.Field, expr *pg.Node) bool {
+	for expr.GetTypeCast() != nil {
+		expr = expr.GetTypeCast().Arg
+	}
+	keys, ok := pathKeys(expr)
+	if !ok || !t.PathIndexes || f.Type != schema.JSONB {
+		return false
+	}
+	path := jsonmatch.FormatKeys(keys)
+	if parsed, err := jsonmatch.ParseKeys(path); err != nil || !slices.Equal(parsed, keys) {
+		return false
+	}
+	if x.Paths == nil {
+		x.Paths = map[int]string{}
+	}
+	x.Paths[len(x.Columns)] = path
+	x.Columns, x.IDs, x.Lists = append(x.Columns, f.Name), append(x.IDs, f.ID), append(x.Lists, pathIndexes)
+	t.setPathIndexed(f.Name, path, true)
+	return true
+}
+
+// dropPath removes a path of a column from the config, unless an index in others has it too.
+func (t *Table) dropPath(f *schema.Field, path string, others []*Index) {
+	for _, o := range others {
+		for i, p := range o.Paths {
+			if p == path && o.IDs[i] == f.ID {
+				return
+			}
+		}
+	}
+	t.setPathIndexed(f.Name, path, false)
+}
+
+func (t *Table) setPathIndexed(column, path string, indexed bool) {
+	ix := t.section("tableIndexConfig")
+	columns, _ := ix[pathIndexes].(map[string]any)
+	paths, _ := columns[column].([]any)
+	switch at := slices.Index(paths, any(path)); {
+	case indexed == (at >= 0):
+	case columns == nil:
+		ix[pathIndexes] = map[string]any{column: []any{path}}
+	case indexed:
+		columns[column] = append(slices.Clone(paths), path)
+	case len(paths) > 1:
+		columns[column] = slices.Delete(slices.Clone(paths), at, at+1)
+	case len(columns) > 1:
+		delete(columns, column)
+	default:
+		delete(ix, pathIndexes)
+	}
+}
+
+// plainArray matches an array literal without quotes, escapes or nesting.
+var plainArray = regexp.MustCompile(`^\{[^{}"\\]+\}$`)
+
+// pathKeys returns the object keys that the operators ->, ->>, #> and #>>, or subscripts, apply to
+// a column.
+func pathKeys(n *pg.Node) (keys []string, ok bool) {
+	if x := n.GetAIndirection(); x != nil {
+		keys, ok = pathKeys(x.Arg)
+		for _, step := range x.Indirection {
+			key, isString := stringLiteral(step.GetAIndices().GetUidx())
+			keys, ok = append(keys, key), ok && isString
+		}
+		return keys, ok
+	}
+	x := n.GetAExpr()
+	if len(x.GetName()) != 1 {
+		return nil, n.GetColumnRef() != nil
+	}
+	keys, ok = pathKeys(x.Lexpr)
+	text, isString := stringLiteral(x.Rexpr)
+	switch x.Name[0].GetString_().GetSval() {
+	case "->", "->>":
+		return append(keys, text), ok && isString
+	case "#>", "#>>":
+		for key := range strings.SplitSeq(strings.Trim(text, "{}"), ",") {
+			keys = append(keys, strings.TrimSpace(key))
+		}
+		return keys, ok && plainArray.MatchString(text)
+	}
+	return nil, false
+}
+
+// stringLiteral returns the text of a string literal, which may have a cast.
+func stringLiteral(n *pg.Node) (string, bool) {
+	if cast := n.GetTypeCast(); cast != nil {
+		n = cast.Arg
+	}
+	s := n.GetAConst().GetSval()
+	return s.GetSval(), s != nil
+}

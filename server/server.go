@@ -35,6 +35,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/lifecycle"
 	"github.com/alluviumdb/alluvium/server/metrics"
+	"github.com/alluviumdb/alluvium/server/pathstats"
 	"github.com/alluviumdb/alluvium/server/peer"
 	"github.com/alluviumdb/alluvium/server/pkindex"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -65,6 +66,7 @@ type Server struct {
 	fragments *executor.Service
 
 	usage     resource.Usage
+	jsonPaths pathstats.Collector
 	peerSlots chan struct{} // limits concurrent copies to other servers
 	serving   servingReporter
 	dir       dirIdentity

@@ -12,7 +12,7 @@ import (
 
 // SystemTable returns this server's rows of a system table; the columns are
 // those that api documents for it.
-func (s *Server) SystemTable(_ context.Context, name string) (*column.Batch, error) {
+func (s *Server) SystemTable(ctx context.Context, name string) (*column.Batch, error) {
 	switch name {
 	case clusterstate.SystemIngestionErrors:
 		return s.consumers.IngestionErrors(), nil
@@ -20,6 +20,8 @@ func (s *Server) SystemTable(_ context.Context, name string) (*column.Batch, err
 		return s.consumers.IngestionFields(), nil
 	case clusterstate.SystemConsumers:
 		return s.consumers.ConsumerRows(), nil
+	case clusterstate.SystemJSONPaths:
+		return s.jsonPaths.Rows(ctx, s.env.View.State(), s.env.Instance.Id, s.segments)
 	case clusterstate.SystemStreamReads:
 		return s.streamReads(), nil
 	case clusterstate.SystemRemoteReads:

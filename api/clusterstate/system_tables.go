@@ -24,6 +24,8 @@ const (
 	// cached on disk, requests, failed requests, bytes fetched, bytes read from the
 	// disk, bytes read from memory; last error text.
 	SystemRemoteReads = "remote_reads"
+	// SystemJSONPaths: table text, column text, path text, JSON type text, rows int8, first seen int8.
+	SystemJSONPaths = "json_paths"
 )
 
 // The kinds of rows in SystemIngestionFields.

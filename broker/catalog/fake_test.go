@@ -144,6 +144,8 @@ func (f *fakeSource) Consumers(context.Context) ([]sysinfo.Consumer, error) {
 	return []sysinfo.Consumer{{Table: "events_REALTIME", Instance: "Server_127.0.0.1_8098", Segment: "events__0__1", State: "CONSUMING",
 		Offset: "1010", Latest: "1010", LagMillis: -1, Rows: 10}}, nil
 }
+func (f *fakeSource) JSONPaths(context.Context) ([]sysinfo.JSONPath, error) { return nil, nil }
+
 func (f *fakeSource) IngestionMismatches(context.Context) ([]sysinfo.IngestionMismatch, error) {
 	return nil, nil
 }

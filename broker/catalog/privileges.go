@@ -211,7 +211,7 @@ func maskRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true}
 
 // exposesRowValues lists the system tables that expose row values.
-var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true}
+var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true, "json_paths": true}
 
 // visibleRows filters a system table by privilege. A table's statistics require MONITOR or
 // unrestricted read access, and its values require the latter. Rows that belong to no table require

@@ -35,6 +35,7 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *vtable.Def) (*column
 	"system.remote_reads":                 systemRemoteReads,
 	"system.ingestion_errors":             systemErrors,
 	"system.ingestion_gaps":               systemGaps,
+	"system.json_paths":                   systemJSONPaths,
 	"system.ingestion_mismatches":         systemMismatches,
 	"system.stream_reads":                 systemStreamReads,
 	"system.queries":                      systemQueries,

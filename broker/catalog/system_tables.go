@@ -128,6 +128,18 @@ func systemErrors(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, er
 	return r.Done(nil), nil
 }
 
+func systemJSONPaths(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	list, err := c.src.JSONPaths(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := vtable.NewRowset(d, "table_name", "column_name", "path", "type", "rows", "frequency", "first_seen")
+	for _, p := range list {
+		r.Add(p.Table, p.Column, p.Path, p.Type, p.Rows, p.Frequency, p.FirstSeen)
+	}
+	return r.Done(nil), nil
+}
+
 func systemMismatches(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	list, err := c.src.IngestionMismatches(ctx)
 	if err != nil {

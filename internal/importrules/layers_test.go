@@ -39,7 +39,7 @@ var layers = map[string][]string{
 	"query/rel": {"flow", "sortop", "."},
 	"server": {
 		"blocks transform expiry export metrics servertest", "load instance", "minion segstore peer",
-		"pkindex writelog instance/instancetest", "streams", "feed visibility", "lifecycle", "consume executor", ".",
+		"pathstats pkindex writelog instance/instancetest", "streams", "feed visibility", "lifecycle", "consume executor", ".",
 	},
 }
 

@@ -38,7 +38,7 @@ func callAs(t testing.TB, n *Node, flag, user, route, body string) (int, string)
 
 func TestPrivileges(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"postgres", "own"} {
+	for _, name := range []string{"postgres", "own", "json"} {
 		t.Run(name, func(t *testing.T) {
 			text, err := os.ReadFile("testdata/access/" + name + ".sql")
 			if err != nil {

@@ -78,6 +78,8 @@ type Source interface {
 	IngestionErrors(ctx context.Context) ([]IngestionError, error)
 	// IngestionMismatches lists columns without values and record fields without columns.
 	IngestionMismatches(ctx context.Context) ([]IngestionMismatch, error)
+	// JSONPaths fetches the paths of all jsonb columns from the servers.
+	JSONPaths(ctx context.Context) ([]JSONPath, error)
 	// StreamReads fetches the servers' statistics on streams that bill for reads.
 	StreamReads(ctx context.Context) ([]StreamRead, error)
 }
@@ -191,6 +193,14 @@ type IngestionMismatch struct {
 	Table, Kind, Name string
 	Rows              int64
 	Since             time.Time
+}
+
+// JSONPath counts the values of one JSON type at one path of a jsonb column.
+type JSONPath struct {
+	Table, Column, Path, Type string
+	Rows                      int64
+	Frequency                 float64 // Rows as a fraction of the column's documents
+	FirstSeen                 time.Time
 }
 
 // IngestionError is a rejected record.

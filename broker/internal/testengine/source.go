@@ -88,6 +88,9 @@ func (c *Cluster) Settings() []sysinfo.Setting {
 // Consumers implements catalog.Source.
 func (c *Cluster) Consumers(context.Context) ([]sysinfo.Consumer, error) { return nil, nil }
 
+// JSONPaths implements catalog.Source.
+func (c *Cluster) JSONPaths(context.Context) ([]sysinfo.JSONPath, error) { return nil, nil }
+
 // IngestionMismatches implements catalog.Source.
 func (c *Cluster) IngestionMismatches(context.Context) ([]sysinfo.IngestionMismatch, error) {
 	return nil, nil

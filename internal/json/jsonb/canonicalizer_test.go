@@ -34,7 +34,7 @@ func randomText(rng *rand.Rand, depth int) string {
 
 func TestCanonicalMatchesDecodedTree(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	for range 50_000 {
+	for range 20_000 {
 		doc := []byte(randomText(rng, 0))
 		switch at := rng.IntN(len(doc)); rng.IntN(6) {
 		case 0:

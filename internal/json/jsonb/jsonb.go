@@ -164,6 +164,12 @@ const maxDigits = 1000
 
 // number formats n like a PostgreSQL numeric. A number that would exceed maxDigits is unchanged.
 func number(n json.Number) string {
+	// Parsing expands the number, which takes milliseconds for an exponent that is clearly too large.
+	if mantissa, exponent, ok := strings.Cut(strings.ToLower(n.String()), "e"); ok && strings.ContainsAny(mantissa, "123456789") {
+		if e, err := strconv.Atoi(exponent); err == nil && e > maxDigits+2*len(n) {
+			return n.String()
+		}
+	}
 	d, err := column.ParseNumeric(n.String())
 	if err != nil || max(d.WholeDigits(), 0)+d.Scale > max(maxDigits, len(n)) {
 		return n.String()

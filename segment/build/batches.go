@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -127,6 +128,10 @@ func (a *accumulator) add(v *column.Vector) error {
 	d.addNulls(v, d.n)
 	if a.dict == nil {
 		d.n += v.N
+		if a.holdsDocuments() && v.N > 0 {
+			// Without a final row count, the capacity doubles.
+			reserveData(d.values, int(v.Offsets[v.N]-v.Offsets[0]), d.n, cmp.Or(a.rows, 2*d.n))
+		}
 		return appendRows(d.values, v)
 	}
 	d.ids = a.dict.encode(v, v.Nulls, 0, d.ids)
@@ -141,7 +146,7 @@ func (a *accumulator) enforceLimits() error {
 		d := &a.data
 		d.dict, a.dict = a.dict.values, nil
 		d.materialise()
-		d.manyValues = a.rows > 0
+		d.manyValues = a.rows > 0 && !a.holdsDocuments()
 	}
 	if uint64(a.textBytes()) > math.MaxUint32 {
 		return segment.Unsupportedf("more than 4 GiB of text in one column of a segment")
@@ -149,9 +154,14 @@ func (a *accumulator) enforceLimits() error {
 	return nil
 }
 
+// holdsDocuments reports whether the column is likely to be shredded, which needs plain values.
+func (a *accumulator) holdsDocuments() bool { return a.data.typ == schema.JSONB && !a.plan.dict }
+
 // maxCardinality returns the cardinality above which the dictionary is dropped.
 func (a *accumulator) maxCardinality() int {
 	switch {
+	case a.rows > 0 && a.holdsDocuments():
+		return max(smallCardinality, a.rows/minRepeats)
 	case a.rows > 0:
 		return a.plan.cardinalityLimit(a.rows)
 	case a.plan.dict:

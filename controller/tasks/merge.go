@@ -224,6 +224,15 @@ type window struct {
 	past           bool // the next segment would exceed span
 }
 
+// maxBytes limits the size of the input files. A merge holds a jsonb column as text, which is many
+// times larger than its sub-columns.
+func (w *window) maxBytes() uint64 {
+	if hasJSONB(w.def) {
+		return mergeBytes / 4
+	}
+	return mergeBytes
+}
+
 func (w *window) take(seg *pb.Segment) bool {
 	oldest, newest, ok := clusterstate.SegmentTimes(w.def, seg)
 	if !ok {
@@ -233,7 +242,7 @@ func (w *window) take(seg *pb.Segment) bool {
 		oldest, newest = min(oldest, w.oldest), max(newest, w.newest)
 	}
 	w.past = w.n > 0 && newest-oldest > w.span.Microseconds()
-	if w.past || w.n == maxMergeInputs || w.rows+seg.Rows > mergeRows || w.bytes+seg.Bytes > mergeBytes {
+	if w.past || w.n == maxMergeInputs || w.rows+seg.Rows > mergeRows || w.bytes+seg.Bytes > w.maxBytes() {
 		return false
 	}
 	if seg.Rows > w.largest {

@@ -2,11 +2,13 @@ package tasks
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // Servers build missing indexes for old segments locally. The refresh task rewrites such segments
@@ -26,17 +28,30 @@ const (
 
 func planRefresh(s *Scope) ([]Subtask, error) {
 	layouts := layoutsOf(s)
+	shreds := hasJSONB(s.Def) && clusterstate.SegmentFormat(s.State.Instances()) >= segment.FormatShredded
 	var old []*pb.Segment
 	for seg := range s.State.TableSegments(s.Table.Id) {
 		if !clusterstate.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
-		if seg.SchemaVersion != s.Table.SchemaVersion || layouts.at(seg) != layouts.now || borrowedKey(seg, s.Def.Config.Encryption) {
+		if seg.SchemaVersion != s.Table.SchemaVersion || layouts.at(seg) != layouts.now || borrowedKey(seg, s.Def.Config.Encryption) ||
+			shreds && predatesSubColumns(seg) {
 			old = append(old, seg)
 		}
 	}
 	units := Rewrite(s.Table.Id, old, nil)
 	return units[:min(len(units), s.Settings.Int(schema.TaskMaxUnits, maxSubtasks))], nil
+}
+
+func hasJSONB(def *schema.Table) bool {
+	return slices.ContainsFunc(def.Schema.Fields, func(f schema.Field) bool { return f.Type == schema.JSONB })
+}
+
+// predatesSubColumns reports whether seg has jsonb values in a format before segment.FormatShredded.
+// Later formats store no bounds for jsonb, with or without sub-columns, so a segment is rewritten once.
+func predatesSubColumns(seg *pb.Segment) bool {
+	stats, err := segment.DecodeStats(seg.ColumnStats)
+	return err == nil && slices.ContainsFunc(stats.Columns, func(c segment.ColumnStats) bool { return c.Type == schema.JSONB && c.HasRange })
 }
 
 // borrowedKey reports whether seg shares another table's file whose S3 encryption may differ from

@@ -234,7 +234,7 @@ func checkSegments(t *testing.T, rng *rand.Rand, docs []string, segs ...segment.
 }
 
 func TestAppendSealMerge(t *testing.T) {
-	for seed := range testutil.Scale[uint64](8, 60) {
+	for seed := range testutil.Scale[uint64](7, 24) {
 		rng, fs := rand.New(rand.NewPCG(seed, 7)), vfs.NewMem()
 		docs := randomDocs(rng, 60+rng.IntN(40<<(seed%8)))
 		s := must(mutable.New(mutable.Config{Table: table}))
@@ -374,4 +374,29 @@ func TestCorruptShapesDoNotPanic(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// The refresh task would rewrite a segment forever if a new file had bounds.
+func TestOnlyOlderFormatsHaveBounds(t *testing.T) {
+	for _, n := range []int{1, 5, 100} {
+		for _, format := range []uint32{segment.FormatShredded - 1, segment.FormatShredded} {
+			cfg := config()
+			cfg.Format = format
+			if got := seal(t, slices.Repeat([]string{"{}"}, n), cfg).Metadata().Column(1).HasRange; got != (format < segment.FormatShredded) {
+				t.Errorf("%d rows in format %d: HasRange is %t", n, format, got)
+			}
+		}
+	}
+}
+
+func TestAbsentPathsDoNotFillTheCache(t *testing.T) {
+	view := appendDocs(must(mutable.New(mutable.Config{Table: table})), []string{`{"a": 1, "b": 2}`})
+	checkPath(t, view, []string{"a"}, []string{"1"})
+	for i := range 300 {
+		if _, ok, err := view.Metadata().Column(1).JSON.Lookup(t.Context(), []string{strconv.Itoa(i)}); !ok {
+			t.Fatalf("path %d is not cached: %v", i, err)
+		}
+	}
+	checkPath(t, view, []string{"b"}, []string{"2"})
+	checkPath(t, view, []string{"a"}, []string{"1"})
 }

@@ -24,7 +24,7 @@ func documentSegment(t *testing.T, first int, format uint32) segment.Segment {
 		if i%1000 == 7 {
 			rare = `, "rare": "x"`
 		}
-		docs.AppendString(fmt.Sprintf(`{"k": "v%d", "n": %d, "mix": %s%s}`, i%5, i, []string{"1", `"1"`, `{"a": 2}`}[i%3], rare))
+		docs.AppendString(fmt.Sprintf(`{"k": "v%d", "n": %d, "z": %d, "mix": %s%s}`, i%5, i, min(i, 1), []string{"1", `"1"`, `{"a": 2}`}[i%3], rare))
 	}
 	table := &schema.Table{ID: 1, Name: "t", Schema: &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSONB}}}}
 	fs, name := vfs.NewMem(), fmt.Sprint("docs", first)
@@ -54,6 +54,11 @@ func TestSubColumns(t *testing.T) {
 	member := func(key string) plan.Expr { return op("->>", doc, column.TextValue(key)) }
 	n := &plan.Cast{Arg: member("n"), Typ: schema.Int32}
 
+	// The first condition removes only the row for which the second divides by zero.
+	quotient := op("/", n, column.IntValue(schema.Int32, 1)).(*plan.Call)
+	slices.Reverse(quotient.Args)
+	guarded := &plan.And{Args: []plan.Expr{op("=", member("z"), column.TextValue("1")), op("=", quotient, column.IntValue(schema.Int32, 1))}}
+
 	var old []segment.Segment
 	for i := range 3 {
 		old = append(old, documentSegment(t, 3000*i, segment.FormatShredded-1))
@@ -67,6 +72,7 @@ func TestSubColumns(t *testing.T) {
 		{op("=", member("k"), column.TextValue("v1")), n, "(doc.k text, doc.n bigint)"},
 		{op(">", n, column.IntValue(schema.Int32, 5990)), member("k"), "pruned"},
 		{op("=", member("mix"), column.TextValue("1")), member("mix"), "(doc.mix text, doc.mix bigint, doc.mix assembled)"},
+		{guarded, n, "(doc.z bigint, doc.n bigint)"},
 		{op("?", doc, column.TextValue("rare")), member("rare"), "(doc.rare assembled, doc.$remainder bytea)"},
 		{op("@>", doc, column.BytesValue(schema.JSONB, []byte(`{"n": 5, "mix": {"a": 2}}`))), doc, "(doc.n bigint, doc.mix.a bigint, all of doc)"},
 	} {

@@ -165,6 +165,11 @@ func (b *filterBuilder) buildAnd(parts And, rows float64) (filterNode, error) {
 		cands[i] = candidate{p: p, share: share, cost: b.cost(p, rows)}
 	}
 	slices.SortStableFunc(cands, func(x, y candidate) int {
+		// A cast of a JSON path often relies on an earlier condition that excludes other types.
+		// Expressions therefore run last and as written, however few rows that condition removes.
+		if b.sp.SubColumns != nil && stage(x.p)+stage(y.p) > 0 {
+			return stage(x.p) - stage(y.p)
+		}
 		return cmp.Compare((x.share-1)/x.cost, (y.share-1)/y.cost)
 	})
 	x := &andNode{}
@@ -177,6 +182,23 @@ func (b *filterBuilder) buildAnd(parts And, rows float64) (filterNode, error) {
 		rows *= c.share
 	}
 	return x, nil
+}
+
+// stage returns 1 if p evaluates an expression per row, which can fail, and 0 otherwise.
+func stage(p predicate) (n int) {
+	var parts []predicate
+	switch p := p.(type) {
+	case *predExpr:
+		return 1
+	case And:
+		parts = p
+	case predOr:
+		parts = p
+	}
+	for _, part := range parts {
+		n = max(n, stage(part))
+	}
+	return n
 }
 
 func (b *filterBuilder) buildOr(parts predOr, rows float64) (filterNode, error) {

@@ -114,7 +114,10 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 	if and && !neg {
 		sp.given = args
 	}
-	for _, a := range cheapFirst(args) {
+	if sp.SubColumns == nil { // see buildAnd
+		args = cheapFirst(args)
+	}
+	for _, a := range args {
 		p, err := sp.predicates(ctx, a, neg)
 		if err != nil {
 			return nil, err

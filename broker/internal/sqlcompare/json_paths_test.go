@@ -23,7 +23,7 @@ var (
 		{"1", "3000000000", "9223372036854775807", "-9223372036854775808", "9007199254740993"},
 		{"1.0", "1.50", "2.5", "1e2", "1", "92233720368547758070"},
 		{"true", "false"},
-		{"[]", `["a", "b"]`, "[1, 2]", "[1.0, 2]", `[{"a": 1}, {"a": "b", "b": [1]}]`, `[[1], null]`},
+		{"[]", `["a", "b"]`, `["b"]`, `[["b"]]`, "[1, 2]", "[1.0, 2]", `[{"a": 1}, {"a": "b", "b": [1]}]`, `[[1], null]`},
 		{"null", "{}"},
 	}
 )
@@ -120,7 +120,7 @@ var pathGrammar = map[string][]string{
 		"(«text» = '«bare»')", "(«text» <> '«bare»')", "(«text» IN ('«bare»', '01', 'a'))", "(«text» LIKE '%1%')", "(«text» IS NULL)",
 		"(«json» IS NULL)", "(«json» = '«value»')", "(«json» @> '«value»')", "(«json» ? 'a')", "(«parent» ? '«last»')", "(«parent» ? '«last»')",
 		"(«parent» ?| '{«last»,b}')", "(«parent» ?& '{«last»,b}')", "(DOC @> '«nested»')", "(DOC @> '«nested»')", "('«nested»' <@ DOC)",
-		`(«parent» @> '{"«last»": «value», "b": "a"}')`, `(«parent» @> '{"«last»": 1}')`,
+		`(«parent» @> '{"«last»": «value», "b": "a"}')`, `(«parent» @> '{"«last»": 1}')`, `(«parent» @> '{"«last»": ["b"]}')`,
 		"(DOC @? '<mode>«jsonpath»')", "(DOC @? '<mode>«jsonpath» ? (@ == <literal>)')", "(DOC @@ '<mode>«jsonpath» == <literal>')",
 		"(DOC @@ '<mode>«jsonpath» > 1 && $.b != <literal>')", "jsonb_path_exists(DOC, '«jsonpath» ? (@ == $.a)')", "(DOC @? '$ ? (@.a == 1)')",
 		"json_match(DOC, '<match>')", "json_match(DOC, '<match> AND <match>')", "json_match(DOC, '<match> OR NOT (<match>)')",

@@ -32,6 +32,20 @@ var (
 		}
 		return c.PutBytes(c.Bytes(0, i))
 	})
+	// hasElements is @> for a pattern that satisfies isStringArray. Equal strings have the same
+	// canonical text, so it decodes nothing.
+	hasElements = newFunc("has_elements", schema.Bool, func(c *fn.Call, i int) error {
+		found := false
+		jsontext.EachItem(c.Bytes(1, i), func(want []byte) bool {
+			found = false
+			jsontext.EachItem(c.Bytes(0, i), func(element []byte) bool {
+				found = string(element) == string(want)
+				return !found
+			})
+			return found
+		})
+		return c.PutBool(found)
+	})
 	// asText converts jsonb to text as ->> does.
 	asText = newFunc("as_text", schema.Text, func(c *fn.Call, i int) error {
 		switch b := c.Bytes(0, i); {

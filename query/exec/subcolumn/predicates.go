@@ -89,7 +89,22 @@ func (r *rewriter) contains(p *path, pattern []byte) plan.Expr {
 		op = "@>"
 	}
 	value := r.valueOfTypes(p, types)
+	if isStringArray(pattern) {
+		return and(notNull(value), apply(hasElements, value, textConst(string(pattern))))
+	}
 	return and(notNull(value), operator(op, value, column.BytesValue(schema.JSONB, pattern)))
+}
+
+// isStringArray reports whether value is a short, non-empty array of strings.
+func isStringArray(value []byte) (ok bool) {
+	const maxElements = 16
+	n := 0
+	jsontext.EachItem(value, func(element []byte) bool {
+		n++
+		ok = element[0] == '"' && n <= maxElements
+		return ok
+	})
+	return ok
 }
 
 // comparableTypes returns the types of the values that can equal a canonical jsonb value.

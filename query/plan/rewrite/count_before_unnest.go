@@ -50,6 +50,9 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 		}
 		c.groupBy = append(c.groupBy, key)
 	}
+	if array, ok := items[1].(*logical.RelItem).Rel.Call.Args[0].(*logical.ColumnVar); ok && array.Rel == table {
+		c.own = append(c.own, &plan.IsNull{Arg: array, Negated: true}) // a NULL bitmap skips these rows
+	}
 	counted, _ := u.preAggregate(&out, &c, []partialAgg{{aggs[0], "sum"}})
 	out.From.Items[0] = &logical.RelItem{Rel: counted}
 	*b = out

@@ -1,12 +1,10 @@
 package bench
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"os/exec"
 	"runtime"
@@ -15,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/alluviumdb/alluvium/bench/answer"
+	"github.com/alluviumdb/alluvium/bench/jsonbench"
 	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/report"
 )
@@ -30,15 +28,6 @@ type JSONOptions struct {
 	CPU bool
 }
 
-// jsonRun holds the results of one engine and table.
-type jsonRun struct {
-	name     string
-	load     loadStats
-	segments string
-	millis   []float64     // of jsonQueries, then of wholeDocuments
-	answers  []answer.Rows // of jsonQueries
-}
-
 // jsonBench is the state of the JSON benchmark.
 type jsonBench struct {
 	JSONOptions
@@ -50,8 +39,8 @@ type jsonBench struct {
 // queries on declared columns and on ClickHouse's JSON type. It fails if any results differ.
 // ClickHouse is omitted if chdb is not installed.
 func JSON(ctx context.Context, w io.Writer, o JSONOptions) error {
-	if o.Rows < datasetFiles || o.Runs < 1 {
-		return fmt.Errorf("json: at least %d rows and one run are required", datasetFiles)
+	if o.Rows < jsonbench.Files || o.Runs < 1 {
+		return fmt.Errorf("json: at least %d rows and one run are required", jsonbench.Files)
 	}
 	dir, err := os.MkdirTemp(o.Scratch, "json-")
 	if err != nil {
@@ -59,28 +48,21 @@ func JSON(ctx context.Context, w io.Writer, o JSONOptions) error {
 	}
 	defer os.RemoveAll(dir)
 	b := jsonBench{JSONOptions: o}
-	if b.files, err = writeEventFiles(dir, o.Rows); err != nil {
+	if b.files, err = jsonbench.WriteFiles(dir, o.Rows); err != nil {
 		return err
 	}
 	runs, err := b.runAll(ctx)
 	if err != nil {
 		return err
 	}
-	if err := report.WriteAll(w, b.format(runs)); err != nil {
+	if err := report.WriteAll(w, jsonbench.Format(runs, b.Rows, b.CPU)); err != nil {
 		return err
 	}
-	for _, r := range runs[1:] {
-		for i, q := range jsonQueries {
-			if err := answer.Same(runs[0].answers[i], r.answers[i]); err != nil {
-				return fmt.Errorf("query %q differs between %q and %q: %w", q.Name, runs[0].name, r.name, err)
-			}
-		}
-	}
-	return nil
+	return jsonbench.Compare(runs)
 }
 
 // runAll runs the engines one at a time, so that they do not compete for memory.
-func (b *jsonBench) runAll(ctx context.Context) ([]*jsonRun, error) {
+func (b *jsonBench) runAll(ctx context.Context) ([]*jsonbench.Run, error) {
 	kafka, stop, err := streamFor(ctx, "")
 	if err != nil {
 		return nil, err
@@ -90,18 +72,18 @@ func (b *jsonBench) runAll(ctx context.Context) ([]*jsonRun, error) {
 	if err := b.produce(ctx); err != nil {
 		return nil, err
 	}
-	var runs []*jsonRun
+	var runs []*jsonbench.Run
 	for _, v := range []struct {
 		name, table string
-		syntax      jsonSyntax
+		syntax      jsonbench.Syntax
 		load        eventLoader
 	}{
-		{"jsonb, files", documentTable, documentSyntax, b.loadFiles},
-		{"jsonb, stream", documentTable, documentSyntax, b.consume},
-		{"declared, files", declaredTable, declaredSyntax, b.loadFiles},
-		{"declared, stream", declaredTable, declaredSyntax, b.consume},
+		{"jsonb, files", jsonbench.DocumentTable, jsonbench.Document, b.loadFiles},
+		{"jsonb, stream", jsonbench.DocumentTable, jsonbench.Document, b.consume},
+		{"declared, files", jsonbench.DeclaredTable, jsonbench.Declared, b.loadFiles},
+		{"declared, stream", jsonbench.DeclaredTable, jsonbench.Declared, b.consume},
 	} {
-		r := &jsonRun{name: v.name}
+		r := &jsonbench.Run{Name: v.name}
 		if err := b.runAlluvium(ctx, r, v.table, v.syntax, v.load); err != nil {
 			return nil, fmt.Errorf("%s: %w", v.name, err)
 		}
@@ -124,8 +106,8 @@ func (b *jsonBench) produce(ctx context.Context) error {
 	}
 	defer cl.Close()
 	first := kgo.AbortingFirstErrPromise(cl)
-	for g := (socialEvents{total: b.Rows}); g.next < b.Rows; {
-		cl.Produce(ctx, &kgo.Record{Value: g.appendNext(nil)}, first.Promise())
+	for event := range jsonbench.Events(b.Rows) {
+		cl.Produce(ctx, &kgo.Record{Value: event}, first.Promise())
 	}
 	return first.Err()
 }
@@ -156,7 +138,7 @@ func (b *jsonBench) consume(ctx context.Context, a *alluvium, table string) erro
 	return waitCount(ctx, a.conn, "events", b.Rows)
 }
 
-func (b *jsonBench) runAlluvium(ctx context.Context, r *jsonRun, table string, syntax jsonSyntax, load eventLoader) error {
+func (b *jsonBench) runAlluvium(ctx context.Context, r *jsonbench.Run, table string, syntax jsonbench.Syntax, load eventLoader) error {
 	a, err := startAlluvium(ctx)
 	if err != nil {
 		return err
@@ -169,7 +151,7 @@ func (b *jsonBench) runAlluvium(ctx context.Context, r *jsonRun, table string, s
 	if err := load(ctx, a, table); err != nil {
 		return err
 	}
-	r.load.Seconds = time.Since(start).Seconds()
+	r.Seconds = time.Since(start).Seconds()
 	if err := b.runQueries(ctx, r, a, syntax); err != nil {
 		return err
 	}
@@ -177,36 +159,36 @@ func (b *jsonBench) runAlluvium(ctx context.Context, r *jsonRun, table string, s
 	if err != nil {
 		return err
 	}
-	r.segments = fmt.Sprintf("%d + %d", sealed, consuming)
-	r.load.Bytes, err = a.tableBytes(ctx, "events")
+	r.Segments = fmt.Sprintf("%d + %d", sealed, consuming)
+	r.Bytes, err = a.tableBytes(ctx, "events")
 	return err
 }
 
-func (b *jsonBench) runClickHouse(ctx context.Context) (*jsonRun, error) {
+func (b *jsonBench) runClickHouse(ctx context.Context) (*jsonbench.Run, error) {
 	kind := peerKind{name: "ClickHouse", module: "chdb", script: "clickhouse_json_peer.py"}
 	p, err := startPeer(ctx, kind, &Options{Python: b.Python, Peers: b.Peers, Scratch: b.Scratch})
 	if err != nil {
 		return nil, err
 	}
 	defer p.close()
-	r := &jsonRun{}
-	if err := p.call(ctx, map[string]any{"op": "load", "table": "events", "files": b.files, "threads": runtime.NumCPU(), "dir": p.dir}, &r.load); err != nil {
+	var load loadStats
+	if err := p.call(ctx, map[string]any{"op": "load", "table": "events", "files": b.files, "threads": runtime.NumCPU(), "dir": p.dir}, &load); err != nil {
 		return nil, err
 	}
-	r.name = kind.name + " " + r.load.Version
-	return r, b.runQueries(ctx, r, p, clickHouseSyntax)
+	r := &jsonbench.Run{Name: kind.name + " " + load.Version, Seconds: load.Seconds, MergeSeconds: load.MergeSeconds, Bytes: load.Bytes}
+	return r, b.runQueries(ctx, r, p, jsonbench.ClickHouse)
 }
 
-func (b *jsonBench) runQueries(ctx context.Context, r *jsonRun, e engine, syntax jsonSyntax) error {
-	for _, q := range jsonQueries {
-		rows, err := e.rows(ctx, syntax.spell(q))
+func (b *jsonBench) runQueries(ctx context.Context, r *jsonbench.Run, e engine, syntax jsonbench.Syntax) error {
+	for _, q := range jsonbench.Queries {
+		rows, err := e.rows(ctx, &query{SQL: syntax.Spell(q)})
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)
 		}
-		r.answers = append(r.answers, rows)
+		r.Answers = append(r.Answers, rows)
 	}
-	for _, q := range append(slices.Clip(jsonQueries), wholeDocuments) {
-		m, err := measure(ctx, e, syntax.spell(q), b.Runs, 2*time.Second)
+	for _, q := range append(slices.Clip(jsonbench.Queries), jsonbench.WholeDocuments) {
+		m, err := measure(ctx, e, &query{SQL: syntax.Spell(q)}, b.Runs, 2*time.Second)
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)
 		}
@@ -214,49 +196,7 @@ func (b *jsonBench) runQueries(ctx context.Context, r *jsonRun, e engine, syntax
 		if b.CPU {
 			millis = m.CPUMillis
 		}
-		r.millis = append(r.millis, millis)
+		r.Millis = append(r.Millis, millis)
 	}
 	return nil
-}
-
-// geometricMean returns the mean time of jsonQueries in milliseconds.
-func (r *jsonRun) geometricMean() float64 {
-	sum := 0.0
-	for i := range jsonQueries {
-		sum += math.Log(r.millis[i])
-	}
-	return math.Exp(sum / float64(len(jsonQueries)))
-}
-
-func (b *jsonBench) format(runs []*jsonRun) []byte {
-	var out bytes.Buffer
-	row := func(title string, cell func(*jsonRun) string) {
-		fmt.Fprintf(&out, "| %s |", title)
-		for _, r := range runs {
-			fmt.Fprintf(&out, " %s |", cell(r))
-		}
-		out.WriteByte('\n')
-	}
-	numbers := func(title string, value func(*jsonRun) float64) {
-		row(title, func(r *jsonRun) string { return report.Number(value(r), value(r) > 0) })
-	}
-	unit := "median latencies"
-	if b.CPU {
-		unit = "CPU times"
-	}
-	fmt.Fprintf(&out, "%s. %s documents. Query times are %s in milliseconds.\n\n", report.Machine(), report.WithCommas(float64(b.Rows)), unit)
-	row("", func(r *jsonRun) string { return r.name })
-	row("---", func(*jsonRun) string { return "--:" })
-	for i, q := range jsonQueries {
-		numbers(q.Name, func(r *jsonRun) float64 { return r.millis[i] })
-	}
-	numbers("**geometric mean**", (*jsonRun).geometricMean)
-	last := runs[len(runs)-1]
-	numbers("mean relative to "+last.name, func(r *jsonRun) float64 { return r.geometricMean() / last.geometricMean() })
-	numbers(wholeDocuments.Name, func(r *jsonRun) float64 { return r.millis[len(jsonQueries)] })
-	numbers("load, s", func(r *jsonRun) float64 { return r.load.Seconds })
-	numbers("merge after the load, s", func(r *jsonRun) float64 { return r.load.MergeSeconds })
-	numbers("size, MB", func(r *jsonRun) float64 { return float64(r.load.Bytes) / 1e6 })
-	row("sealed + consuming segments", func(r *jsonRun) string { return r.segments })
-	return out.Bytes()
 }

@@ -1,12 +1,12 @@
-package bench
+package jsonbench
 
 import "strings"
 
 // The tables of the JSON benchmark. The WITH clause is left open for the stream options.
 const (
-	documentTable = `CREATE TABLE events (doc jsonb) WITH (paths = 'doc = $'`
-	// declaredTable has a column for every path, except for the unbounded keys.
-	declaredTable = `CREATE TABLE events (did text, time_us bigint, kind text, active boolean, seq bigint, rev text,
+	DocumentTable = `CREATE TABLE events (doc jsonb) WITH (paths = 'doc = $'`
+	// DeclaredTable has a column for every path, except for the unbounded keys.
+	DeclaredTable = `CREATE TABLE events (did text, time_us bigint, kind text, active boolean, seq bigint, rev text,
 		collection text, rkey text, operation text, cid text, type text, created_at text, via text, subject json,
 		langs text[], facets json, body text)
 	WITH (paths = 'active = $.account.active, seq = $.account.seq, rev = $.commit.rev, collection = $.commit.collection,
@@ -15,17 +15,18 @@ const (
 		langs = $.commit.record.langs, facets = $.commit.record.facets, body = $.commit.record.text'`
 )
 
-// jsonSyntax selects one spelling of the placeholders in jsonQueries.
-type jsonSyntax int
+// Syntax selects one spelling of the placeholders in Queries.
+type Syntax int
 
+// The syntaxes, for DocumentTable, DeclaredTable and the JSON type of ClickHouse.
 const (
-	documentSyntax jsonSyntax = iota
-	declaredSyntax
-	clickHouseSyntax
+	Document Syntax = iota
+	Declared
+	ClickHouse
 )
 
-// jsonPlaceholders lists the spellings of each placeholder, indexed by jsonSyntax.
-var jsonPlaceholders = map[string][3]string{
+// placeholders lists the spellings of each placeholder, indexed by Syntax.
+var placeholders = map[string][3]string{
 	"{did}":        {"doc->>'did'", "did", "doc.did.:String"},
 	"{kind}":       {"doc->>'kind'", "kind", "doc.kind.:String"},
 	"{time}":       {"(doc->>'time_us')::bigint", "time_us", "doc.time_us.:Int64"},
@@ -49,10 +50,13 @@ var jsonPlaceholders = map[string][3]string{
 	"{tag}": {"facet->>'tag'", "facet->>'tag'", "tag"},
 }
 
+// Query is a query whose SQL has placeholders.
+type Query struct{ Name, SQL string }
+
 const createdEvents = "FROM events WHERE {kind} = 'commit' AND {operation} = 'create'"
 
-// jsonQueries begins with the five query shapes of JSONBench. All results are totally ordered.
-var jsonQueries = []query{
+// Queries begins with the five query shapes of JSONBench. All results are totally ordered.
+var Queries = []Query{
 	{Name: "events by type", SQL: "SELECT {collection}, count(*) FROM events GROUP BY 1 ORDER BY 2 DESC, 1"},
 	{Name: "users by type", SQL: "SELECT {collection}, count(*), count(DISTINCT {did}) " + createdEvents + " GROUP BY 1 ORDER BY 2 DESC, 1"},
 	{Name: "events by hour", SQL: "SELECT {collection}, {hour}, count(*) " + createdEvents +
@@ -66,13 +70,13 @@ var jsonQueries = []query{
 	{Name: "rare path", SQL: "SELECT {via}, count(*) FROM events WHERE {via} IS NOT NULL GROUP BY 1 ORDER BY 2 DESC, 1"},
 }
 
-// wholeDocuments is timed, but it is not part of the mean, and its rows are not compared.
-var wholeDocuments = query{Name: "1,000 whole documents", SQL: "SELECT * FROM events LIMIT 1000"}
+// WholeDocuments is timed, but it is not part of the mean, and its rows are not compared.
+var WholeDocuments = Query{Name: "1,000 whole documents", SQL: "SELECT * FROM events LIMIT 1000"}
 
-// spell replaces the placeholders of q.
-func (s jsonSyntax) spell(q query) *query {
-	for placeholder, spellings := range jsonPlaceholders {
+// Spell returns the SQL of q with its placeholders replaced.
+func (s Syntax) Spell(q Query) string {
+	for placeholder, spellings := range placeholders {
 		q.SQL = strings.ReplaceAll(q.SQL, placeholder, spellings[s])
 	}
-	return &q
+	return q.SQL
 }

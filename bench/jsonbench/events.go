@@ -1,9 +1,11 @@
-package bench
+// Package jsonbench has the documents, queries and report of the JSON benchmark.
+package jsonbench
 
 import (
 	"bufio"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"time"
@@ -95,17 +97,31 @@ func (g *socialEvents) appendPost(dst []byte) []byte {
 	return append(dst, '"')
 }
 
-// writeEventFiles writes rows documents to NDJSON files in dir and returns their paths.
-func writeEventFiles(dir string, rows int) ([]string, error) {
+// Events yields n documents, which the caller may retain. They depend only on n.
+func Events(n int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for g := (socialEvents{total: n}); g.next < n; {
+			if !yield(g.appendNext(nil)) {
+				return
+			}
+		}
+	}
+}
+
+// Files is the number of files that WriteFiles creates.
+const Files = 4
+
+// WriteFiles writes rows documents to NDJSON files in dir and returns their paths.
+func WriteFiles(dir string, rows int) ([]string, error) {
 	g := socialEvents{total: rows}
 	var paths []string
-	for i := range datasetFiles {
+	for i := range Files {
 		f, err := os.Create(filepath.Join(dir, fmt.Sprintf("part-%d.ndjson", i)))
 		if err != nil {
 			return nil, err
 		}
 		w := bufio.NewWriterSize(f, 1<<20)
-		for g.next < rows*(i+1)/datasetFiles && err == nil {
+		for g.next < rows*(i+1)/Files && err == nil {
 			_, err = w.Write(append(g.appendNext(w.AvailableBuffer()), '\n'))
 		}
 		if err := errors.Join(err, w.Flush(), f.Close()); err != nil {

@@ -1,0 +1,76 @@
+package jsonbench
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+
+	"github.com/alluviumdb/alluvium/bench/answer"
+	"github.com/alluviumdb/alluvium/bench/report"
+)
+
+// Run holds the results of one engine and table.
+type Run struct {
+	Name string
+	// Seconds is the load time, MergeSeconds the time of a merge after it, and Bytes the final size.
+	Seconds, MergeSeconds float64
+	Bytes                 int64
+	Segments              string
+	Millis                []float64     // of Queries, then of WholeDocuments
+	Answers               []answer.Rows // of Queries
+}
+
+// Compare returns an error if the results of a run differ from those of the first.
+func Compare(runs []*Run) error {
+	for _, r := range runs[1:] {
+		for i, q := range Queries {
+			if err := answer.Same(runs[0].Answers[i], r.Answers[i]); err != nil {
+				return fmt.Errorf("query %q differs between %q and %q: %w", q.Name, runs[0].Name, r.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// geometricMean returns the mean time of Queries in milliseconds.
+func (r *Run) geometricMean() float64 {
+	sum := 0.0
+	for i := range Queries {
+		sum += math.Log(r.Millis[i])
+	}
+	return math.Exp(sum / float64(len(Queries)))
+}
+
+// Format returns the results as Markdown. cpu is true if the query times are CPU times.
+func Format(runs []*Run, documents int, cpu bool) []byte {
+	var out bytes.Buffer
+	row := func(title string, cell func(*Run) string) {
+		fmt.Fprintf(&out, "| %s |", title)
+		for _, r := range runs {
+			fmt.Fprintf(&out, " %s |", cell(r))
+		}
+		out.WriteByte('\n')
+	}
+	numbers := func(title string, value func(*Run) float64) {
+		row(title, func(r *Run) string { return report.Number(value(r), value(r) > 0) })
+	}
+	unit := "median latencies"
+	if cpu {
+		unit = "CPU times"
+	}
+	fmt.Fprintf(&out, "%s. %s documents. Query times are %s in milliseconds.\n\n", report.Machine(), report.WithCommas(float64(documents)), unit)
+	row("", func(r *Run) string { return r.Name })
+	row("---", func(*Run) string { return "--:" })
+	for i, q := range Queries {
+		numbers(q.Name, func(r *Run) float64 { return r.Millis[i] })
+	}
+	numbers("**geometric mean**", (*Run).geometricMean)
+	last := runs[len(runs)-1]
+	numbers("mean relative to "+last.Name, func(r *Run) float64 { return r.geometricMean() / last.geometricMean() })
+	numbers(WholeDocuments.Name, func(r *Run) float64 { return r.Millis[len(Queries)] })
+	numbers("load, s", func(r *Run) float64 { return r.Seconds })
+	numbers("merge after the load, s", func(r *Run) float64 { return r.MergeSeconds })
+	numbers("size, MB", func(r *Run) float64 { return float64(r.Bytes) / 1e6 })
+	row("sealed + consuming segments", func(r *Run) string { return r.Segments })
+	return out.Bytes()
+}

@@ -36,11 +36,9 @@ func TestJSONPathIndexesAndStatistics(t *testing.T) {
 			"$|object|70001|t", "$.n|null|1|f", "$.n|number|70000|t", "$.rare|boolean|1|f", "$.u|object|70000|t", "$.u.id|string|70000|t")
 	}
 	checkPaths()
-	resp, err := http.Post(n.URL("controller-addr")+"/tables/shredded/forceCommit", "", nil)
-	if err != nil {
-		t.Fatal(err)
+	if code, body := callAs(t, n, "controller-addr", "admin", "POST /tables/shredded/forceCommit", ""); code != http.StatusOK {
+		t.Fatalf("sealing: %d %s", code, body)
 	}
-	resp.Body.Close()
 	awaitTrace(t, conn, "SELECT count(doc->>'rare') FROM shredded", "doc.rare assembled")
 	checkPaths()
 
@@ -52,7 +50,7 @@ func TestJSONPathIndexesAndStatistics(t *testing.T) {
 	script(t, conn, "ALTER TABLE shredded RENAME doc TO body", "DROP INDEX shredded_all")
 	awaitTrace(t, conn, "SELECT count(body->>'rare') FROM shredded", "body.rare assembled")
 	const lookup = `SELECT body->'n' FROM shredded WHERE body @> '{"u": {"id": "u2"}}'`
-	awaitTrace(t, conn, lookup, "inverted index")
+	awaitTrace(t, conn, lookup, "by inverted")
 	awaitTextRows(t, conn, lookup, "15838")
 	script(t, conn, "ALTER TABLE shredded ADD COLUMN other int", "ALTER TABLE shredded DROP COLUMN body", "DROP TABLE shredded")
 }

@@ -160,7 +160,8 @@ func (a *accumulator) holdsDocuments() bool { return a.data.typ == schema.JSONB 
 // maxCardinality returns the cardinality above which the dictionary is dropped.
 func (a *accumulator) maxCardinality() int {
 	switch {
-	case a.rows > 0 && a.holdsDocuments():
+	case a.rows > 0 && a.holdsDocuments() && a.textBytes()/max(1, a.dict.values.N) < math.MaxInt32/a.rows:
+		// The plain values are expected to take less than half of the 4 GiB limit.
 		return max(smallCardinality, a.rows/minRepeats)
 	case a.rows > 0:
 		return a.plan.cardinalityLimit(a.rows)

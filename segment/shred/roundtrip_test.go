@@ -400,3 +400,12 @@ func TestAbsentPathsDoNotFillTheCache(t *testing.T) {
 	checkPath(t, view, []string{"b"}, []string{"2"})
 	checkPath(t, view, []string{"a"}, []string{"1"})
 }
+
+func TestLargeRepetitiveColumnKeepsItsDictionary(t *testing.T) {
+	long := strings.Repeat("x", 16<<10)
+	part, fs := seal(t, slices.Repeat([]string{`{"a": "` + long + `"}`, `{"b": "` + long + `"}`}, 15), config()), vfs.NewMem()
+	res := must(build.Merge(t.Context(), fs, "s", slices.Repeat([]build.MergeInput{{Segment: part}}, 150), config()))
+	if c := res.Metadata.Column(1); c.JSON != nil || c.Cardinality != 2 {
+		t.Errorf("got encoding %d and cardinality %d", c.Encoding, c.Cardinality)
+	}
+}

@@ -12,9 +12,7 @@ import (
 	"os/signal"
 	"syscall"
 	_ "time/tzdata" // for systems without a time zone database
-
 	"github.com/spf13/cobra"
-
 	"github.com/alluviumdb/alluvium/internal/settings"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
@@ -55,7 +53,7 @@ alluvium binary in the same directory as alluvium-bench.`,
 	root.AddCommand(
 		benchAll(), benchIngest(), benchFreshness(), benchMarketplace(), benchInsert(), benchKernels(), benchLevels(), benchQPS(),
 		benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchControllers(), benchScale(),
-		benchRemote(), benchLoad(), benchKfake(), benchFamilies(), benchFuzz(),
+		benchRemote(), benchJSON(), benchLoad(), benchKfake(), benchFamilies(), benchFuzz(),
 	)
 	root.AddCommand(benchIsolation(), benchIdleTables())
 	return root

@@ -78,6 +78,8 @@ type Source interface {
 	IngestionErrors(ctx context.Context) ([]IngestionError, error)
 	// IngestionMismatches lists columns without values and record fields without columns.
 	IngestionMismatches(ctx context.Context) ([]IngestionMismatch, error)
+	// JSONPaths fetches the paths of all jsonb columns from the servers.
+	JSONPaths(ctx context.Context) ([]JSONPath, error)
 	// StreamReads fetches the servers' statistics on streams that bill for reads.
 	StreamReads(ctx context.Context) ([]StreamRead, error)
 }
@@ -95,6 +97,8 @@ type Instance struct {
 	Started  time.Time // zero means unknown
 	// Processor is the CPU model and Kernels the SIMD instruction set in use; "" means unknown.
 	Processor, Kernels string
+	// SegmentFormat is the newest segment format that the instance knows; 0 if it reports none.
+	SegmentFormat uint32
 }
 
 // QueryStat holds the statistics of one statement fingerprint.
@@ -189,6 +193,14 @@ type IngestionMismatch struct {
 	Table, Kind, Name string
 	Rows              int64
 	Since             time.Time
+}
+
+// JSONPath counts the values of one JSON type at one path of a jsonb column.
+type JSONPath struct {
+	Table, Column, Path, Type string
+	Rows                      int64
+	Frequency                 float64 // Rows as a fraction of the column's documents
+	FirstSeen                 time.Time
 }
 
 // IngestionError is a rejected record.

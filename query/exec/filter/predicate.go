@@ -114,7 +114,10 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 	if and && !neg {
 		sp.given = args
 	}
-	for _, a := range cheapFirst(args) {
+	if sp.SubColumns == nil { // see buildAnd
+		args = cheapFirst(args)
+	}
+	for _, a := range args {
 		p, err := sp.predicates(ctx, a, neg)
 		if err != nil {
 			return nil, err
@@ -305,7 +308,11 @@ func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predica
 	case x.Volatile:
 		return &predExpr{x: x, src: e, neg: neg}, nil
 	case sp.AllConst(x.Cols):
-		return sp.constPredicate(ctx, x)
+		p, err := sp.constPredicate(ctx, x)
+		if err != nil && sp.SubColumns != nil { // an absent path must fail only if a row reaches it
+			return &predExpr{x: x, src: e, neg: neg}, nil
+		}
+		return p, err
 	case len(x.Cols) == 1:
 		if p, err := sp.indexPredicate(ctx, e, neg, x); p != nil || err != nil {
 			return p, err

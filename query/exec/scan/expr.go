@@ -3,7 +3,6 @@ package scan
 import (
 	"sync"
 	"sync/atomic"
-
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -56,6 +55,8 @@ type ExprPlan struct {
 	x *Expr
 	// parts holds the plans of Expr.split.parts for ModeEval, or nil.
 	parts []*ExprPlan
+	// rewritten is true if x reads JSON sub-columns. The original columns may then not be open.
+	rewritten bool
 
 	once, scaled sync.Once
 	// vals holds the result per dictionary ID followed by the result for NULL, or the single result

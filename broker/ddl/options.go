@@ -307,11 +307,6 @@ func (t *Table) setStream(kind string) error {
 	t.Type = schema.Realtime
 	t.config["tableType"] = string(t.Type)
 	t.streams()["streamType"] = kind
-	for i := range t.Schema.Fields {
-		if f := &t.Schema.Fields[i]; f.Type.ID == schema.TypeJSONB {
-			f.Type.ID = schema.TypeJSON // stored as it appears in the records
-		}
-	}
 	return nil
 }
 

@@ -353,12 +353,8 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 	switch typ.ID {
 	case schema.TypeBool, schema.TypeInt16, schema.TypeInt32, schema.TypeInt64, schema.TypeFloat32, schema.TypeFloat64, schema.TypeDate,
 		schema.TypeTime, schema.TypeTimestamp, schema.TypeTimestampTZ, schema.TypeText, schema.TypeVarchar, schema.TypeSymbol, schema.TypeJSON,
-		schema.TypeBytea, schema.TypeUUID:
+		schema.TypeJSONB, schema.TypeBytea, schema.TypeUUID:
 		return typ, nil
-	case schema.TypeJSONB:
-		if t.Type == schema.Realtime {
-			typ.ID = schema.TypeJSON // stored as it appears in the records
-		}
 	case schema.TypeNumeric:
 		p, scale := typ.Digits()
 		if p > 0 && (scale < 0 || scale > p) {

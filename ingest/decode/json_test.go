@@ -485,3 +485,10 @@ func TestJSONDefaults(t *testing.T) {
 		t.Error("a default of the wrong type was accepted")
 	}
 }
+
+func TestJSONBArray(t *testing.T) {
+	out := decodeAll(newJSON(t, Options{}, schema.Field{Name: "a", Type: schema.JSONB.AsList()}), `{"a":[{"b":1,"a":2},null]}`)
+	if v := out.Rows.Cols[0].Elems; v.N != 2 || string(v.Bytes(0)) != `{"a": 2, "b": 1}` || !v.IsNull(1) {
+		t.Errorf("got %s", rows(out))
+	}
+}

@@ -335,7 +335,7 @@ func (t *target) finish() {
 		t.elem.finish()
 	}
 	v := t.vec
-	if t.typ.ID == schema.TypeJSONB {
+	if t.typ.ID == schema.TypeJSONB && t.elem == nil {
 		canonicalizeJSONB(v)
 	}
 	if !v.Nulls.Any() {

@@ -61,16 +61,16 @@ func TestInfer(t *testing.T) {
 			"price numeric(12,2) MET, tags text[] DIM, doc text DIM"+at+"name ok doc")
 	f("a.json", writeJSON(rows, false),
 		"t: id bigint DIM, name text DIM, score double precision MET, ok boolean DIM, day date DAT, at timestamp without time zone DAT, "+
-			"price double precision MET, tags text[] DIM, doc json DIM"+at+"name ok")
+			"price double precision MET, tags text[] DIM, doc jsonb DIM"+at+"name ok")
 	f("a.csv", writeCSV(rows),
 		"t: ignored text DIM, id bigint DIM, name text DIM, score double precision MET, ok boolean DIM, day date DAT, "+
-			"at timestamp without time zone DAT, price double precision MET, tags text DIM, doc json DIM"+at+"name ok tags")
+			"at timestamp without time zone DAT, price double precision MET, tags text DIM, doc jsonb DIM"+at+"name ok tags")
 	f("a.avro", writeAvro(rows, "null"),
-		"t: id bigint DIM, name text DIM, unused json DIM, score double precision MET, ok boolean DIM, day date DAT, "+
-			"at timestamp with time zone DAT, price numeric(12,2) MET, tags text[] DIM, doc json DIM"+at+"name ok")
+		"t: id bigint DIM, name text DIM, unused jsonb DIM, score double precision MET, ok boolean DIM, day date DAT, "+
+			"at timestamp with time zone DAT, price numeric(12,2) MET, tags text[] DIM, doc jsonb DIM"+at+"name ok")
 	f("b.csv", []byte("zip,big,n,m,ts,when,_x,A,a\n01234,99999999999999999999,1,1,1700000000000,2024-01-02,1,1,1\n91234,1,2,x,1700000000001,2024-01-02 10:00,1,1,1\n"),
 		"t: zip text DIM, big numeric MET, n bigint DIM, m text DIM, ts bigint DAT, when timestamp without time zone DAT, _x bigint DIM, A bigint DIM, "+
 			"a_2 bigint DIM; time ts, sorted ts, inverted ")
 	f("c.json", []byte(`{"a":1,"b":[1,2],"c":{"x":1},"d":null,"e":[{}],"f":1}`+"\n"+`{"a":1.5,"b":null,"d":"2024-01-01","f":[1]}`),
-		"t: a double precision MET, b bigint[] DIM, c json DIM, d date DAT, e json DIM, f json DIM; time , sorted , inverted ")
+		"t: a double precision MET, b bigint[] DIM, c jsonb DIM, d date DAT, e jsonb DIM, f jsonb DIM; time , sorted , inverted ")
 }

@@ -157,7 +157,7 @@ func (g *typeGuess) typ() schema.Type {
 		return g.declared
 	}
 	if g.list && (g.single || g.shapes&shapeJSON != 0) {
-		return schema.JSON
+		return schema.JSONB
 	}
 	t := g.shapes.typ()
 	if g.list {
@@ -183,7 +183,7 @@ func (s shape) typ() schema.Type {
 	case s&^(shapeDate|shapeTimestamp) == 0:
 		return schema.Timestamp
 	case s == shapeJSON:
-		return schema.JSON
+		return schema.JSONB
 	}
 	return schema.Text
 }
@@ -192,7 +192,7 @@ func (s shape) typ() schema.Type {
 func parquetFieldType(n *parquetfmt.Node) schema.Type {
 	switch l := n.ColumnLeaf(); {
 	case l == nil: // maps, and lists of lists or structs
-		return schema.JSON
+		return schema.JSONB
 	case n.Kind == parquetfmt.ListNode:
 		return parquetScalarType(l).AsList()
 	default:
@@ -237,7 +237,7 @@ func parquetScalarType(l *parquetfmt.Leaf) schema.Type {
 	case parquetfmt.LogicalText:
 		return schema.Text
 	case parquetfmt.LogicalJSON:
-		return schema.JSON
+		return schema.JSONB
 	case parquetfmt.LogicalUUID:
 		return schema.UUID
 	case parquetfmt.LogicalBinary:
@@ -266,12 +266,12 @@ func avroFieldType(t *avroschema.Type) schema.Type {
 		return avroFieldType(only)
 	case avroschema.Array:
 		e := avroFieldType(t.Items)
-		if e.List || e.ID == schema.TypeJSON {
-			return schema.JSON
+		if e.List || e.ID == schema.TypeJSONB {
+			return schema.JSONB
 		}
 		return e.AsList()
 	case avroschema.Record, avroschema.Map:
-		return schema.JSON
+		return schema.JSONB
 	}
 	return avroScalarType(t)
 }

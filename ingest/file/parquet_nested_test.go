@@ -102,7 +102,7 @@ func TestNestedParquet(t *testing.T) {
 	if err != nil || strings.Contains(strings.Join(inf.Notes, " "), "is skipped") {
 		t.Fatalf("notes %q (%v)", inf.Notes, err)
 	}
-	if got, want := describe(t, inf), "t: id bigint DIM, lists json DIM, items json DIM, map json DIM, st_a bigint DIM, st_in json DIM"; !strings.HasPrefix(got, want) {
+	if got, want := describe(t, inf), "t: id bigint DIM, lists jsonb DIM, items jsonb DIM, map jsonb DIM, st_a bigint DIM, st_in jsonb DIM"; !strings.HasPrefix(got, want) {
 		t.Fatalf("%s, want %s", got, want)
 	}
 }

@@ -103,11 +103,14 @@ func (v *validator) records(cfg *schema.TableConfig) {
 
 // decodesType reports whether a decoder supports t, a type for which OnlySQL is true.
 func decodesType(decoder string, t schema.Type) bool {
+	if t.ID == schema.TypeJSONB {
+		return true
+	}
 	switch decoder {
 	case "debezium":
 		return t.ID != schema.TypeBit && t.ID != schema.TypeVarbit && t.ID != schema.TypeNested
 	case "protobuf":
-		return t.ID == schema.TypeInterval || t.ID == schema.TypeJSONB
+		return t.ID == schema.TypeInterval
 	}
 	return false
 }

@@ -14,7 +14,7 @@ export async function chart(table: string) {
   if (!doc) return;
   const all = columnsOf(doc.schema as SchemaDoc).filter((c) => c.field.singleValueField !== false);
   const numbers = all.filter((c) => c.kind !== "time" && numeric.has(c.field.dataType)).map((c) => c.field.name);
-  const groups = all.map((c) => c.field).filter((f) => !["JSON", "BYTES"].includes(f.dataType));
+  const groups = all.map((c) => c.field).filter((f) => !["JSON", "JSONB", "BYTES"].includes(f.dataType));
   const by = (v: Record<string, string>) => groups.find((f) => f.name === v["by"])!;
   if (groups.length === 0) return void toast("This table has no column to group by.", true);
   const measures: [string, string][] = [["count", "Row count"], ["sum", "Sum"], ["avg", "Average"], ["min", "Minimum"], ["max", "Maximum"]];

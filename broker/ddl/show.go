@@ -40,6 +40,8 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 		}
 		if f.Path != "" && f.Path != f.Name {
 			paths = append(paths, f.Name+"="+f.Path)
+		} else if f == t.Schema.DocumentColumn() && (f.Path != "" || t.Source().HasStream()) { // override the default
+			paths = append(paths, f.Name+"="+f.Name)
 		}
 	}
 	found["metrics"] = strings.Join(metrics, ",")

@@ -195,6 +195,7 @@ func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table,
 	if err := t.Set(c.Options); err != nil {
 		return err
 	}
+	t.mapDocumentColumn()
 	return t.checkRules()
 }
 

@@ -1,0 +1,29 @@
+package ddl
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+)
+
+// mapDocumentColumn makes the only column of a new stream table store whole records, if it is a
+// jsonb column without a path or a transform. The path is stored, so adding a column later does not
+// change what the column reads.
+func (t *Table) mapDocumentColumn() {
+	f := t.Schema.DocumentColumn()
+	if f == nil || f.Path != "" {
+		return
+	}
+	doc, err := json.Marshal(t.config)
+	if err != nil {
+		return
+	}
+	cfg, _, _, _, err := pinotconf.ParsePinotTable(doc) // The controller reports an invalid config.
+	if err != nil || cfg.Stream == nil || cfg.Stream.Decoder == "csv" || cfg.ReadsChanges() || len(cfg.Ingestion.Transforms) > 0 {
+		return
+	}
+	f.Path = schema.WholeRecordPath
+	t.notice(fmt.Sprintf("column %q stores each whole record; set the option paths to read a single field instead", f.Name))
+}

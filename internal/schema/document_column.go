@@ -1,0 +1,20 @@
+package schema
+
+// WholeRecordPath is the Field.Path of a column that stores the entire record.
+const WholeRecordPath = "$"
+
+// DocumentColumn returns the schema's only column, not counting generated columns, if its type is
+// jsonb. Otherwise it returns nil. Such a column stores whole records unless it has another path.
+func (s *Schema) DocumentColumn() *Field {
+	var only *Field
+	for i := range s.Fields {
+		switch f := &s.Fields[i]; {
+		case f.Identity == GeneratedStored:
+		case only != nil || f.Type != JSONB || f.Transform != "":
+			return nil
+		default:
+			only = f
+		}
+	}
+	return only
+}

@@ -80,11 +80,21 @@ type Header struct {
 // WriterSchema is a schema from a schema registry. It is immutable and shared between records.
 type WriterSchema struct {
 	ID uint32
+	// GlueID is the schema version UUID in the AWS Glue Schema Registry. It replaces ID.
+	GlueID string
 	// Format is AVRO, PROTOBUF or JSON, or "" if the registry has no such schema.
 	Format string
 	Text   string
 	// Imports are the referenced schemas, dependencies first.
 	Imports []SchemaImport
+}
+
+// Name returns the schema's ID for messages.
+func (w *WriterSchema) Name() string {
+	if w.GlueID != "" {
+		return w.GlueID
+	}
+	return fmt.Sprint(w.ID)
 }
 
 // SchemaImport is a referenced schema and its import name.
@@ -93,6 +103,13 @@ type SchemaImport struct{ Name, Text string }
 // FrameBytes is the length of the schema registry header that precedes a value: a zero magic byte
 // and the schema ID.
 const FrameBytes = 5
+
+// The AWS Glue Schema Registry header consists of GlueMagic, a compression byte and the UUID of the
+// schema version.
+const (
+	GlueMagic      = 3
+	GlueFrameBytes = 18
+)
 
 // RawBatch is a run of consecutive records of one partition.
 type RawBatch struct {

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -82,7 +83,16 @@ func New(kind string, s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	if !ok {
 		return nil, fmt.Errorf("decoder %q is not supported (known: %s)", kind, strings.Join(Kinds(), ", "))
 	}
-	return f(s, opt)
+	if !opt.Format.Wrapped() {
+		return f(s, opt)
+	}
+	limit := opt.MaxRecordBytes
+	opt.MaxRecordBytes = 0 // enforced while unwrapping
+	d, err := f(s, opt)
+	if err != nil {
+		return nil, err
+	}
+	return payload.NewDecoder(d, opt.Format, limit), nil
 }
 
 // Kinds lists the supported record formats.

@@ -83,7 +83,7 @@ func (d *jsonDecoder) readerOf(w *ingest.WriterSchema) valueReader {
 	}
 	r, err := d.compile(w)
 	if err != nil {
-		r = rejectAll(fmt.Sprintf("schema %d: %v", w.ID, err))
+		r = rejectAll(fmt.Sprintf("schema %s: %v", w.Name(), err))
 	}
 	d.readers[w] = r
 	return r

@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
+	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -234,6 +235,8 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	}
 	d.record, d.failed = r, nil
 	switch {
+	case r.Schema != nil && r.Schema.GlueID != "": // package payload has removed the header
+		return d.readerOf(r.Schema).read(b)
 	case r.Schema != nil:
 		return d.readerOf(r.Schema).read(b[ingest.FrameBytes:])
 	case d.plain != nil:
@@ -257,6 +260,9 @@ func (d *jsonDecoder) read(b []byte) string {
 		if i < 0 {
 			if reason := ingest.EnvelopeReason(b); reason != "" {
 				return reason
+			}
+			if codec := payload.Detect(b); codec != "" {
+				return "the record is compressed with " + codec + "; create the table with stream.compression = auto"
 			}
 			return d.reason()
 		}

@@ -39,6 +39,9 @@ type protobufRows struct {
 	// last caches the latest record's message type, and lastIndex its encoded message index.
 	last      *protoMessage
 	lastIndex []byte
+	// glue is true if the message index is a position in byName, as Glue's serializer writes it.
+	glue   bool
+	byName []protoreflect.MessageDescriptor
 }
 
 // protoMessage caches a message descriptor, because protoreflect is slow.
@@ -73,10 +76,16 @@ type protoValue struct {
 	b      []byte
 }
 
+// Glue's serializer registers a map as a repeated message with the option map_entry, which
+// compilers reject in source text. A reserved name marks such a message instead.
+const glueMapEntry = "__map_entry"
+
 func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) {
 	const name = "schema of the records"
 	files := maps.Clone(builtinImports)
-	files[name] = w.Text
+	if files[name] = w.Text; w.GlueID != "" {
+		files[name] = strings.ReplaceAll(w.Text, "option map_entry = true;", `reserved "`+glueMapEntry+`";`)
+	}
 	for _, i := range w.Imports {
 		files[i.Name] = i.Text
 	}
@@ -86,8 +95,21 @@ func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &protobufRows{d: d, file: out[0], messages: map[protoreflect.MessageDescriptor]*protoMessage{}}, nil
+	r := &protobufRows{d: d, file: out[0], messages: map[protoreflect.MessageDescriptor]*protoMessage{}, glue: w.GlueID != ""}
+	r.byName = appendMessages(nil, r.file.Messages())
+	slices.SortFunc(r.byName, func(a, b protoreflect.MessageDescriptor) int { return cmp.Compare(a.FullName(), b.FullName()) })
+	return r, nil
 }
+
+// appendMessages appends messages and their nested types, including map entries.
+func appendMessages(out []protoreflect.MessageDescriptor, in protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {
+	for i := range in.Len() {
+		out = appendMessages(append(out, in.Get(i)), in.Get(i).Messages())
+	}
+	return out
+}
+
+var errMessageIndex = errors.New("the record's message index does not match any message type in the schema")
 
 // selectMessage sets the message type of all records: the first one if name is empty. The name is a
 // Protobuf name such as shop.Order.Item, a Java class name such as com.shop.Protos$Order$Item, or
@@ -161,6 +183,7 @@ func (r *protobufRows) fieldOf(fd protoreflect.FieldDescriptor) protoField {
 	switch f.kind {
 	case protoreflect.MessageKind:
 		f.wire, f.message = protowire.BytesType, r.messageOf(fd.Message())
+		f.isMap = f.isMap || f.list && len(f.message.fields) == 2 && fd.Message().ReservedNames().Has(glueMapEntry)
 	case protoreflect.StringKind, protoreflect.BytesKind:
 		f.wire = protowire.BytesType
 	case protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind, protoreflect.FloatKind:
@@ -310,6 +333,13 @@ func (r *protobufRows) readMessageIndex(b []byte) (m *protoMessage, rest []byte,
 	if r.fixed != nil {
 		return r.messageOf(r.fixed), b, nil
 	}
+	if r.glue {
+		at, n := binary.Uvarint(b)
+		if n <= 0 || at >= uint64(len(r.byName)) {
+			return nil, nil, errMessageIndex
+		}
+		return r.messageOf(r.byName[at]), b[n:], nil
+	}
 	if r.last != nil && bytes.HasPrefix(b, r.lastIndex) {
 		return r.last, b[len(r.lastIndex):], nil
 	}
@@ -330,7 +360,7 @@ func (r *protobufRows) readMessageIndex(b []byte) (m *protoMessage, rest []byte,
 			at = next()
 		}
 		if at < 0 || at >= int64(in.Len()) {
-			return nil, nil, errors.New("the record's message index does not match any message type in the schema")
+			return nil, nil, errMessageIndex
 		}
 		md = in.Get(int(at))
 		in = md.Messages()

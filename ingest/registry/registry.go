@@ -1,5 +1,6 @@
-// Package registry is a caching client for Confluent-compatible schema registries. It attaches to
-// each record the writer schema named in its header; ingest/decode interprets the schemas.
+// Package registry is a caching client for Confluent-compatible schema registries and the AWS Glue
+// Schema Registry. It attaches to each record the writer schema named in its header;
+// ingest/decode interprets the schemas.
 //
 // A registry outage stalls ingestion instead of rejecting records. Otherwise the outcome would
 // depend on when a record was read, and replicas would diverge.
@@ -22,6 +23,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -49,14 +52,37 @@ type Client struct {
 	header http.Header
 	http   *http.Client
 	now    func() time.Time
+	glue   *glueAPI // nil for a Confluent-compatible registry
 
 	mu sync.Mutex
 	// The negative cache is separate so that a flood of bogus IDs cannot evict real schemas.
-	known, unknown map[uint32]*cacheEntry
+	known, unknown map[schemaID]*cacheEntry
+}
+
+// schemaID is the ID in a record's header: a big-endian 32-bit integer, or a UUID for Glue.
+type schemaID string
+
+func (id schemaID) String() string {
+	if u, err := uuid.FromBytes([]byte(id)); err == nil {
+		return u.String()
+	}
+	return fmt.Sprint(binary.BigEndian.Uint32([]byte(id)))
+}
+
+// headerID returns the schema ID in a record's value, or nil if the value has no header.
+func (c *Client) headerID(value []byte) []byte {
+	switch {
+	case c.glue == nil && len(value) >= ingest.FrameBytes && value[0] == 0:
+		return value[1:ingest.FrameBytes]
+	case c.glue != nil && len(value) >= ingest.GlueFrameBytes && value[0] == ingest.GlueMagic:
+		return value[2:ingest.GlueFrameBytes]
+	}
+	return nil
 }
 
 // cacheEntry is a lookup result with the times of the latest and the first lookup.
 type cacheEntry struct {
+	id               schemaID
 	schema           *ingest.WriterSchema
 	fetchedAt, since time.Time
 }
@@ -85,7 +111,7 @@ func New(properties map[string]string) (*Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConnsPerHost = maxConcurrentRequests
 	c := &Client{header: http.Header{"Accept": {"application/vnd.schemaregistry.v1+json, application/json"}},
-		http: &http.Client{Transport: transport, Timeout: requestTimeout}, now: time.Now, known: map[uint32]*cacheEntry{}, unknown: map[uint32]*cacheEntry{}}
+		http: &http.Client{Transport: transport, Timeout: requestTimeout}, now: time.Now, known: map[schemaID]*cacheEntry{}, unknown: map[schemaID]*cacheEntry{}}
 	for _, text := range strings.Split(take(schema.RegistryURL), ",") {
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
@@ -160,14 +186,14 @@ func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 		return err
 	}
 	if wanted, pending = c.resolveCached(records, now); pending == nil && len(wanted) > 0 { // timed out or evicted
-		return fmt.Errorf("schema registry: schema %d is no longer cached and must be fetched again", wanted[0])
+		return fmt.Errorf("schema registry: schema %s is no longer cached and must be fetched again", wanted[0])
 	}
 	return pending
 }
 
 // resolveCached sets schemas from the caches. It returns the IDs that must be fetched, and an error
 // if a record is still in the grace period for a missing schema.
-func (c *Client) resolveCached(records []ingest.Record, now time.Time) (wanted []uint32, pending error) {
+func (c *Client) resolveCached(records []ingest.Record, now time.Time) (wanted []schemaID, pending error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	open := c.resolveKnown(records)
@@ -185,7 +211,7 @@ func (c *Client) resolveCached(records []ingest.Record, now time.Time) (wanted [
 		case now.Sub(a.fetchedAt) >= negativeTTL:
 			wanted = append(wanted, id)
 		case pending == nil:
-			pending = fmt.Errorf("schema registry: schema %d does not exist yet", id)
+			pending = fmt.Errorf("schema registry: schema %s does not exist yet", id)
 		}
 	}
 	return wanted, pending
@@ -193,39 +219,39 @@ func (c *Client) resolveCached(records []ingest.Record, now time.Time) (wanted [
 
 // resolveKnown sets schemas from the positive cache and returns the other records by ID. The caller
 // holds mu.
-func (c *Client) resolveKnown(records []ingest.Record) (open map[uint32][]*ingest.Record) {
+func (c *Client) resolveKnown(records []ingest.Record) (open map[schemaID][]*ingest.Record) {
 	var a *cacheEntry
 	for i := range records {
 		r := &records[i]
-		if len(r.Value) < ingest.FrameBytes || r.Value[0] != 0 {
+		id := c.headerID(r.Value)
+		if id == nil {
 			continue
 		}
-		id := binary.BigEndian.Uint32(r.Value[1:])
-		if a == nil || a.schema.ID != id {
-			a = c.known[id]
+		if a == nil || a.id != schemaID(id) {
+			a = c.known[schemaID(id)]
 		}
 		if a != nil {
 			r.Schema = a.schema
 			continue
 		}
 		if open == nil {
-			open = map[uint32][]*ingest.Record{}
+			open = map[schemaID][]*ingest.Record{}
 		}
-		open[id] = append(open[id], r)
+		open[schemaID(id)] = append(open[schemaID(id)], r)
 	}
 	return open
 }
 
 // load fetches a schema and caches the result.
-func (c *Client) load(ctx context.Context, id uint32) error {
+func (c *Client) load(ctx context.Context, id schemaID) error {
 	now := c.now()
 	s, err := c.fetch(ctx, id)
 	if err != nil {
-		return fmt.Errorf("schema registry: schema %d: %w", id, err)
+		return fmt.Errorf("schema registry: schema %s: %w", id, err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a := &cacheEntry{schema: s, fetchedAt: now, since: now}
+	a := &cacheEntry{id: id, schema: s, fetchedAt: now, since: now}
 	if old := c.unknown[id]; old != nil {
 		a.since = old.since
 		delete(c.unknown, id)
@@ -239,14 +265,14 @@ func (c *Client) load(ctx context.Context, id uint32) error {
 }
 
 // cachePut adds an entry. If the cache is full, it first evicts the older half.
-func cachePut(cache map[uint32]*cacheEntry, a *cacheEntry, limit int) {
+func cachePut(cache map[schemaID]*cacheEntry, a *cacheEntry, limit int) {
 	if len(cache) >= limit {
 		byAge := slices.SortedFunc(maps.Values(cache), func(x, y *cacheEntry) int { return x.fetchedAt.Compare(y.fetchedAt) })
 		for _, old := range byAge[:limit/2] {
-			delete(cache, old.schema.ID)
+			delete(cache, old.id)
 		}
 	}
-	cache[a.schema.ID] = a
+	cache[a.id] = a
 }
 
 // document is the JSON body of a registry response.
@@ -260,7 +286,11 @@ type document struct {
 	Message string
 }
 
-func (c *Client) fetch(ctx context.Context, id uint32) (*ingest.WriterSchema, error) {
+func (c *Client) fetch(ctx context.Context, key schemaID) (*ingest.WriterSchema, error) {
+	if c.glue != nil {
+		return c.glue.getSchemaVersion(ctx, key.String())
+	}
+	id := binary.BigEndian.Uint32([]byte(key))
 	s := &ingest.WriterSchema{ID: id}
 	if int32(id) < 0 { // IDs are Java ints; the registry would reject the URL as invalid
 		return s, nil

@@ -68,7 +68,7 @@ func TestOutageRejectsNothing(t *testing.T) {
 	fault.Store(0)
 	for range 2 { // the second round is served from the cache
 		records := record(2, time.Now())
-		if err := c.Resolve(ctx, records); err != nil || records[0].Schema != nil || fmt.Sprint(*records[1].Schema) != "{2 PROTOBUF two [{b B} {a A}]}" {
+		if err := c.Resolve(ctx, records); err != nil || records[0].Schema != nil || fmt.Sprint(*records[1].Schema) != "{2  PROTOBUF two [{b B} {a A}]}" {
 			t.Fatalf("%v, %v", records[1].Schema, err)
 		}
 		fault.Store(500)

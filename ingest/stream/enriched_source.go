@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,12 @@ func openEnriched(ctx context.Context, open opener, cfg *schema.StreamConfig, ev
 			}
 		}
 		var err error
-		if d.registry, err = registry.New(decoder); err != nil {
+		if cfg.Format.Glue {
+			d.registry, err = registry.NewGlue(ctx, decoder, cmp.Or(cfg.Properties["stream."+cfg.Kind+".region"], cfg.Properties["region"]))
+		} else {
+			d.registry, err = registry.New(decoder)
+		}
+		if err != nil {
 			return nil, nil, err
 		}
 	}

@@ -11,6 +11,9 @@ import (
 // of cfg.Properties. It does not use the network.
 func KnowsProperty(cfg *schema.StreamConfig, key string) bool {
 	if name, ok := strings.CutPrefix(key, cfg.DecoderPrefix()); ok {
+		if cfg.Format.Glue {
+			return registry.KnowsGlueProperty(name)
+		}
 		return cfg.Format.Registry && registry.KnowsProperty(name)
 	}
 	d, ok := drivers[cfg.Kind]

@@ -78,6 +78,13 @@ type RecordFormat struct {
 	Skip int
 	// Registry is true if records carry schema registry IDs.
 	Registry bool
+	// Glue is true if that registry is the AWS Glue Schema Registry.
+	Glue bool `json:",omitempty"`
+	// Compression is the compression of each record's value: "gzip", "zstd", "auto" for either or
+	// none, or "" for none.
+	Compression string `json:",omitempty"`
+	// CloudWatchLogs is true if records are messages of a CloudWatch Logs subscription.
+	CloudWatchLogs bool `json:",omitempty"`
 	// Header is the CSV header line; "" means that each record starts with one.
 	Header string
 	// Delimiter separates CSV fields, ListDelimiter separates values within a field, and Quote
@@ -86,6 +93,9 @@ type RecordFormat struct {
 	// Null is the CSV NULL string. An unquoted empty field is always NULL.
 	Null string
 }
+
+// Wrapped reports whether record values must be decompressed or unwrapped before they are decoded.
+func (f *RecordFormat) Wrapped() bool { return f.Glue || f.Compression != "" || f.CloudWatchLogs }
 
 // RegistryURL is the property of a decoder that has the addresses of a schema registry.
 const RegistryURL = "schema.registry.rest.url"

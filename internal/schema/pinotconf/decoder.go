@@ -11,12 +11,15 @@ import (
 // requires a schema registry.
 var decoderClasses = map[string]string{
 	"": "json", "json": "json", "debezium": "debezium", "avro": "avro", "protobuf": "protobuf", "csv": "csv",
+	cloudWatchDecoder:    "json",
 	"jsonmessagedecoder": "json", "kafkajsonmessagedecoder": "json", "csvmessagedecoder": "csv",
 	"simpleavromessagedecoder": "avro", "protobufmessagedecoder": "protobuf", "protobufcodegenmessagedecoder": "protobuf",
 	"kafkaconfluentschemaregistryavromessagedecoder":     "avro+",
 	"kafkaconfluentschemaregistryprotobufmessagedecoder": "protobuf+",
 	"kafkaconfluentschemaregistryjsonmessagedecoder":     "json+",
 }
+
+const cloudWatchDecoder = "cloudwatch_logs"
 
 // readDecoder reads the decoder class and its options.
 func (r *tableReader) readDecoder(o *object) {
@@ -29,17 +32,19 @@ func (r *tableReader) readDecoder(o *object) {
 		format, known = "json", true
 	}
 	if !known {
-		o.fail(key, "decoder %q is not supported; use json, avro, protobuf, csv or debezium", class)
+		o.fail(key, "decoder %q is not supported; use json, avro, protobuf, csv, debezium or cloudwatch_logs", class)
 		return
 	}
-	if format == "json" && short != "" && short != "json" {
+	if format == "json" && short != "" && short != "json" && short != cloudWatchDecoder {
 		o.warn(key, "records are read by the built-in JSON decoder")
 	}
 	format, registered := strings.CutSuffix(format, "+")
 	url, _ := scalarText(o.keys[prefix+schema.RegistryURL]) // left in Properties for the registry client
 	s.Decoder, s.Format.Registry = format, url != "" && format != "csv"
+	s.Format.CloudWatchLogs = short == cloudWatchDecoder
+	readPayloadFormat(o, s)
 	switch {
-	case s.Kind == "s3" && (registered || url != "" || format != "json" && format != "debezium"):
+	case s.Kind == "s3" && (registered || s.Format.Wrapped() || url != "" || format != "json" && format != "debezium"):
 		o.fail(key, "this decoder configuration does not apply to an S3 stream, because the format is detected from each file")
 	case registered && url == "":
 		o.fail(prefix+schema.RegistryURL, "is missing")
@@ -47,6 +52,35 @@ func (r *tableReader) readDecoder(o *object) {
 		readCSVFormat(o, prefix, &s.Format)
 	case !s.Format.Registry && (format == "avro" || format == "protobuf"):
 		readFixedSchema(o, prefix, &s.Format)
+	}
+}
+
+// readPayloadFormat reads the type of the schema registry and the compression of record values.
+func readPayloadFormat(o *object, s *schema.StreamConfig) {
+	f, key := &s.Format, s.DecoderPrefix()+"schema.registry.type"
+	switch kind, _ := o.str(key); strings.ToLower(kind) {
+	case "", "confluent":
+	case "glue":
+		if f.Registry || s.Decoder == "csv" {
+			o.fail(key, "glue cannot be combined with %s or the csv decoder", schema.RegistryURL)
+		}
+		f.Registry, f.Glue = true, true
+	default:
+		o.fail(key, "%q is not supported; use confluent or glue", kind)
+	}
+	key = s.DecoderPrefix() + "compression"
+	switch name, _ := o.str(key); strings.ToLower(name) {
+	case "", "none":
+	case "auto", "gzip", "zstd":
+		f.Compression = strings.ToLower(name)
+	default:
+		o.fail(key, "%q is not supported; use auto, gzip, zstd or none", name)
+	}
+	if f.CloudWatchLogs {
+		f.Compression = "auto"
+	}
+	if f.Registry && f.Compression != "" {
+		o.fail(key, "compressed records cannot be combined with a schema registry; the compression of the Glue serializer needs no setting")
 	}
 }
 

@@ -416,6 +416,10 @@ func (t *Table) reset(list []*pg.Node) error {
 		switch name {
 		case "retention", "tiers", "inverted", "range", "bloom", "json_index", "text_index", "no_dictionary", "sorted_by", "encryption", "encryption_key", "kms_key":
 			err = t.setOption(name, "")
+		case "unknown_fields", "avro_reader_schema":
+			err = t.setOption(name, "")
+		case "auto_column_limit", "avro_aliases":
+			err = t.setOption(name, "0")
 		case "replication":
 			delete(t.section("segmentsConfig"), "replication")
 		case "tenant":

@@ -68,6 +68,10 @@ var options = map[string]func(t *Table, value string) error{
 		t.section("encryptionConfig")["kmsKeyId"] = v
 		return nil
 	},
+	"unknown_fields":     (*Table).setUnknownFields,
+	"auto_column_limit":  (*Table).setAutoColumnLimit,
+	"avro_aliases":       (*Table).setAvroAliases,
+	"avro_reader_schema": func(t *Table, v string) error { return t.setAvroKey("readerSchema", v) },
 	"config": func(t *Table, v string) error {
 		var patch map[string]any
 		if err := json.Unmarshal([]byte(v), &patch); err != nil {

@@ -1,9 +1,11 @@
 // Package avroschema parses Avro writer schemas into the type graph that the stream decoder and the
 // file reader follow. It checks only what safe decoding needs, because a reader cannot correct the
-// schema of data that is already written. For example, it ignores field defaults.
+// schema of data that is already written. For example, it checks field defaults only in a reader
+// schema.
 package avroschema
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -47,12 +49,20 @@ type Type struct {
 	ConnectName      string   // the name of the Kafka Connect logical type
 	Symbols          []string // enums
 	Size             int      // fixed
+
+	names []string // the unqualified name and aliases of a named type
+	added int      // the number of trailing Fields that Resolve took from a reader schema
 }
 
 // Field is a field of a record.
 type Field struct {
 	Name string
 	Type *Type
+
+	aliases      []string
+	hasDefault   bool
+	defaultJSON  any
+	defaultBytes []byte // in the binary encoding; set by ParseReader
 }
 
 // parser reads a schema; names holds the types that were given names.
@@ -76,7 +86,10 @@ func Parse(texts ...string) (t *Type, err error) {
 			return nil, fmt.Errorf("schema is larger than %d MiB", maxSchemaBytes>>20)
 		}
 		var doc any
-		if err := json.Unmarshal([]byte(text), &doc); err != nil {
+		d := json.NewDecoder(strings.NewReader(text))
+		d.UseNumber() // A default can need all 64 bits.
+		// Unlike Decode, Unmarshal rejects trailing text.
+		if err := cmp.Or(json.Unmarshal([]byte(text), new(json.RawMessage)), d.Decode(&doc)); err != nil {
 			return nil, fmt.Errorf("schema: %w", err)
 		}
 		if t, err = p.parse(doc, "", 0); err != nil {
@@ -146,6 +159,7 @@ func (p *parser) object(d map[string]any, space string, depth int) (*Type, error
 		if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
 			space, name = name[:dot], name[dot+1:]
 		}
+		t.names = append(aliasesOf(d), name)
 		// Arrays and maps are not named types. Code that walks a type relies on every cycle
 		// passing through a record.
 		if kind != "array" && kind != "map" {
@@ -185,9 +199,21 @@ func (p *parser) object(d map[string]any, space string, depth int) (*Type, error
 	return t, err
 }
 
+// aliasesOf returns the unqualified aliases of a type or field.
+func aliasesOf(d map[string]any) (names []string) {
+	list, _ := d["aliases"].([]any)
+	for _, a := range list {
+		if name, ok := a.(string); ok {
+			names = append(names, name[strings.LastIndexByte(name, '.')+1:])
+		}
+	}
+	return names
+}
+
 func intOf(v any) int {
-	f, ok := v.(float64)
-	if !ok || f != float64(int32(f)) {
+	n, _ := v.(json.Number)
+	f, err := n.Float64()
+	if err != nil || f != float64(int32(f)) {
 		return 0
 	}
 	return int(f)
@@ -210,7 +236,9 @@ func (p *parser) record(t *Type, d map[string]any, space string, depth int) erro
 		if err != nil {
 			return err
 		}
-		t.Fields = append(t.Fields, Field{name, typ})
+		field := Field{Name: name, Type: typ, aliases: aliasesOf(m)}
+		field.defaultJSON, field.hasDefault = m["default"]
+		t.Fields = append(t.Fields, field)
 	}
 	return nil
 }

@@ -17,6 +17,8 @@ type avroRows struct {
 	root avroStep
 	// envelope is set for Debezium change events.
 	envelope *avroEnvelope
+	// defaults is set if the reader schema adds fields to the records.
+	defaults *avroschema.Defaulter
 }
 
 // avroStep is the decoding plan for one position in the schema.
@@ -40,6 +42,13 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 		return nil, errors.New("the top-level type is not a record")
 	}
 	r := &avroRows{d: d, root: avroStep{typ: t}}
+	if text := d.avro.ReaderSchema; text != "" {
+		reader, err := avroschema.ParseReader(text)
+		if err != nil {
+			return nil, err
+		}
+		r.defaults = avroschema.Resolve(t, reader)
+	}
 	if d.changes != nil {
 		r.envelope = d.planEnvelope(t)
 	}
@@ -58,12 +67,15 @@ func (d *jsonDecoder) planAvro(t *avroschema.Type, n *node) avroStep {
 	for _, o := range t.Options {
 		s.children = append(s.children, d.planAvro(o, n))
 	}
-	if len(n.children) == 0 {
+	if len(n.children) == 0 && !d.keepsUnknown(n) {
 		return s
 	}
 	names := make([]string, len(t.Fields))
 	for i := range t.Fields {
 		names[i] = t.Fields[i].Name
+	}
+	if d.avro.WriterAliases {
+		avroschema.ApplyAliases(t, names, func(name string) *node { return n.find([]byte(name)) })
 	}
 	for i, kid := range d.matchNames(n, names) {
 		s.children = append(s.children, d.planAvro(t.Fields[i].Type, kid))
@@ -72,9 +84,12 @@ func (d *jsonDecoder) planAvro(t *avroschema.Type, n *node) avroStep {
 }
 
 func (r *avroRows) read(b []byte) (reason string) {
+	b, err := r.defaults.Apply(b)
+	if err != nil {
+		return "malformed Avro: " + err.Error()
+	}
 	r.in.Reset(b)
 	r.d.root.at.begin()
-	var err error
 	row := true
 	if r.envelope != nil {
 		row, reason, err = r.change()
@@ -106,7 +121,7 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 			return "", err
 		}
 		return r.value(&s.children[i], depth+1)
-	case n.items != nil || t.Kind == avroschema.Map && len(n.children) > 0:
+	case n.items != nil || t.Kind == avroschema.Map && (len(n.children) > 0 || r.d.keepsUnknown(n)):
 		return r.document(s, depth)
 	}
 	at := r.in.b
@@ -129,6 +144,9 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 		kid := &s.children[i]
 		if c := r.d.changes; c != nil && n == &r.d.root && kid.node != nil && r.atPlaceholder(kid.typ) {
 			reason, err = c.noteUnchanged(kid.node), r.in.Skip(kid.typ, depth+1)
+		} else if kid.node == nil && r.d.beginUnknown(n, t.Fields[i].Name) {
+			n.at.unknown, err = r.in.AppendJSON(n.at.unknown, kid.typ, depth+1)
+			reason = r.in.TakeInvalid()
 		} else {
 			reason, err = r.value(kid, depth+1)
 		}

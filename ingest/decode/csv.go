@@ -79,6 +79,9 @@ func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 		if cells++; cells > len(r.columns) {
 			return true
 		}
+		if root := &r.d.root; len(r.columns[cells-1]) == 0 && !r.isNull(cell.Text, cell.Quoted) && r.d.beginUnknown(root, r.names[cells-1]) {
+			root.at.unknown = AppendQuoted(root.at.unknown, cell.Text)
+		}
 		for _, t := range r.columns[cells-1] {
 			if rejection := t.rejection(r.put(t.beginValue(), cell.Text, cell.Quoted)); rejection != "" {
 				reason = rejection
@@ -96,9 +99,13 @@ func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 	return rest, r.d.endRow()
 }
 
+func (r *csvRows) isNull(cell []byte, quoted bool) bool {
+	return !quoted && (len(cell) == 0 || string(cell) == r.Null)
+}
+
 func (r *csvRows) put(f *Filler, cell []byte, quoted bool) string {
 	switch {
-	case !quoted && (len(cell) == 0 || string(cell) == r.Null):
+	case r.isNull(cell, quoted):
 		return f.Null()
 	case f.List() && utf8.Valid(cell):
 		return f.DelimitedList(cell, r.ListDelimiter)

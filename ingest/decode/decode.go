@@ -64,6 +64,8 @@ type Options struct {
 	Delimiter string
 	// Format holds the settings of formats that are not self-describing.
 	Format schema.RecordFormat
+	// Avro enables aliases and defaults.
+	Avro schema.AvroResolution
 	// ParseSQL, if set, parses the text of types that have no form in JSON, such as interval and inet.
 	ParseSQL func(text []byte, t schema.Type) (column.Value, error)
 }

@@ -56,6 +56,7 @@ type jsonDecoder struct {
 	readers map[*ingest.WriterSchema]valueReader
 	// changes is nil unless the records are Debezium's change events.
 	changes *debezium
+	avro    schema.AvroResolution
 
 	file  fileBinding // describes the file that the current record comes from
 	typed Filler      // reused by fromTyped
@@ -71,7 +72,7 @@ func NewJSON(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 }
 
 func newDecoder(s *schema.Schema, opt Options) (*jsonDecoder, error) {
-	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, levels: []*level{{}}}
+	d := &jsonDecoder{maxBytes: opt.MaxRecordBytes, unknown: opt.Unknown, avro: opt.Avro, levels: []*level{{}}}
 	d.root.at = d.levels[0]
 	d.MaxDepth = opt.MaxDepth
 	if d.MaxDepth <= 0 {
@@ -107,7 +108,9 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 		d.variable = append(d.variable, t.scalar().vec)
 	}
 	n := &d.root
-	if !f.FromArrival {
+	if f.Path == schema.UnknownFieldsPath {
+		n.at.unknownColumn = t
+	} else if !f.FromArrival {
 		if n, err = d.addPath(f); err != nil {
 			return err
 		}
@@ -357,6 +360,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		if i >= len(b) || b[i] != '"' {
 			return d.Unexpected(b, i, "a key")
 		}
+		member := i
 		i++
 		kid := *guess
 		if q := quotedKey(kid); len(q) > 0 && len(b)-i >= len(q) && string(b[i:i+len(q)]) == q {
@@ -367,6 +371,7 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		if i = d.Colon(b, i); i < 0 {
 			return -1
 		}
+		entry := kid
 		if kid != nil {
 			*guess = kid
 			guess = &kid.next
@@ -375,7 +380,9 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 			}
 		}
 		if kid == nil {
-			i = d.Skip(b, i, depth)
+			if i = d.Skip(b, i, depth); i >= 0 && d.keepsUnknown(n) && (entry == nil || entry.aliasOf == nil) {
+				n.at.unknown = append(append(n.at.unknown, ','), b[member:i]...)
+			}
 		} else {
 			i = d.member(b, i, kid, depth)
 		}
@@ -436,7 +443,7 @@ func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
 	n.row = n.at.stamp
 	var end int
 	switch {
-	case len(n.children) > 0 && b[i] == '{':
+	case (len(n.children) > 0 || d.keepsUnknown(n)) && b[i] == '{':
 		end = d.object(b, i+1, n, depth+1)
 	case n.items != nil:
 		end = d.unnest(b, i, n.items, depth)

@@ -73,7 +73,7 @@ func (d *jsonDecoder) lookup(n *node, key []byte) *node {
 	k.foreign = true
 	if alias != nil {
 		k.aliasOf = alias.aliasOf
-	} else if !n.stored {
+	} else if !n.stored && !d.keepsUnknown(n) {
 		d.unmatched = append(d.unmatched, strings.ToValidUTF8(strings.ReplaceAll(n.path+k.key, "\x00", ""), ""))
 	}
 	n.insert(k)

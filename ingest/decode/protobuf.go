@@ -214,7 +214,7 @@ func (r *protobufRows) record(b []byte) (reason string, err error) {
 	}
 	r.text, r.values = r.text[:0], r.values[:0]
 	root := &r.d.root
-	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct { // a column needs the whole record
+	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct || r.d.keepsUnknown(root) { // a column needs the whole record
 		if err := r.message(m, b, root, 0); err != nil {
 			return "", err
 		}
@@ -453,7 +453,7 @@ func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) er
 			if kid = r.d.lookup(n, f.name); kid != nil && kid.foreign {
 				kid = kid.aliasOf
 			}
-			if kid == nil {
+			if kid == nil && !r.d.keepsUnknown(n) {
 				continue
 			}
 		}

@@ -27,6 +27,11 @@ type level struct {
 	// counts[i] is the number of next-level elements in element i.
 	counts     []uint32
 	elementIDs []uint32 // element index of each output row, used as dictionary IDs
+
+	// unknownColumn, if set on the first level, stores the fields that match no column. unknown
+	// holds those of the current element as JSON members, each preceded by a comma.
+	unknownColumn *target
+	unknown       []byte
 }
 
 var errTwoArrays = errors.New("cannot unnest two different arrays ([*]) unless one is nested in the other")
@@ -111,6 +116,7 @@ func (d *jsonDecoder) element(b []byte, i int, items *node, depth int) int {
 }
 
 func (l *level) begin() {
+	l.unknown = l.unknown[:0]
 	l.stamp++
 	l.filled = 0
 }
@@ -126,6 +132,9 @@ const (
 func (d *jsonDecoder) end(l *level) bool {
 	if (l.row-l.mark)*len(l.targets) > maxRecordValues {
 		d.reject(l.targets[0], fmt.Sprintf("the record has more than %d values", maxRecordValues))
+		return false
+	}
+	if len(l.unknown) > 0 && !d.storeUnknown(l) {
 		return false
 	}
 	if l.filled < len(l.targets) && !d.fillMissing(l) {

@@ -26,11 +26,21 @@ type Ingestion struct {
 	SumMetrics bool `json:",omitempty"`
 	// Lenient keeps a row with an invalid value and drops only that value.
 	Lenient bool `json:",omitempty"`
+	// Avro configures how Avro fields are matched to columns.
+	Avro AvroResolution `json:",omitzero"`
 	// Privacy rules are applied last, and also to rows written by SQL.
 	Privacy []Protection `json:",omitempty"`
 	// ExpressionNames is set in older rules whose columns were renamed since. It maps the names in
 	// the expressions above to the current names of the columns.
 	ExpressionNames map[string]string `json:",omitempty"`
+}
+
+// AvroResolution enables aliases and defaults ("Schema Resolution" in the Avro specification).
+type AvroResolution struct {
+	// WriterAliases lets a field match a column through the aliases in the record's own schema.
+	WriterAliases bool
+	// ReaderSchema supplies aliases and defaults for fields that a record's schema lacks.
+	ReaderSchema string
 }
 
 // Transform computes a value of a row by an expression in Pinot's dialect.

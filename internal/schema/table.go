@@ -113,6 +113,8 @@ type TableConfig struct {
 	Quota         Quota      `json:",omitzero"`
 	Encryption    Encryption `json:",omitzero"`
 	MaxRecordSize int        // bytes per stream record; 0 means 8 MiB
+	// AutoColumns makes unknown record fields columns while the table has fewer columns than this.
+	AutoColumns int `json:",omitempty"`
 	// Hourly selects an hourly rather than daily push frequency. The last such period of a hybrid
 	// table's OFFLINE data counts as incomplete.
 	Hourly bool `json:",omitzero"`

@@ -475,5 +475,6 @@ func (c *Consumer) processBatch(b *ingest.RawBatch) error {
 	c.svc.segments.NotifyRows()
 	c.observeBatch(b, newestArrival(b))
 	c.unmatched = c.rt.Fields.Observe(c.table.Schema, &c.out, c.unmatched, time.Now())
+	c.rt.AddUnknownColumns(c.table.Schema, &c.out)
 	return nil
 }

@@ -242,7 +242,7 @@ func (c *compiler) collectNames() {
 // recordKey returns the key of a column in records; false for one with a longer path.
 func recordKey(f *schema.Field) (string, bool) {
 	keys, err := decode.PathKeys(f)
-	if err != nil || len(keys) != 1 || f.FromArrival {
+	if err != nil || len(keys) != 1 || f.FromArrival || f.Path == schema.UnknownFieldsPath {
 		return "", false
 	}
 	return keys[0], true

@@ -8,9 +8,11 @@ package transform
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -25,7 +27,7 @@ func Options(t *schema.Table) decode.Options {
 // withRules adds the decoding settings of cfg to opt.
 func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) decode.Options {
 	if cfg.Stream != nil {
-		opt.Format = cfg.Stream.Format
+		opt.Format, opt.Avro = cfg.Stream.Format, cfg.Ingestion.Avro
 		if cfg.ReadsChanges() || cfg.Stream.Decoder == "protobuf" { // these have intervals and other SQL types
 			opt.ParseSQL = func(text []byte, t schema.Type) (column.Value, error) { return textio.ParseText(nil, text, t) }
 		}
@@ -65,6 +67,11 @@ func Check(t *schema.Table) error {
 	opt, s := withRules(cfg, t.Schema, Options(t)), t.Schema
 	if err := checkTreatedColumns(t); err != nil {
 		return err
+	}
+	if text := cfg.Ingestion.Avro.ReaderSchema; text != "" {
+		if _, err := avroschema.ParseReader(text); err != nil {
+			return fmt.Errorf("ingestionConfig.avroConfig.readerSchema: %w", err)
+		}
 	}
 	if needed(cfg, s, streamed) {
 		p, err := compile(cfg, s, opt, streamed)

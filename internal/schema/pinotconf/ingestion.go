@@ -46,7 +46,13 @@ func (r *tableReader) readIngestion(o *object) {
 		r.readStreamIngestion(s)
 	}
 	r.readBatchIngestion(o.child("batchIngestionConfig"))
+	if a := o.child("avroConfig"); a != nil {
+		n.Avro.WriterAliases = a.boolean("writerAliases", false)
+		n.Avro.ReaderSchema, _ = a.str("readerSchema")
+		a.done()
+	}
 	n.Lenient = o.boolean("continueOnError", false)
+	r.cfg.AutoColumns, _ = o.integer("autoColumnLimit", 0)
 	o.reject("schemaConformingTransformerConfig", "schemaConformingTransformerV2Config")
 	o.ignore("rowTimeValueCheck", "segmentTimeValueCheck", "retryOnSegmentBuildPrecheckFailure")
 	o.done()
@@ -253,6 +259,7 @@ func (v *validator) ingestion(cfg *schema.TableConfig) {
 	if cfg.Tasks[schema.TaskLoadFiles] != nil && (cfg.Batch == nil || cfg.Stream != nil || cfg.UniqueKey) {
 		v.fail("task.taskTypeConfigsMap.%s: requires an OFFLINE table that has batchIngestionConfig.batchConfigMaps and does not set uniqueKey, upsertConfig or dedupConfig", schema.TaskLoadFiles)
 	}
+	v.unknownFields(cfg)
 	if cfg.Dimension {
 		v.primaryKey("isDimTable")
 	}

@@ -1,0 +1,44 @@
+package ddl
+
+import (
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// setUnknownFields selects the column that stores unmatched record fields, or none if name is "".
+func (t *Table) setUnknownFields(name string) error {
+	if old := t.Schema.UnknownFieldsColumn(); old >= 0 {
+		t.Schema.Fields[old].Path = ""
+	}
+	if name == "" {
+		return nil
+	}
+	i, err := t.Find(name)
+	if err == nil {
+		t.Schema.Fields[i].Path = schema.UnknownFieldsPath
+	}
+	return err
+}
+
+func (t *Table) setAutoColumnLimit(value string) error {
+	n, err := strconv.Atoi(value)
+	if err != nil || n < 0 {
+		return badOption("auto_column_limit", value, "a number of columns")
+	}
+	t.section("ingestionConfig")["autoColumnLimit"] = n
+	return nil
+}
+
+func (t *Table) setAvroAliases(value string) error {
+	on, err := strconv.ParseBool(value)
+	if err != nil {
+		return badOption("avro_aliases", value, "true or false")
+	}
+	return t.setAvroKey("writerAliases", on)
+}
+
+func (t *Table) setAvroKey(key string, value any) error {
+	merge(t.section("ingestionConfig"), map[string]any{"avroConfig": map[string]any{key: value}})
+	return nil
+}

@@ -1,0 +1,26 @@
+package decode
+
+// keepsUnknown reports whether the unmatched keys at n go to a column (schema.UnknownFieldsPath).
+func (d *jsonDecoder) keepsUnknown(n *node) bool { return n == &d.root && n.at.unknownColumn != nil }
+
+// beginUnknown adds a field's name to the row's unknown fields, and the caller then appends the
+// value. It returns false if the field is not stored. Another spelling of a column's name is never
+// stored, because it would bypass the column's privacy rule.
+func (d *jsonDecoder) beginUnknown(n *node, name string) bool {
+	if !d.keepsUnknown(n) || n.find([]byte(name)) != nil {
+		return false
+	}
+	n.at.unknown = append(AppendQuoted(append(n.at.unknown, ','), []byte(name)), ':')
+	return true
+}
+
+// storeUnknown appends the row's unknown fields to their column. It returns false on a rejection.
+func (d *jsonDecoder) storeUnknown(l *level) bool {
+	l.unknown[0] = '{'
+	l.unknown = append(l.unknown, '}')
+	// A CSV record repeats the field names in each of its rows.
+	if v := l.unknownColumn.vec; l.row > l.mark && len(v.Data)-int(v.Offsets[l.mark]) > maxTextBytes {
+		return d.reject(l.unknownColumn, errLongText.Error()) >= 0
+	}
+	return d.field(l.unknown, 0, l.unknownColumn, 0) >= 0
+}

@@ -113,10 +113,10 @@ func (mgr *Manager) ParseWithSecrets(kept redact.Secrets, configJSON, schemaJSON
 	return d, nil
 }
 
-// checkExpressions validates a table's SQL expressions.
+// checkExpressions validates a table's SQL expressions, and that all nodes can ingest the table.
 func (mgr *Manager) checkExpressions(t *schema.Table) error {
-	if mgr.CheckTable == nil {
-		return nil
+	if err := mgr.checkIngestionSupport(t); err != nil || mgr.CheckTable == nil {
+		return err
 	}
 	return errors.Join(mgr.CheckTable(t), mgr.checkViewQuery(t))
 }

@@ -75,6 +75,10 @@ const WithIdempotentExpiry = 8
 // WithUnnestedRereads is the version in which a reread allows for several rows per record.
 const WithUnnestedRereads = 8
 
+// WithRecordFormats is the version whose servers read Glue and compressed records, resolve Avro
+// schemas, store unknown fields and ingest jsonb from any stream.
+const WithRecordFormats = 8
+
 // commands maps each command to the version that introduced it, followed by the versions that
 // changed its semantics. All changes within one release share a version.
 //

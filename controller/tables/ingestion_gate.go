@@ -1,0 +1,41 @@
+package tables
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// checkIngestionSupport rejects ingestion settings that a node of the previous release would
+// ignore. Such a node would derive other rows from the same records.
+func (mgr *Manager) checkIngestionSupport(t *schema.Table) error {
+	feature := newIngestionFeature(t)
+	if feature == "" {
+		return nil
+	}
+	for in := range mgr.Cluster.State().Instances() {
+		if in.Build != "" && !in.Removed && in.CommandVersion < cmdversion.WithRecordFormats {
+			return fmt.Errorf("%s cannot be used until every node has been upgraded: %s runs release %s", feature, in.Id, in.Build)
+		}
+	}
+	return nil
+}
+
+// newIngestionFeature names a feature of t that requires cmdversion.WithRecordFormats, or returns "".
+func newIngestionFeature(t *schema.Table) string {
+	isJSONB := func(f schema.Field) bool { return f.Type.ID == schema.TypeJSONB }
+	switch s := t.Config.Stream; {
+	case t.Schema.UnknownFieldsColumn() >= 0:
+		return "a column for unknown fields"
+	case t.Config.Ingestion.Avro != schema.AvroResolution{}:
+		return "Avro aliases and defaults"
+	case s == nil:
+	case s.Format.Wrapped():
+		return "compressed records and the Glue Schema Registry"
+	case s.Decoder != "debezium" && s.Decoder != "protobuf" && slices.ContainsFunc(t.Schema.Fields, isJSONB):
+		return "jsonb columns in a stream table"
+	}
+	return ""
+}

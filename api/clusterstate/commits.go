@@ -19,6 +19,8 @@ const (
 	CodeHeadMoved = http.StatusPreconditionRequired
 	// CodeTokenReused means that a different commit has the same idempotency token.
 	CodeTokenReused = http.StatusLocked
+	// CodeDuplicateRequest means that a request with the same pb.RequestKey is already committed.
+	CodeDuplicateRequest = http.StatusAlreadyReported
 )
 
 // RollbackToEmpty is the rollback target that precedes all commits.

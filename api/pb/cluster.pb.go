@@ -9315,6 +9315,7 @@ type CommitWrites struct {
 	Settled       uint64      `protobuf:"varint,4,opt,name=settled,proto3" json:"settled,omitempty"`
 	Info          *CommitInfo `protobuf:"bytes,50,opt,name=info,proto3" json:"info,omitempty"`                           // where one of the tables is temporal
 	LockOwner     *LockOwner  `protobuf:"bytes,5,opt,name=lock_owner,json=lockOwner,proto3" json:"lock_owner,omitempty"` // set if the transaction holds row locks, which do not conflict with it
+	Request       *RequestKey `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"`                      // set if the client supplied an idempotency key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9391,6 +9392,82 @@ func (x *CommitWrites) GetLockOwner() *LockOwner {
 	return nil
 }
 
+func (x *CommitWrites) GetRequest() *RequestKey {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+// RequestKey identifies a client request that must be committed at most once.
+type RequestKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`                                  // hash of the table, the user and the client's idempotency key
+	Digest        []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`                            // hash of the request's content
+	TimeMicros    int64                  `protobuf:"varint,3,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"` // of the commit; set by the state machine
+	CheckOnly     bool                   `protobuf:"varint,4,opt,name=check_only,json=checkOnly,proto3" json:"check_only,omitempty"`    // fail if the key is known, but do not record it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestKey) Reset() {
+	*x = RequestKey{}
+	mi := &file_pb_cluster_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestKey) ProtoMessage() {}
+
+func (x *RequestKey) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestKey.ProtoReflect.Descriptor instead.
+func (*RequestKey) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *RequestKey) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *RequestKey) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *RequestKey) GetTimeMicros() int64 {
+	if x != nil {
+		return x.TimeMicros
+	}
+	return 0
+}
+
+func (x *RequestKey) GetCheckOnly() bool {
+	if x != nil {
+		return x.CheckOnly
+	}
+	return false
+}
+
 // ValidateReads fails if a table has changed since a serializable transaction read it. It is the
 // first command of the batch that commits the transaction.
 type ValidateReads struct {
@@ -9402,7 +9479,7 @@ type ValidateReads struct {
 
 func (x *ValidateReads) Reset() {
 	*x = ValidateReads{}
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9414,7 +9491,7 @@ func (x *ValidateReads) String() string {
 func (*ValidateReads) ProtoMessage() {}
 
 func (x *ValidateReads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9427,7 +9504,7 @@ func (x *ValidateReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
 func (*ValidateReads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ValidateReads) GetTables() []*TableRead {
@@ -9451,7 +9528,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9463,7 +9540,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9476,7 +9553,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -9531,7 +9608,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9543,7 +9620,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9556,7 +9633,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Lock) GetShared() bool {
@@ -9619,7 +9696,7 @@ type LockOwner struct {
 
 func (x *LockOwner) Reset() {
 	*x = LockOwner{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9631,7 +9708,7 @@ func (x *LockOwner) String() string {
 func (*LockOwner) ProtoMessage() {}
 
 func (x *LockOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9644,7 +9721,7 @@ func (x *LockOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
 func (*LockOwner) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *LockOwner) GetLease() string {
@@ -9674,7 +9751,7 @@ type SessionLocks struct {
 
 func (x *SessionLocks) Reset() {
 	*x = SessionLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9686,7 +9763,7 @@ func (x *SessionLocks) String() string {
 func (*SessionLocks) ProtoMessage() {}
 
 func (x *SessionLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9699,7 +9776,7 @@ func (x *SessionLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
 func (*SessionLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SessionLocks) GetSession() uint64 {
@@ -9745,7 +9822,7 @@ type LockLease struct {
 
 func (x *LockLease) Reset() {
 	*x = LockLease{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9757,7 +9834,7 @@ func (x *LockLease) String() string {
 func (*LockLease) ProtoMessage() {}
 
 func (x *LockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9770,7 +9847,7 @@ func (x *LockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
 func (*LockLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *LockLease) GetId() string {
@@ -9833,7 +9910,7 @@ type UpdateLocks struct {
 
 func (x *UpdateLocks) Reset() {
 	*x = UpdateLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9845,7 +9922,7 @@ func (x *UpdateLocks) String() string {
 func (*UpdateLocks) ProtoMessage() {}
 
 func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9858,7 +9935,7 @@ func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
 func (*UpdateLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *UpdateLocks) GetLease() string {
@@ -9926,7 +10003,7 @@ type UpdateLocksResult struct {
 
 func (x *UpdateLocksResult) Reset() {
 	*x = UpdateLocksResult{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9938,7 +10015,7 @@ func (x *UpdateLocksResult) String() string {
 func (*UpdateLocksResult) ProtoMessage() {}
 
 func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9951,7 +10028,7 @@ func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
 func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *UpdateLocksResult) GetOutcome() LockOutcome {
@@ -9972,7 +10049,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9984,7 +10061,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9997,7 +10074,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -10024,7 +10101,7 @@ type KeepWrites struct {
 
 func (x *KeepWrites) Reset() {
 	*x = KeepWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10036,7 +10113,7 @@ func (x *KeepWrites) String() string {
 func (*KeepWrites) ProtoMessage() {}
 
 func (x *KeepWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10049,7 +10126,7 @@ func (x *KeepWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepWrites.ProtoReflect.Descriptor instead.
 func (*KeepWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *KeepWrites) GetKept() []*KeptWrites {
@@ -10081,7 +10158,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10093,7 +10170,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10106,7 +10183,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -10197,7 +10274,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10209,7 +10286,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10222,7 +10299,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -10281,7 +10358,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10293,7 +10370,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10306,7 +10383,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -10356,7 +10433,7 @@ type DeadRows struct {
 
 func (x *DeadRows) Reset() {
 	*x = DeadRows{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10368,7 +10445,7 @@ func (x *DeadRows) String() string {
 func (*DeadRows) ProtoMessage() {}
 
 func (x *DeadRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10381,7 +10458,7 @@ func (x *DeadRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadRows.ProtoReflect.Descriptor instead.
 func (*DeadRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DeadRows) GetSegment() string {
@@ -10416,7 +10493,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10428,7 +10505,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10441,7 +10518,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -10467,7 +10544,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10479,7 +10556,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10492,7 +10569,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -10511,7 +10588,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10523,7 +10600,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10536,7 +10613,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -10559,7 +10636,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10571,7 +10648,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10584,7 +10661,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -10631,7 +10708,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10643,7 +10720,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10656,7 +10733,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -10678,7 +10755,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10690,7 +10767,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10703,7 +10780,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -10748,7 +10825,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10760,7 +10837,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10773,7 +10850,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -10835,7 +10912,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10847,7 +10924,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10860,7 +10937,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -10979,7 +11056,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10991,7 +11068,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11004,7 +11081,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -11030,7 +11107,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11042,7 +11119,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11055,7 +11132,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -11077,7 +11154,7 @@ type OtherHalf struct {
 
 func (x *OtherHalf) Reset() {
 	*x = OtherHalf{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11089,7 +11166,7 @@ func (x *OtherHalf) String() string {
 func (*OtherHalf) ProtoMessage() {}
 
 func (x *OtherHalf) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11102,7 +11179,7 @@ func (x *OtherHalf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OtherHalf.ProtoReflect.Descriptor instead.
 func (*OtherHalf) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *OtherHalf) GetExpectedVersion() uint32 {
@@ -11138,7 +11215,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11150,7 +11227,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11163,7 +11240,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -11197,7 +11274,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11209,7 +11286,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11222,7 +11299,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -11242,7 +11319,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11254,7 +11331,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11267,7 +11344,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -11296,7 +11373,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11308,7 +11385,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11321,7 +11398,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -11358,7 +11435,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11370,7 +11447,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11383,7 +11460,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -11429,7 +11506,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11441,7 +11518,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11454,7 +11531,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -11504,7 +11581,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11516,7 +11593,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11529,7 +11606,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -11558,7 +11635,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11570,7 +11647,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11583,7 +11660,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -11614,7 +11691,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11626,7 +11703,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11639,7 +11716,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -11695,7 +11772,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11707,7 +11784,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11720,7 +11797,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -11747,7 +11824,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11759,7 +11836,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11772,7 +11849,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -11799,7 +11876,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11811,7 +11888,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11824,7 +11901,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -11854,7 +11931,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11866,7 +11943,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11879,7 +11956,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -11927,7 +12004,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11939,7 +12016,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11952,7 +12029,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -11982,7 +12059,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11994,7 +12071,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12007,7 +12084,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -12045,7 +12122,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12057,7 +12134,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12070,7 +12147,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -12118,7 +12195,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12130,7 +12207,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12143,7 +12220,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -12165,7 +12242,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12177,7 +12254,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12190,7 +12267,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -12232,7 +12309,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12244,7 +12321,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12257,7 +12334,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -12300,7 +12377,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12312,7 +12389,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12325,7 +12402,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -12409,7 +12486,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12421,7 +12498,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12434,7 +12511,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -12462,7 +12539,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12474,7 +12551,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12487,7 +12564,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -12516,7 +12593,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12528,7 +12605,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12541,7 +12618,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -12576,7 +12653,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12588,7 +12665,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12601,7 +12678,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -12628,7 +12705,7 @@ type TidyLoads struct {
 
 func (x *TidyLoads) Reset() {
 	*x = TidyLoads{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12640,7 +12717,7 @@ func (x *TidyLoads) String() string {
 func (*TidyLoads) ProtoMessage() {}
 
 func (x *TidyLoads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12653,7 +12730,7 @@ func (x *TidyLoads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TidyLoads.ProtoReflect.Descriptor instead.
 func (*TidyLoads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *TidyLoads) GetLoads() []uint64 {
@@ -12677,7 +12754,7 @@ type TuneInstance struct {
 
 func (x *TuneInstance) Reset() {
 	*x = TuneInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12689,7 +12766,7 @@ func (x *TuneInstance) String() string {
 func (*TuneInstance) ProtoMessage() {}
 
 func (x *TuneInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12702,7 +12779,7 @@ func (x *TuneInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstance.ProtoReflect.Descriptor instead.
 func (*TuneInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *TuneInstance) GetId() string {
@@ -12750,7 +12827,7 @@ type TuneInstances struct {
 
 func (x *TuneInstances) Reset() {
 	*x = TuneInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12762,7 +12839,7 @@ func (x *TuneInstances) String() string {
 func (*TuneInstances) ProtoMessage() {}
 
 func (x *TuneInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12775,7 +12852,7 @@ func (x *TuneInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstances.ProtoReflect.Descriptor instead.
 func (*TuneInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *TuneInstances) GetInstances() []*TuneInstance {
@@ -12794,7 +12871,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12806,7 +12883,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12819,7 +12896,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *TagList) GetTags() []string {
@@ -12840,7 +12917,7 @@ type DivideInstances struct {
 
 func (x *DivideInstances) Reset() {
 	*x = DivideInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12852,7 +12929,7 @@ func (x *DivideInstances) String() string {
 func (*DivideInstances) ProtoMessage() {}
 
 func (x *DivideInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12865,7 +12942,7 @@ func (x *DivideInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DivideInstances.ProtoReflect.Descriptor instead.
 func (*DivideInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DivideInstances) GetTableId() uint32 {
@@ -12893,7 +12970,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12905,7 +12982,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12918,7 +12995,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -12944,7 +13021,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12956,7 +13033,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12969,7 +13046,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -13033,7 +13110,7 @@ type SteerJob struct {
 
 func (x *SteerJob) Reset() {
 	*x = SteerJob{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13045,7 +13122,7 @@ func (x *SteerJob) String() string {
 func (*SteerJob) ProtoMessage() {}
 
 func (x *SteerJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13058,7 +13135,7 @@ func (x *SteerJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerJob.ProtoReflect.Descriptor instead.
 func (*SteerJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *SteerJob) GetId() string {
@@ -13098,7 +13175,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13110,7 +13187,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13123,7 +13200,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -13188,7 +13265,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13200,7 +13277,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13213,7 +13290,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -13254,7 +13331,7 @@ type ForgetJobs struct {
 
 func (x *ForgetJobs) Reset() {
 	*x = ForgetJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13266,7 +13343,7 @@ func (x *ForgetJobs) String() string {
 func (*ForgetJobs) ProtoMessage() {}
 
 func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13279,7 +13356,7 @@ func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetJobs.ProtoReflect.Descriptor instead.
 func (*ForgetJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ForgetJobs) GetJobs() []uint64 {
@@ -13303,7 +13380,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13315,7 +13392,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13328,7 +13405,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Answer) GetKey() string {
@@ -13384,6 +13461,7 @@ type SnapshotRecord struct {
 	//	*SnapshotRecord_WrittenKeys
 	//	*SnapshotRecord_CommitRecords
 	//	*SnapshotRecord_LockLease
+	//	*SnapshotRecord_RequestKey
 	//	*SnapshotRecord_Usage
 	//	*SnapshotRecord_UsageMark
 	//	*SnapshotRecord_AuditBlock
@@ -13398,7 +13476,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13410,7 +13488,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13423,7 +13501,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -13536,6 +13614,15 @@ func (x *SnapshotRecord) GetLockLease() *LockLease {
 	if x != nil {
 		if x, ok := x.Body.(*SnapshotRecord_LockLease); ok {
 			return x.LockLease
+		}
+	}
+	return nil
+}
+
+func (x *SnapshotRecord) GetRequestKey() *RequestKey {
+	if x != nil {
+		if x, ok := x.Body.(*SnapshotRecord_RequestKey); ok {
+			return x.RequestKey
 		}
 	}
 	return nil
@@ -13656,6 +13743,10 @@ type SnapshotRecord_LockLease struct {
 	LockLease *LockLease `protobuf:"bytes,103,opt,name=lock_lease,json=lockLease,proto3,oneof"`
 }
 
+type SnapshotRecord_RequestKey struct {
+	RequestKey *RequestKey `protobuf:"bytes,104,opt,name=request_key,json=requestKey,proto3,oneof"`
+}
+
 type SnapshotRecord_Usage struct {
 	Usage *UsageRow `protobuf:"bytes,170,opt,name=usage,proto3,oneof"`
 }
@@ -13708,6 +13799,8 @@ func (*SnapshotRecord_CommitRecords) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_LockLease) isSnapshotRecord_Body() {}
 
+func (*SnapshotRecord_RequestKey) isSnapshotRecord_Body() {}
+
 func (*SnapshotRecord_Usage) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_UsageMark) isSnapshotRecord_Body() {}
@@ -13736,7 +13829,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13748,7 +13841,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13761,7 +13854,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -13817,7 +13910,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13829,7 +13922,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13842,7 +13935,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -13869,7 +13962,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13881,7 +13974,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13894,7 +13987,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -13920,7 +14013,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13932,7 +14025,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13945,7 +14038,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -13964,7 +14057,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13976,7 +14069,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13989,7 +14082,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -14015,7 +14108,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14027,7 +14120,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14040,7 +14133,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -14104,7 +14197,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14116,7 +14209,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14129,7 +14222,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -14173,7 +14266,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14185,7 +14278,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14198,7 +14291,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -14233,7 +14326,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14245,7 +14338,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14258,7 +14351,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -14297,7 +14390,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14309,7 +14402,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14322,7 +14415,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -14387,7 +14480,7 @@ type LeaseUnitsRequest struct {
 
 func (x *LeaseUnitsRequest) Reset() {
 	*x = LeaseUnitsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14399,7 +14492,7 @@ func (x *LeaseUnitsRequest) String() string {
 func (*LeaseUnitsRequest) ProtoMessage() {}
 
 func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14412,7 +14505,7 @@ func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsRequest.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *LeaseUnitsRequest) GetProtocolVersion() uint32 {
@@ -14459,7 +14552,7 @@ type LeaseUnitsResponse struct {
 
 func (x *LeaseUnitsResponse) Reset() {
 	*x = LeaseUnitsResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14471,7 +14564,7 @@ func (x *LeaseUnitsResponse) String() string {
 func (*LeaseUnitsResponse) ProtoMessage() {}
 
 func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14484,7 +14577,7 @@ func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsResponse.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *LeaseUnitsResponse) GetUnits() []*TaskUnit {
@@ -14514,7 +14607,7 @@ type TaskUnit struct {
 
 func (x *TaskUnit) Reset() {
 	*x = TaskUnit{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14526,7 +14619,7 @@ func (x *TaskUnit) String() string {
 func (*TaskUnit) ProtoMessage() {}
 
 func (x *TaskUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14539,7 +14632,7 @@ func (x *TaskUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUnit.ProtoReflect.Descriptor instead.
 func (*TaskUnit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *TaskUnit) GetLoad() uint64 {
@@ -14638,7 +14731,7 @@ type ReportUnitRequest struct {
 
 func (x *ReportUnitRequest) Reset() {
 	*x = ReportUnitRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14650,7 +14743,7 @@ func (x *ReportUnitRequest) String() string {
 func (*ReportUnitRequest) ProtoMessage() {}
 
 func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14663,7 +14756,7 @@ func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitRequest.ProtoReflect.Descriptor instead.
 func (*ReportUnitRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ReportUnitRequest) GetProtocolVersion() uint32 {
@@ -14753,7 +14846,7 @@ type ReportUnitResponse struct {
 
 func (x *ReportUnitResponse) Reset() {
 	*x = ReportUnitResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14765,7 +14858,7 @@ func (x *ReportUnitResponse) String() string {
 func (*ReportUnitResponse) ProtoMessage() {}
 
 func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14778,7 +14871,7 @@ func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitResponse.ProtoReflect.Descriptor instead.
 func (*ReportUnitResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ReportUnitResponse) GetLost() bool {
@@ -14814,7 +14907,7 @@ type DefineRequest struct {
 
 func (x *DefineRequest) Reset() {
 	*x = DefineRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14826,7 +14919,7 @@ func (x *DefineRequest) String() string {
 func (*DefineRequest) ProtoMessage() {}
 
 func (x *DefineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14839,7 +14932,7 @@ func (x *DefineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineRequest.ProtoReflect.Descriptor instead.
 func (*DefineRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *DefineRequest) GetProtocolVersion() uint32 {
@@ -14903,7 +14996,7 @@ type DefineResponse struct {
 
 func (x *DefineResponse) Reset() {
 	*x = DefineResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14915,7 +15008,7 @@ func (x *DefineResponse) String() string {
 func (*DefineResponse) ProtoMessage() {}
 
 func (x *DefineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14928,7 +15021,7 @@ func (x *DefineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineResponse.ProtoReflect.Descriptor instead.
 func (*DefineResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *DefineResponse) GetIndex() uint64 {
@@ -14970,7 +15063,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14982,7 +15075,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14995,7 +15088,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -15035,7 +15128,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15047,7 +15140,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15060,7 +15153,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -15178,7 +15271,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15190,7 +15283,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15203,7 +15296,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -15267,7 +15360,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15279,7 +15372,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15292,7 +15385,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -15328,7 +15421,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15340,7 +15433,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15353,7 +15446,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -15386,7 +15479,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15398,7 +15491,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15411,7 +15504,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -15430,7 +15523,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15442,7 +15535,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15455,7 +15548,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -15485,7 +15578,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15497,7 +15590,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15510,7 +15603,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -15605,7 +15698,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15617,7 +15710,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15630,7 +15723,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -15690,7 +15783,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15702,7 +15795,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15715,7 +15808,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -15773,7 +15866,7 @@ type TendAudit struct {
 
 func (x *TendAudit) Reset() {
 	*x = TendAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15785,7 +15878,7 @@ func (x *TendAudit) String() string {
 func (*TendAudit) ProtoMessage() {}
 
 func (x *TendAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15798,7 +15891,7 @@ func (x *TendAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendAudit.ProtoReflect.Descriptor instead.
 func (*TendAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *TendAudit) GetArchived() *AuditBlock {
@@ -15844,7 +15937,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15856,7 +15949,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15869,7 +15962,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -15925,7 +16018,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15937,7 +16030,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15950,7 +16043,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -16836,7 +16929,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04body\"@\n" +
 	"\vDrawNumbers\x12\x1b\n" +
 	"\tobject_id\x18\x01 \x01(\rR\bobjectId\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xee\x01\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xa1\x02\n" +
 	"\fCommitWrites\x120\n" +
 	"\x06tables\x18\x01 \x03(\v2\x18.alluvium.v1.TableWritesR\x06tables\x12\x16\n" +
 	"\x06writer\x18\x02 \x01(\tR\x06writer\x12\x16\n" +
@@ -16844,7 +16937,16 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\asettled\x18\x04 \x01(\x04R\asettled\x12+\n" +
 	"\x04info\x182 \x01(\v2\x17.alluvium.v1.CommitInfoR\x04info\x125\n" +
 	"\n" +
-	"lock_owner\x18\x05 \x01(\v2\x16.alluvium.v1.LockOwnerR\tlockOwner\"?\n" +
+	"lock_owner\x18\x05 \x01(\v2\x16.alluvium.v1.LockOwnerR\tlockOwner\x121\n" +
+	"\arequest\x18\x06 \x01(\v2\x17.alluvium.v1.RequestKeyR\arequest\"v\n" +
+	"\n" +
+	"RequestKey\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x1f\n" +
+	"\vtime_micros\x18\x03 \x01(\x03R\n" +
+	"timeMicros\x12\x1d\n" +
+	"\n" +
+	"check_only\x18\x04 \x01(\bR\tcheckOnly\"?\n" +
 	"\rValidateReads\x12.\n" +
 	"\x06tables\x18\x01 \x03(\v2\x16.alluvium.v1.TableReadR\x06tables\"\x82\x01\n" +
 	"\tTableRead\x12\x19\n" +
@@ -17168,7 +17270,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xa1\b\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\xdd\b\n" +
 	"\x0eSnapshotRecord\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.alluvium.v1.SnapshotHeaderH\x00R\x06header\x12-\n" +
 	"\x06entity\x18\x02 \x01(\v2\x13.alluvium.v1.ChangeH\x00R\x06entity\x123\n" +
@@ -17182,7 +17284,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\fwritten_keys\x18e \x01(\v2\x18.alluvium.v1.WrittenKeysH\x00R\vwrittenKeys\x12C\n" +
 	"\x0ecommit_records\x18f \x01(\v2\x1a.alluvium.v1.CommitRecordsH\x00R\rcommitRecords\x127\n" +
 	"\n" +
-	"lock_lease\x18g \x01(\v2\x16.alluvium.v1.LockLeaseH\x00R\tlockLease\x12.\n" +
+	"lock_lease\x18g \x01(\v2\x16.alluvium.v1.LockLeaseH\x00R\tlockLease\x12:\n" +
+	"\vrequest_key\x18h \x01(\v2\x17.alluvium.v1.RequestKeyH\x00R\n" +
+	"requestKey\x12.\n" +
 	"\x05usage\x18\xaa\x01 \x01(\v2\x15.alluvium.v1.UsageRowH\x00R\x05usage\x128\n" +
 	"\n" +
 	"usage_mark\x18\xab\x01 \x01(\v2\x16.alluvium.v1.UsageMarkH\x00R\tusageMark\x12;\n" +
@@ -17485,7 +17589,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 184)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.v1.SegmentStatus
@@ -17577,118 +17681,119 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*Command)(nil),                  // 87: alluvium.v1.Command
 	(*DrawNumbers)(nil),              // 88: alluvium.v1.DrawNumbers
 	(*CommitWrites)(nil),             // 89: alluvium.v1.CommitWrites
-	(*ValidateReads)(nil),            // 90: alluvium.v1.ValidateReads
-	(*TableRead)(nil),                // 91: alluvium.v1.TableRead
-	(*Lock)(nil),                     // 92: alluvium.v1.Lock
-	(*LockOwner)(nil),                // 93: alluvium.v1.LockOwner
-	(*SessionLocks)(nil),             // 94: alluvium.v1.SessionLocks
-	(*LockLease)(nil),                // 95: alluvium.v1.LockLease
-	(*UpdateLocks)(nil),              // 96: alluvium.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 97: alluvium.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 98: alluvium.v1.ArchiveCommits
-	(*KeepWrites)(nil),               // 99: alluvium.v1.KeepWrites
-	(*TableWrites)(nil),              // 100: alluvium.v1.TableWrites
-	(*KeyWrites)(nil),                // 101: alluvium.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 102: alluvium.v1.WrittenKeys
-	(*DeadRows)(nil),                 // 103: alluvium.v1.DeadRows
-	(*Bootstrap)(nil),                // 104: alluvium.v1.Bootstrap
-	(*PutInstance)(nil),              // 105: alluvium.v1.PutInstance
-	(*RemoveInstance)(nil),           // 106: alluvium.v1.RemoveInstance
-	(*PutSchema)(nil),                // 107: alluvium.v1.PutSchema
-	(*DeleteSchema)(nil),             // 108: alluvium.v1.DeleteSchema
-	(*CreateTable)(nil),              // 109: alluvium.v1.CreateTable
-	(*UpdateTable)(nil),              // 110: alluvium.v1.UpdateTable
-	(*ChangeTable)(nil),              // 111: alluvium.v1.ChangeTable
-	(*PutObject)(nil),                // 112: alluvium.v1.PutObject
-	(*DeleteObject)(nil),             // 113: alluvium.v1.DeleteObject
-	(*OtherHalf)(nil),                // 114: alluvium.v1.OtherHalf
-	(*MoveBoundary)(nil),             // 115: alluvium.v1.MoveBoundary
-	(*Batch)(nil),                    // 116: alluvium.v1.Batch
-	(*DeleteTable)(nil),              // 117: alluvium.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 118: alluvium.v1.ResumePartitions
-	(*PauseTable)(nil),               // 119: alluvium.v1.PauseTable
-	(*DisableTable)(nil),             // 120: alluvium.v1.DisableTable
-	(*CommitSegments)(nil),           // 121: alluvium.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 122: alluvium.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 123: alluvium.v1.OffsetMove
-	(*Placement)(nil),                // 124: alluvium.v1.Placement
-	(*ProposePartitions)(nil),        // 125: alluvium.v1.ProposePartitions
-	(*EndSegment)(nil),               // 126: alluvium.v1.EndSegment
-	(*Assignment)(nil),               // 127: alluvium.v1.Assignment
-	(*AssignSegments)(nil),           // 128: alluvium.v1.AssignSegments
-	(*ServeSegments)(nil),            // 129: alluvium.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 130: alluvium.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 131: alluvium.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 132: alluvium.v1.PutUser
-	(*PutSetting)(nil),               // 133: alluvium.v1.PutSetting
-	(*BeginLoad)(nil),                // 134: alluvium.v1.BeginLoad
-	(*StageSegment)(nil),             // 135: alluvium.v1.StageSegment
-	(*CommitLoad)(nil),               // 136: alluvium.v1.CommitLoad
-	(*AbortLoad)(nil),                // 137: alluvium.v1.AbortLoad
-	(*RevertLoad)(nil),               // 138: alluvium.v1.RevertLoad
-	(*TidyLoads)(nil),                // 139: alluvium.v1.TidyLoads
-	(*TuneInstance)(nil),             // 140: alluvium.v1.TuneInstance
-	(*TuneInstances)(nil),            // 141: alluvium.v1.TuneInstances
-	(*TagList)(nil),                  // 142: alluvium.v1.TagList
-	(*DivideInstances)(nil),          // 143: alluvium.v1.DivideInstances
-	(*BeginJob)(nil),                 // 144: alluvium.v1.BeginJob
-	(*AdvanceJob)(nil),               // 145: alluvium.v1.AdvanceJob
-	(*SteerJob)(nil),                 // 146: alluvium.v1.SteerJob
-	(*BeginSwap)(nil),                // 147: alluvium.v1.BeginSwap
-	(*StageSwap)(nil),                // 148: alluvium.v1.StageSwap
-	(*ForgetJobs)(nil),               // 149: alluvium.v1.ForgetJobs
-	(*Answer)(nil),                   // 150: alluvium.v1.Answer
-	(*SnapshotRecord)(nil),           // 151: alluvium.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 152: alluvium.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 153: alluvium.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 154: alluvium.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 155: alluvium.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 156: alluvium.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 157: alluvium.v1.JoinRequest
-	(*JoinResponse)(nil),             // 158: alluvium.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 159: alluvium.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 160: alluvium.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 161: alluvium.v1.ControllerMember
-	(*LeaseUnitsRequest)(nil),        // 162: alluvium.v1.LeaseUnitsRequest
-	(*LeaseUnitsResponse)(nil),       // 163: alluvium.v1.LeaseUnitsResponse
-	(*TaskUnit)(nil),                 // 164: alluvium.v1.TaskUnit
-	(*ReportUnitRequest)(nil),        // 165: alluvium.v1.ReportUnitRequest
-	(*ReportUnitResponse)(nil),       // 166: alluvium.v1.ReportUnitResponse
-	(*DefineRequest)(nil),            // 167: alluvium.v1.DefineRequest
-	(*DefineResponse)(nil),           // 168: alluvium.v1.DefineResponse
-	(*CommitRecordsRequest)(nil),     // 169: alluvium.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 170: alluvium.v1.UsageCounts
-	(*UsageRow)(nil),                 // 171: alluvium.v1.UsageRow
-	(*RecordUsage)(nil),              // 172: alluvium.v1.RecordUsage
-	(*UsageMark)(nil),                // 173: alluvium.v1.UsageMark
-	(*UsageRequest)(nil),             // 174: alluvium.v1.UsageRequest
-	(*UsageRows)(nil),                // 175: alluvium.v1.UsageRows
-	(*AuditBlock)(nil),               // 176: alluvium.v1.AuditBlock
-	(*AuditHead)(nil),                // 177: alluvium.v1.AuditHead
-	(*RecordAudit)(nil),              // 178: alluvium.v1.RecordAudit
-	(*TendAudit)(nil),                // 179: alluvium.v1.TendAudit
-	(*AuditRequest)(nil),             // 180: alluvium.v1.AuditRequest
-	(*AuditPage)(nil),                // 181: alluvium.v1.AuditPage
-	nil,                              // 182: alluvium.v1.Table.SecretsEntry
-	nil,                              // 183: alluvium.v1.Table.TaskMarksEntry
-	nil,                              // 184: alluvium.v1.User.AttributesEntry
-	nil,                              // 185: alluvium.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 186: alluvium.v1.UpdateTable.SecretsEntry
-	nil,                              // 187: alluvium.v1.ChangeTable.RenamedEntry
-	nil,                              // 188: alluvium.v1.ChangeTable.SecretsEntry
-	nil,                              // 189: alluvium.v1.OtherHalf.SecretsEntry
-	nil,                              // 190: alluvium.v1.AuditHead.SentEntry
+	(*RequestKey)(nil),               // 90: alluvium.v1.RequestKey
+	(*ValidateReads)(nil),            // 91: alluvium.v1.ValidateReads
+	(*TableRead)(nil),                // 92: alluvium.v1.TableRead
+	(*Lock)(nil),                     // 93: alluvium.v1.Lock
+	(*LockOwner)(nil),                // 94: alluvium.v1.LockOwner
+	(*SessionLocks)(nil),             // 95: alluvium.v1.SessionLocks
+	(*LockLease)(nil),                // 96: alluvium.v1.LockLease
+	(*UpdateLocks)(nil),              // 97: alluvium.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 98: alluvium.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 99: alluvium.v1.ArchiveCommits
+	(*KeepWrites)(nil),               // 100: alluvium.v1.KeepWrites
+	(*TableWrites)(nil),              // 101: alluvium.v1.TableWrites
+	(*KeyWrites)(nil),                // 102: alluvium.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 103: alluvium.v1.WrittenKeys
+	(*DeadRows)(nil),                 // 104: alluvium.v1.DeadRows
+	(*Bootstrap)(nil),                // 105: alluvium.v1.Bootstrap
+	(*PutInstance)(nil),              // 106: alluvium.v1.PutInstance
+	(*RemoveInstance)(nil),           // 107: alluvium.v1.RemoveInstance
+	(*PutSchema)(nil),                // 108: alluvium.v1.PutSchema
+	(*DeleteSchema)(nil),             // 109: alluvium.v1.DeleteSchema
+	(*CreateTable)(nil),              // 110: alluvium.v1.CreateTable
+	(*UpdateTable)(nil),              // 111: alluvium.v1.UpdateTable
+	(*ChangeTable)(nil),              // 112: alluvium.v1.ChangeTable
+	(*PutObject)(nil),                // 113: alluvium.v1.PutObject
+	(*DeleteObject)(nil),             // 114: alluvium.v1.DeleteObject
+	(*OtherHalf)(nil),                // 115: alluvium.v1.OtherHalf
+	(*MoveBoundary)(nil),             // 116: alluvium.v1.MoveBoundary
+	(*Batch)(nil),                    // 117: alluvium.v1.Batch
+	(*DeleteTable)(nil),              // 118: alluvium.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 119: alluvium.v1.ResumePartitions
+	(*PauseTable)(nil),               // 120: alluvium.v1.PauseTable
+	(*DisableTable)(nil),             // 121: alluvium.v1.DisableTable
+	(*CommitSegments)(nil),           // 122: alluvium.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 123: alluvium.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 124: alluvium.v1.OffsetMove
+	(*Placement)(nil),                // 125: alluvium.v1.Placement
+	(*ProposePartitions)(nil),        // 126: alluvium.v1.ProposePartitions
+	(*EndSegment)(nil),               // 127: alluvium.v1.EndSegment
+	(*Assignment)(nil),               // 128: alluvium.v1.Assignment
+	(*AssignSegments)(nil),           // 129: alluvium.v1.AssignSegments
+	(*ServeSegments)(nil),            // 130: alluvium.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 131: alluvium.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 132: alluvium.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 133: alluvium.v1.PutUser
+	(*PutSetting)(nil),               // 134: alluvium.v1.PutSetting
+	(*BeginLoad)(nil),                // 135: alluvium.v1.BeginLoad
+	(*StageSegment)(nil),             // 136: alluvium.v1.StageSegment
+	(*CommitLoad)(nil),               // 137: alluvium.v1.CommitLoad
+	(*AbortLoad)(nil),                // 138: alluvium.v1.AbortLoad
+	(*RevertLoad)(nil),               // 139: alluvium.v1.RevertLoad
+	(*TidyLoads)(nil),                // 140: alluvium.v1.TidyLoads
+	(*TuneInstance)(nil),             // 141: alluvium.v1.TuneInstance
+	(*TuneInstances)(nil),            // 142: alluvium.v1.TuneInstances
+	(*TagList)(nil),                  // 143: alluvium.v1.TagList
+	(*DivideInstances)(nil),          // 144: alluvium.v1.DivideInstances
+	(*BeginJob)(nil),                 // 145: alluvium.v1.BeginJob
+	(*AdvanceJob)(nil),               // 146: alluvium.v1.AdvanceJob
+	(*SteerJob)(nil),                 // 147: alluvium.v1.SteerJob
+	(*BeginSwap)(nil),                // 148: alluvium.v1.BeginSwap
+	(*StageSwap)(nil),                // 149: alluvium.v1.StageSwap
+	(*ForgetJobs)(nil),               // 150: alluvium.v1.ForgetJobs
+	(*Answer)(nil),                   // 151: alluvium.v1.Answer
+	(*SnapshotRecord)(nil),           // 152: alluvium.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 153: alluvium.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 154: alluvium.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 155: alluvium.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 156: alluvium.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 157: alluvium.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 158: alluvium.v1.JoinRequest
+	(*JoinResponse)(nil),             // 159: alluvium.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 160: alluvium.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 161: alluvium.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 162: alluvium.v1.ControllerMember
+	(*LeaseUnitsRequest)(nil),        // 163: alluvium.v1.LeaseUnitsRequest
+	(*LeaseUnitsResponse)(nil),       // 164: alluvium.v1.LeaseUnitsResponse
+	(*TaskUnit)(nil),                 // 165: alluvium.v1.TaskUnit
+	(*ReportUnitRequest)(nil),        // 166: alluvium.v1.ReportUnitRequest
+	(*ReportUnitResponse)(nil),       // 167: alluvium.v1.ReportUnitResponse
+	(*DefineRequest)(nil),            // 168: alluvium.v1.DefineRequest
+	(*DefineResponse)(nil),           // 169: alluvium.v1.DefineResponse
+	(*CommitRecordsRequest)(nil),     // 170: alluvium.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 171: alluvium.v1.UsageCounts
+	(*UsageRow)(nil),                 // 172: alluvium.v1.UsageRow
+	(*RecordUsage)(nil),              // 173: alluvium.v1.RecordUsage
+	(*UsageMark)(nil),                // 174: alluvium.v1.UsageMark
+	(*UsageRequest)(nil),             // 175: alluvium.v1.UsageRequest
+	(*UsageRows)(nil),                // 176: alluvium.v1.UsageRows
+	(*AuditBlock)(nil),               // 177: alluvium.v1.AuditBlock
+	(*AuditHead)(nil),                // 178: alluvium.v1.AuditHead
+	(*RecordAudit)(nil),              // 179: alluvium.v1.RecordAudit
+	(*TendAudit)(nil),                // 180: alluvium.v1.TendAudit
+	(*AuditRequest)(nil),             // 181: alluvium.v1.AuditRequest
+	(*AuditPage)(nil),                // 182: alluvium.v1.AuditPage
+	nil,                              // 183: alluvium.v1.Table.SecretsEntry
+	nil,                              // 184: alluvium.v1.Table.TaskMarksEntry
+	nil,                              // 185: alluvium.v1.User.AttributesEntry
+	nil,                              // 186: alluvium.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 187: alluvium.v1.UpdateTable.SecretsEntry
+	nil,                              // 188: alluvium.v1.ChangeTable.RenamedEntry
+	nil,                              // 189: alluvium.v1.ChangeTable.SecretsEntry
+	nil,                              // 190: alluvium.v1.OtherHalf.SecretsEntry
+	nil,                              // 191: alluvium.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.v1.Instance.role:type_name -> alluvium.v1.Role
 	10,  // 1: alluvium.v1.InstancePartitions.groups:type_name -> alluvium.v1.InstanceGroup
 	21,  // 2: alluvium.v1.Table.column_ids:type_name -> alluvium.v1.ColumnID
 	22,  // 3: alluvium.v1.Table.schema_history:type_name -> alluvium.v1.Schema
-	182, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
+	183, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
 	9,   // 5: alluvium.v1.Table.instance_partitions:type_name -> alluvium.v1.InstancePartitions
 	20,  // 6: alluvium.v1.Table.pause:type_name -> alluvium.v1.TablePause
 	20,  // 7: alluvium.v1.Table.disabled:type_name -> alluvium.v1.TablePause
-	183, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
+	184, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
 	19,  // 9: alluvium.v1.Table.boundary:type_name -> alluvium.v1.TimeBoundary
 	18,  // 10: alluvium.v1.Table.pending:type_name -> alluvium.v1.PendingTable
 	15,  // 11: alluvium.v1.Table.keys:type_name -> alluvium.v1.TableKeys
@@ -17732,7 +17837,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	53,  // 49: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
 	52,  // 50: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
 	61,  // 51: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
-	184, // 52: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
+	185, // 52: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
 	8,   // 53: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
 	64,  // 54: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
 	8,   // 55: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
@@ -17754,7 +17859,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	8,   // 71: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
 	70,  // 72: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
 	71,  // 73: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
-	185, // 74: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
+	186, // 74: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
 	73,  // 75: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
 	39,  // 76: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
 	59,  // 77: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
@@ -17762,205 +17867,207 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	24,  // 79: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
 	24,  // 80: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
 	72,  // 81: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
-	104, // 82: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
-	105, // 83: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
-	106, // 84: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
-	107, // 85: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
-	108, // 86: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
-	109, // 87: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
-	117, // 88: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
-	125, // 89: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
-	126, // 90: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
+	105, // 82: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
+	106, // 83: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
+	107, // 84: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
+	108, // 85: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
+	109, // 86: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
+	110, // 87: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
+	118, // 88: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
+	126, // 89: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
+	127, // 90: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
 	78,  // 91: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
 	79,  // 92: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
-	128, // 93: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
-	130, // 94: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
-	131, // 95: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
-	132, // 96: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
-	133, // 97: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
-	134, // 98: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
-	135, // 99: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
-	136, // 100: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
-	137, // 101: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
-	139, // 102: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
-	110, // 103: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
+	129, // 93: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
+	131, // 94: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
+	132, // 95: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
+	133, // 96: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
+	134, // 97: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
+	135, // 98: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
+	136, // 99: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
+	137, // 100: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
+	138, // 101: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
+	140, // 102: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
+	111, // 103: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
 	81,  // 104: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
-	118, // 105: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
-	129, // 106: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
-	144, // 107: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
-	145, // 108: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
-	146, // 109: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
-	141, // 110: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
-	143, // 111: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
-	111, // 112: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
-	119, // 113: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
-	121, // 114: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
-	122, // 115: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
-	116, // 116: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
-	147, // 117: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
-	148, // 118: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
+	119, // 105: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
+	130, // 106: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
+	145, // 107: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
+	146, // 108: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
+	147, // 109: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
+	142, // 110: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
+	144, // 111: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
+	112, // 112: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
+	120, // 113: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
+	122, // 114: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
+	123, // 115: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
+	117, // 116: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
+	148, // 117: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
+	149, // 118: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
 	37,  // 119: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
-	149, // 120: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
-	115, // 121: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
-	120, // 122: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
-	138, // 123: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
+	150, // 120: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
+	116, // 121: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
+	121, // 122: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
+	139, // 123: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
 	89,  // 124: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
-	99,  // 125: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
-	98,  // 126: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
-	90,  // 127: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
-	96,  // 128: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
-	112, // 129: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
-	113, // 130: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
+	100, // 125: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
+	99,  // 126: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
+	91,  // 127: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
+	97,  // 128: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
+	113, // 129: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
+	114, // 130: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
 	88,  // 131: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
-	172, // 132: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
-	178, // 133: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
-	179, // 134: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
+	173, // 132: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
+	179, // 133: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
+	180, // 134: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
 	27,  // 135: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
 	29,  // 136: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
 	30,  // 137: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
 	31,  // 138: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
 	32,  // 139: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
 	33,  // 140: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
-	100, // 141: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
+	101, // 141: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
 	54,  // 142: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
-	93,  // 143: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
-	91,  // 144: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
-	92,  // 145: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
-	92,  // 146: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
-	94,  // 147: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
-	94,  // 148: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
-	5,   // 149: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
-	45,  // 150: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
-	42,  // 151: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
-	103, // 152: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
-	43,  // 153: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
-	101, // 154: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
-	103, // 155: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
-	41,  // 156: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
-	13,  // 157: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
-	60,  // 158: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
-	8,   // 159: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
-	22,  // 160: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
-	15,  // 161: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
-	11,  // 162: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
-	22,  // 163: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
-	186, // 164: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
-	15,  // 165: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
-	187, // 166: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
-	188, // 167: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
-	15,  // 168: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
-	114, // 169: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
-	65,  // 170: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
-	189, // 171: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
-	19,  // 172: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
-	19,  // 173: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
-	87,  // 174: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
-	123, // 175: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
-	75,  // 176: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
-	124, // 177: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
-	76,  // 178: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
-	124, // 179: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
-	127, // 180: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
-	60,  // 181: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
-	60,  // 182: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
-	2,   // 183: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
-	24,  // 184: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
-	142, // 185: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
-	140, // 186: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
-	9,   // 187: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
-	66,  // 188: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
-	4,   // 189: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
-	4,   // 190: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
-	37,  // 191: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
-	24,  // 192: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
-	152, // 193: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
-	64,  // 194: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
-	133, // 195: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
-	150, // 196: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
-	24,  // 197: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
-	154, // 198: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
-	36,  // 199: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
-	153, // 200: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
-	55,  // 201: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
-	102, // 202: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
-	49,  // 203: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
-	95,  // 204: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
-	171, // 205: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
-	173, // 206: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
-	176, // 207: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
-	173, // 208: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
-	177, // 209: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
-	26,  // 210: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
-	32,  // 211: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
-	161, // 212: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
-	164, // 213: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
-	11,  // 214: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
-	24,  // 215: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
-	24,  // 216: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
-	11,  // 217: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
-	6,   // 218: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
-	24,  // 219: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
-	87,  // 220: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
-	87,  // 221: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
-	100, // 222: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
-	87,  // 223: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
-	64,  // 224: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
-	7,   // 225: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
-	170, // 226: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
-	171, // 227: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
-	171, // 228: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
-	190, // 229: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
-	176, // 230: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
-	176, // 231: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
-	167, // 232: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
-	68,  // 233: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
-	72,  // 234: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
-	62,  // 235: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
-	75,  // 236: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
-	76,  // 237: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
-	78,  // 238: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
-	79,  // 239: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
-	83,  // 240: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
-	83,  // 241: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
-	85,  // 242: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
-	157, // 243: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
-	159, // 244: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
-	131, // 245: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
-	81,  // 246: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
-	155, // 247: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
-	82,  // 248: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
-	162, // 249: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
-	165, // 250: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
-	169, // 251: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
-	174, // 252: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
-	180, // 253: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
-	168, // 254: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
-	69,  // 255: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
-	74,  // 256: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
-	63,  // 257: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
-	84,  // 258: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
-	77,  // 259: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
-	80,  // 260: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
-	80,  // 261: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
-	84,  // 262: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
-	84,  // 263: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
-	86,  // 264: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
-	158, // 265: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
-	160, // 266: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
-	84,  // 267: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
-	84,  // 268: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
-	156, // 269: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
-	84,  // 270: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
-	163, // 271: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
-	166, // 272: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
-	49,  // 273: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
-	175, // 274: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
-	181, // 275: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
-	254, // [254:276] is the sub-list for method output_type
-	232, // [232:254] is the sub-list for method input_type
-	232, // [232:232] is the sub-list for extension type_name
-	232, // [232:232] is the sub-list for extension extendee
-	0,   // [0:232] is the sub-list for field type_name
+	94,  // 143: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
+	90,  // 144: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
+	92,  // 145: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
+	93,  // 146: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
+	93,  // 147: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
+	95,  // 148: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
+	95,  // 149: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
+	5,   // 150: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
+	45,  // 151: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
+	42,  // 152: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
+	104, // 153: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
+	43,  // 154: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
+	102, // 155: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
+	104, // 156: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
+	41,  // 157: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
+	13,  // 158: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
+	60,  // 159: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
+	8,   // 160: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
+	22,  // 161: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
+	15,  // 162: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
+	11,  // 163: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
+	22,  // 164: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
+	187, // 165: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
+	15,  // 166: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
+	188, // 167: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
+	189, // 168: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
+	15,  // 169: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
+	115, // 170: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
+	65,  // 171: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
+	190, // 172: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
+	19,  // 173: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
+	19,  // 174: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
+	87,  // 175: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
+	124, // 176: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
+	75,  // 177: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
+	125, // 178: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
+	76,  // 179: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
+	125, // 180: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
+	128, // 181: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
+	60,  // 182: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
+	60,  // 183: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
+	2,   // 184: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
+	24,  // 185: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
+	143, // 186: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
+	141, // 187: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
+	9,   // 188: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
+	66,  // 189: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
+	4,   // 190: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
+	4,   // 191: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
+	37,  // 192: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
+	24,  // 193: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
+	153, // 194: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
+	64,  // 195: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
+	134, // 196: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
+	151, // 197: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
+	24,  // 198: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
+	155, // 199: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
+	36,  // 200: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
+	154, // 201: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
+	55,  // 202: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
+	103, // 203: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
+	49,  // 204: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
+	96,  // 205: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
+	90,  // 206: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
+	172, // 207: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
+	174, // 208: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
+	177, // 209: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
+	174, // 210: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
+	178, // 211: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
+	26,  // 212: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
+	32,  // 213: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
+	162, // 214: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
+	165, // 215: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
+	11,  // 216: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
+	24,  // 217: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
+	24,  // 218: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
+	11,  // 219: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
+	6,   // 220: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
+	24,  // 221: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
+	87,  // 222: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
+	87,  // 223: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
+	101, // 224: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
+	87,  // 225: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
+	64,  // 226: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
+	7,   // 227: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
+	171, // 228: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
+	172, // 229: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
+	172, // 230: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
+	191, // 231: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
+	177, // 232: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
+	177, // 233: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
+	168, // 234: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
+	68,  // 235: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
+	72,  // 236: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
+	62,  // 237: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
+	75,  // 238: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
+	76,  // 239: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
+	78,  // 240: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
+	79,  // 241: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
+	83,  // 242: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
+	83,  // 243: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
+	85,  // 244: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
+	158, // 245: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
+	160, // 246: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
+	132, // 247: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
+	81,  // 248: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
+	156, // 249: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
+	82,  // 250: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
+	163, // 251: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
+	166, // 252: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
+	170, // 253: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
+	175, // 254: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
+	181, // 255: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
+	169, // 256: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
+	69,  // 257: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
+	74,  // 258: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
+	63,  // 259: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
+	84,  // 260: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
+	77,  // 261: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
+	80,  // 262: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
+	80,  // 263: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
+	84,  // 264: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
+	84,  // 265: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
+	86,  // 266: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
+	159, // 267: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
+	161, // 268: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
+	84,  // 269: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
+	84,  // 270: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
+	157, // 271: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
+	84,  // 272: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
+	164, // 273: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
+	167, // 274: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
+	49,  // 275: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
+	176, // 276: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
+	182, // 277: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
+	256, // [256:278] is the sub-list for method output_type
+	234, // [234:256] is the sub-list for method input_type
+	234, // [234:234] is the sub-list for extension type_name
+	234, // [234:234] is the sub-list for extension extendee
+	0,   // [0:234] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -18047,8 +18154,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[132].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[143].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[133].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[144].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -18061,6 +18168,7 @@ func file_pb_cluster_proto_init() {
 		(*SnapshotRecord_WrittenKeys)(nil),
 		(*SnapshotRecord_CommitRecords)(nil),
 		(*SnapshotRecord_LockLease)(nil),
+		(*SnapshotRecord_RequestKey)(nil),
 		(*SnapshotRecord_Usage)(nil),
 		(*SnapshotRecord_UsageMark)(nil),
 		(*SnapshotRecord_AuditBlock)(nil),
@@ -18075,7 +18183,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   183,
+			NumMessages:   184,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

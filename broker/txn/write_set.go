@@ -26,6 +26,8 @@ type Change struct {
 	Rollback uint64
 	// Horizon is the table's new retention horizon.
 	Horizon *pb.Horizon
+	// Request is the idempotency key of the commit.
+	Request *pb.RequestKey
 
 	// Effects are the catalog changes of a group of DDL commands, stored with the last of them.
 	Effects []*pb.Change
@@ -138,6 +140,10 @@ func removeWrites(cmds []*pb.Command, table uint32) {
 
 // addTo adds a row change to a commit. A TRUNCATE drops the table's earlier changes.
 func (c *Change) addTo(w *pb.CommitWrites) {
+	if c.Request != nil {
+		w.Request = c.Request
+		return
+	}
 	var of *pb.TableWrites
 	for _, x := range w.Tables {
 		if x.TableId == c.Table {

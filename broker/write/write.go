@@ -26,6 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/scatter"
+	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
@@ -274,6 +275,8 @@ func controllerError(err error) error {
 		return sqlerr.New(sqlerr.HeadMoved, "%w", err).WithHint("Review the newer commits in system.commits, and retry the transaction.")
 	case clusterstate.CodeTokenReused:
 		return sqlerr.New(sqlerr.TokenReused, "%w", err).WithHint("Use a unique token for each commit. Reuse a token only to retry a commit with the same rows.")
+	case clusterstate.CodeDuplicateRequest:
+		return txn.ErrDuplicateRequest
 	case clusterstate.CodeHistoryExpired:
 		return sqlerr.New(sqlerr.PastForgotten, "%w", err).WithHint("Versions retained by a tag or a hold can still be queried.")
 	case http.StatusNotFound:

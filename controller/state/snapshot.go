@@ -113,6 +113,7 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Load{Load: l}})
 	}
 	s.writers.Snapshot(put)
+	s.requests.Snapshot(put)
 	s.locks.Snapshot(put)
 	s.keys.Snapshot(put)
 	s.commits.Snapshot(put)
@@ -184,6 +185,8 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 		s.deleted.Set(b.DeletedSegment.GetName(), b.DeletedSegment)
 	case *pb.SnapshotRecord_Writer:
 		s.writers.Restore(b.Writer)
+	case *pb.SnapshotRecord_RequestKey:
+		s.requests.Restore(b.RequestKey)
 	case *pb.SnapshotRecord_LockLease:
 		s.locks.Restore(b.LockLease)
 	case *pb.SnapshotRecord_WrittenKeys:

@@ -60,6 +60,7 @@ type State struct {
 	keys     concurrency.RecentKeys
 	results  delivery.Results
 	writers  delivery.Writers
+	requests delivery.Requests
 	parts    delivery.Parts
 	usage    accounting.Usage
 	audit    accounting.AuditLog

@@ -34,6 +34,9 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	if t.writers.Deduplicate(t.entry(), c) {
 		return nil
 	}
+	if err := t.requests.Claim(t.entry(), c.Request); err != nil {
+		return err
+	}
 	if done, err := t.beginCommit(c); done || err != nil {
 		return err
 	}

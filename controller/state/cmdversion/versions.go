@@ -66,6 +66,9 @@ const WithLateRows = 8
 // WithLocks is the version that adds locks and the validation of serializable transactions.
 const WithLocks = 8
 
+// WithRequestKeys is the version that adds client-supplied idempotency keys to commits.
+const WithRequestKeys = 8
+
 // WithLoadAborts is the version in which a schema change that depends on all rows aborts open loads.
 const WithLoadAborts = 8
 
@@ -315,6 +318,9 @@ var fields = map[protoreflect.FullName]uint32{
 
 	"alluvium.v1.SnapshotRecord.lock_lease": WithLocks,
 	"alluvium.v1.CommitWrites.lock_owner":   WithLocks,
+
+	"alluvium.v1.SnapshotRecord.request_key": WithRequestKeys,
+	"alluvium.v1.CommitWrites.request":       WithRequestKeys,
 }
 
 // OldestPeer is the command version of the previous release, the oldest that may run in the same

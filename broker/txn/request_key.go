@@ -1,0 +1,38 @@
+package txn
+
+import (
+	"context"
+	"errors"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// ErrDuplicateRequest reports that nothing was written because the same request is already committed.
+var ErrDuplicateRequest = errors.New("the request is already committed")
+
+// CommitOnce runs write and commits its changes to a table together with an idempotency key. If the
+// key is known, it returns ErrDuplicateRequest, or an error with the code TokenReused if the digests
+// differ. No transaction may be open.
+func (tx *Txn) CommitOnce(ctx context.Context, table uint32, key, digest []byte, write func() error) error {
+	written := false
+	err := tx.Atomically(ctx, func() error {
+		if err := write(); err != nil {
+			return err
+		}
+		err := tx.Apply(ctx, Change{Table: table, Request: &pb.RequestKey{Key: key, Digest: digest}})
+		written = err == nil
+		return err
+	})
+	if written {
+		return err
+	}
+	// A retry can fail before its commit because the first attempt succeeded, for example with a
+	// unique violation. The error stands only if the key is unknown.
+	check := Change{Table: table, Request: &pb.RequestKey{Key: key, Digest: digest, CheckOnly: true}}
+	checkErr := tx.Apply(ctx, check)
+	if code := sqlerr.Code(checkErr); errors.Is(checkErr, ErrDuplicateRequest) || code == sqlerr.TokenReused || code == sqlerr.TransactionUnknown {
+		return checkErr
+	}
+	return err
+}

@@ -31,6 +31,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/broker/write"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/metering"
@@ -78,6 +79,8 @@ type Config struct {
 	SlowQueryThreshold time.Duration
 	// Files gives COPY access to server-side files.
 	Files stmt.Files
+	// DecodeRecords decodes the rows that clients send over HTTP.
+	DecodeRecords bulk.RecordDecoder
 	// KnowsStreamProperty reports whether a stream source reads a property, so that DDL can reject
 	// unknown options. If it is nil, every option is accepted.
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
@@ -163,7 +166,7 @@ func New(cfg Config) *Broker {
 		Starting:        func() bool { return !b.view.State().Synced }, Database: Database, Logger: cfg.Logger, Registerer: cfg.Registerer,
 	})
 	queries := httpapi.New(httpapi.Config{
-		Engine: b.engine, BrokerID: cfg.Instance.Id, Database: Database, Logger: cfg.Logger,
+		Engine: b.engine, BrokerID: cfg.Instance.Id, Database: Database, Logger: cfg.Logger, DecodeRecords: cfg.DecodeRecords,
 		User:     func(r *http.Request) string { return auth.User(r.Context()) },
 		Reader:   func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
 		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), PeerAddrs: b.httpOf, ForwardAuth: b.gate.ForwardHeader, Dial: cfg.Dial,

@@ -1,6 +1,6 @@
 // Package httpapi implements Pinot's broker HTTP API: /query/sql with Pinot's response format,
 // cursors, and listing and canceling queries. It can also stream results as CSV, JSON Lines, Arrow
-// or Parquet. Each request runs in its own session.
+// or Parquet, and ingest rows. Each request runs in its own session.
 package httpapi
 
 import (
@@ -13,11 +13,13 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
@@ -58,6 +60,8 @@ type Config struct {
 	// ForwardAuth returns the Authorization header for a forwarded request. If nil, the original
 	// header is used.
 	ForwardAuth func(*http.Request) string
+	// DecodeRecords decodes the bodies of POST /v1/tables/{table}/rows. Nil disables the endpoint.
+	DecodeRecords bulk.RecordDecoder
 }
 
 // timeBoundary serves Pinot's GET /debug/timeBoundary/{table}.
@@ -79,6 +83,8 @@ type Handler struct {
 	mux   *http.ServeMux
 	store responseStore
 	peers *http.Client
+	// ingestBytes is the memory that ingestion requests hold, up to maxIngestBytes.
+	ingestBytes atomic.Int64
 }
 
 // New returns a handler.
@@ -96,6 +102,9 @@ func New(cfg Config) *Handler {
 	for _, path := range []string{"/query/sql", "/query"} {
 		h.mux.HandleFunc("POST "+path, h.post)
 		h.mux.HandleFunc("GET "+path, h.get)
+	}
+	if cfg.DecodeRecords != nil {
+		h.mux.HandleFunc("POST /v1/tables/{table}/rows", h.postRows)
 	}
 	h.mux.HandleFunc("GET /queries", h.list)
 	h.mux.HandleFunc("GET /debug/timeBoundary/{table}", h.timeBoundary)
@@ -256,6 +265,10 @@ func (h *Handler) execute(ctx context.Context, r *http.Request, req request) (*r
 
 // open begins the session of a request.
 func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
+	return h.openInDialect(r, fn.Pinot, limit)
+}
+
+func (h *Handler) openInDialect(r *http.Request, dialect fn.Dialect, limit int64) (*session.Session, error) {
 	if err := checkDatabase(r.Header.Get("Database")); err != nil {
 		return nil, err
 	}
@@ -268,7 +281,7 @@ func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
 	}
 	return h.cfg.Engine.Open(session.Options{
 		User: h.cfg.User(r), Principal: auth.PrincipalOf(r.Context()), Reader: h.reader(r), Database: h.cfg.Database, Remote: r.RemoteAddr,
-		Dialect: fn.Pinot, DefaultLimit: limit, SingleRequest: true, ReadsOnly: header != "", Author: author,
+		Dialect: dialect, DefaultLimit: limit, SingleRequest: true, ReadsOnly: header != "", Author: author,
 		Params: map[string]string{"application_name": r.UserAgent()},
 	})
 }

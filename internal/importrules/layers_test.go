@@ -38,7 +38,7 @@ var layers = map[string][]string{
 	},
 	"query/rel": {"flow", "sortop", "."},
 	"server": {
-		"blocks transform expiry export metrics servertest", "load instance", "minion segstore peer",
+		"blocks transform expiry export metrics servertest", "load instance pushed", "minion segstore peer",
 		"pkindex writelog instance/instancetest", "streams", "feed visibility", "lifecycle", "consume executor", ".",
 	},
 }

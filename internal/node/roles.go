@@ -34,6 +34,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/server"
+	"github.com/alluviumdb/alluvium/server/pushed"
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
@@ -222,7 +223,7 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	b := broker.New(broker.Config{
 		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
 		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.PeerDialConfig(), DisableHedging: n.cfg.Platform.DisableHedging,
-		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
+		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, DecodeRecords: pushed.Decode, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
 		SlowQueryThreshold: n.cfg.SlowQueryThreshold,
 		Memory:             n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.brokerRegistry,
 	})

@@ -23,8 +23,7 @@ func Decode(data []byte) (b *column.Batch, err error) {
 			b, err = nil, ErrMalformed
 		}
 	}()
-	mem := &boundedAllocator{left: 4*len(data) + 1<<16}
-	r, err := ipc.NewReaderFromMessageReader(&messages{rest: data}, ipc.WithAllocator(mem))
+	r, err := NewReader(data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
@@ -32,6 +31,13 @@ func Decode(data []byte) (b *column.Batch, err error) {
 		return nil, fmt.Errorf("%w: the stream contains no record batch: %v", ErrMalformed, r.Err()) //nolint:errorlint // r.Err() is nil if the stream is empty
 	}
 	return decodeRecord(r.Record(), len(data))
+}
+
+// NewReader opens an untrusted Arrow IPC stream, and bounds its allocations by the length of data.
+// Array contents are not validated, so the caller must recover from panics when it reads them.
+func NewReader(data []byte) (*ipc.Reader, error) {
+	mem := &boundedAllocator{left: 4*len(data) + 1<<16}
+	return ipc.NewReaderFromMessageReader(&messages{rest: data}, ipc.WithAllocator(mem))
 }
 
 // boundedAllocator rejects allocations beyond what a well-formed stream of the same length needs.
@@ -71,8 +77,11 @@ const continuation = 0xFFFFFFFF
 
 // Message returns the next message, io.EOF at the end of the stream.
 func (m *messages) Message() (*ipc.Message, error) {
-	if len(m.rest) < 8 {
+	if len(m.rest) == 0 {
 		return nil, io.EOF
+	}
+	if len(m.rest) < 8 {
+		return nil, fmt.Errorf("%w: truncated message", ErrMalformed)
 	}
 	if binary.LittleEndian.Uint32(m.rest) != continuation {
 		return nil, fmt.Errorf("%w: missing continuation marker", ErrMalformed)

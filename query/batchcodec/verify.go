@@ -7,7 +7,7 @@ import (
 
 // verifier validates FlatBuffers metadata before the Arrow library, which trusts its counts when
 // allocating, reads it. It bounds-checks every table, vector and string, and rejects features that
-// Encode never uses (dictionaries, compression).
+// Encode never uses (dictionaries, unions, compression).
 type verifier struct {
 	b    []byte
 	left int // remaining table visits; bounds the work on shared references
@@ -26,10 +26,13 @@ const (
 	schemaMetadata = 2
 
 	fieldName       = 0
+	fieldTypeKind   = 2
 	fieldType       = 3
 	fieldDictionary = 4
 	fieldChildren   = 5
 	fieldMetadata   = 6
+
+	typeUnion = 14
 
 	batchNodes       = 1
 	batchBuffers     = 2
@@ -68,7 +71,7 @@ func (v *verifier) schema(t int) {
 }
 
 func (v *verifier) field(t, depth int) {
-	if depth == 0 || v.slot(t, fieldDictionary, 4) != 0 {
+	if depth == 0 || v.slot(t, fieldDictionary, 4) != 0 || v.u8(v.slot(t, fieldTypeKind, 1)) == typeUnion {
 		v.bad = true
 	}
 	if v.bad {

@@ -24,7 +24,7 @@ run_pages() {
 python3 examples/answers.py
 run_pages README.md docs/getting-started/{quickstart,connect-clients}.md
 run_pages docs/concepts/{tables-and-segments,ingestion-guarantees,indexes}.md
-run_pages docs/ingestion/{kafka,files,insert-and-copy,rejected-records}.md
+run_pages docs/ingestion/{kafka,files,insert-and-copy,http,rejected-records}.md
 run_pages docs/ingestion/{transforms,upsert-dedup-cdc,backfill-and-replay}.md
 run_pages docs/querying/{http-api,joins,window-functions,time-series,json-text-geospatial}.md \
   docs/querying/{vectors,materialized-views,explain-and-tuning}.md

@@ -105,7 +105,7 @@ func (k *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 		return err
 	}
 	env.BeginWithRunner(ctx, r, p.Text(), false)
-	in := &CopyIn{copyFromPlan: k, r: r, writer: k.loader.Begin(env, r)}
+	in := &CopyIn{copyFromPlan: k, r: r, txn: env.Txn, writer: k.loader.Begin(env, r)}
 	in.begin()
 	if k.address != "" {
 		return in.load(env.Files)
@@ -119,6 +119,7 @@ func (k *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 type CopyIn struct {
 	*copyFromPlan
 	r      *stmt.Execution
+	txn    *txn.Txn
 	writer *dml.Load
 	// Binary decodes a value. The caller must set it if IsBinary returns true.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)

@@ -54,6 +54,30 @@ func (l *Loader) WithConstants(cols []int, constants map[int]column.Value) Loade
 // Constant returns the value that WithConstants gave to a field.
 func (l *Loader) Constant(field int) column.Value { return l.ins.fixed[field] }
 
+// FillDefaults returns v, the input of a field, with the field's default in place of each NULL.
+func (l *Loader) FillDefaults(ctx *fn.Context, field int, v *column.Vector) (*column.Vector, error) {
+	if !v.HasNulls() {
+		return v, nil
+	}
+	defaults, err := l.ins.missing(ctx, field, v.Nulls.Count())
+	if err == nil {
+		defaults, err = constraint.Coerce(ctx, l.ins.table, &l.ins.table.Schema.Fields[field], defaults)
+	}
+	if err != nil {
+		return nil, err
+	}
+	out, next := column.New(v.Type, v.N), 0
+	for i := range v.N {
+		if v.IsNull(i) {
+			out.Append(defaults.Value(next))
+			next++
+		} else {
+			out.AppendFrom(v, i)
+		}
+	}
+	return out, nil
+}
+
 // BuildRows converts input rows to rows of the table and checks them. It may modify src.
 func (l *Loader) BuildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
 	return l.ins.buildRows(ctx, src)
@@ -72,6 +96,9 @@ func (l *Loader) Begin(env *stmt.Env, r *stmt.Execution) *Load {
 	l.ins.conflict.begin(r, w)
 	return &Load{r: r, w: w, conflict: l.ins.conflict}
 }
+
+// AddCopy writes a copy of rows from BuildRows.
+func (l *Load) AddCopy(rows *column.Batch) error { return l.w.add(rows) }
 
 // AddOwned writes rows from BuildRows and takes ownership of them.
 func (l *Load) AddOwned(rows *column.Batch) error { return l.w.addOwned(rows) }

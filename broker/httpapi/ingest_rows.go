@@ -1,0 +1,262 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+const (
+	// maxIngestBody limits a request body before and after decompression.
+	maxIngestBody = 64 << 20
+	// maxIngestBytes limits the memory of all ingestion requests on a broker. A request holds its
+	// memory until its commit, so slow commits cause backpressure too. Each request counts
+	// ingestOverhead in addition to its body, which limits the number of small requests.
+	maxIngestBytes = 256 << 20
+	ingestOverhead = 128 << 10
+	// maxZstdWindow is the limit that RFC 9659 sets for the zstd content coding.
+	maxZstdWindow     = 8 << 20
+	ingestReadTimeout = time.Minute
+	maxIdempotencyKey = 255
+)
+
+// ingestFormats maps media types to the formats of bulk.RecordDecoder.
+var ingestFormats = map[string]string{
+	"application/x-ndjson": "ndjson", "application/jsonl": "ndjson", "application/json": "json",
+	"text/csv": "csv", "application/vnd.apache.arrow.stream": "arrow",
+}
+
+// statusError is an error in the HTTP request itself.
+type statusError struct {
+	status int
+	text   string
+}
+
+func (e *statusError) Error() string { return e.text }
+
+var (
+	errIngestBusy   = &statusError{http.StatusTooManyRequests, "too many ingestion requests are in progress; retry later"}
+	errBodyTooLarge = &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("the uncompressed request body is larger than %d MiB; split it", maxIngestBody>>20)}
+)
+
+// postRows serves POST /v1/tables/{table}/rows.
+func (h *Handler) postRows(w http.ResponseWriter, r *http.Request) {
+	req := ingestRequest{h: h, w: w, r: r}
+	defer func() { h.ingestBytes.Add(-req.reserved) }()
+	report, err := req.run()
+	if err == nil {
+		writeJSON(w, http.StatusOK, report)
+		return
+	}
+	status := ingestStatus(err)
+	if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", "1")
+	}
+	writeJSON(w, status, struct {
+		Code   int              `json:"code"`
+		Error  string           `json:"error"`
+		Errors []bulk.LineError `json:"errors,omitempty"`
+	}{status, errorText(err), report.Errors})
+}
+
+func ingestStatus(err error) int {
+	if e, ok := errors.AsType[*statusError](err); ok {
+		return e.status
+	}
+	if errors.Is(err, sqlerr.ErrQuota) {
+		return http.StatusTooManyRequests
+	}
+	switch sqlerr.Code(err) {
+	case sqlerr.OutOfMemory:
+		return http.StatusTooManyRequests
+	case sqlerr.InvalidAuthorization:
+		return http.StatusUnauthorized
+	case sqlerr.InsufficientPrivilege, sqlerr.ReadOnlyTransaction:
+		return http.StatusForbidden
+	case sqlerr.UndefinedTable, sqlerr.InvalidSchemaName:
+		return http.StatusNotFound
+	case sqlerr.TokenReused:
+		return http.StatusConflict
+	case sqlerr.SerializationFailure, sqlerr.TransactionUnknown, sqlerr.IOError, sqlerr.ConnectionFailure, sqlerr.QueryCanceled:
+		return http.StatusServiceUnavailable
+	case sqlerr.InternalError, sqlerr.DataCorrupted:
+		return http.StatusInternalServerError
+	}
+	switch code := sqlerr.Code(err); {
+	case bulk.IsDataError(err):
+		return http.StatusUnprocessableEntity
+	case strings.HasPrefix(code, "57"), strings.HasPrefix(code, "53"): // shutting down, or out of resources
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusBadRequest
+}
+
+// ingestRequest runs one request as a COPY statement, so that privileges, row policies, quotas and
+// the audit log apply exactly as they do in SQL.
+type ingestRequest struct {
+	h        *Handler
+	w        http.ResponseWriter
+	r        *http.Request
+	reserved int64 // the request's share of Handler.ingestBytes
+}
+
+func (q *ingestRequest) reserve(n int64) error {
+	if q.reserved += n; q.h.ingestBytes.Add(n) > maxIngestBytes {
+		return errIngestBusy
+	}
+	return nil
+}
+
+// parse returns the request's options and its COPY statement.
+func (q *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
+	mediaType, _, _ := mime.ParseMediaType(q.r.Header.Get("Content-Type"))
+	in = bulk.Records{Decode: q.h.cfg.DecodeRecords, Format: ingestFormats[mediaType], Key: q.r.Header.Get("Idempotency-Key"), Client: q.h.cfg.User(q.r)}
+	if in.Format == "" {
+		return in, "", &statusError{http.StatusUnsupportedMediaType,
+			"Content-Type must be application/x-ndjson, application/json, text/csv or application/vnd.apache.arrow.stream"}
+	}
+	if len(in.Key) > maxIdempotencyKey {
+		return in, "", &statusError{http.StatusBadRequest, fmt.Sprintf("Idempotency-Key is longer than %d bytes", maxIdempotencyKey)}
+	}
+	columns := ""
+	for name, values := range q.r.URL.Query() {
+		switch value := strings.Join(values, ","); {
+		case name == "columns":
+			columns = " (" + quoteNames(value, ",") + ")"
+		case name == "on_error" && (value == "skip" || value == "abort"):
+			in.AbortOnError = value == "abort"
+		default:
+			return in, "", &statusError{http.StatusBadRequest, fmt.Sprintf("invalid parameter %s=%s; use columns, on_error=skip or on_error=abort", name, value)}
+		}
+	}
+	return in, "COPY " + quoteNames(q.r.PathValue("table"), ".") + columns + " FROM STDIN", nil
+}
+
+func quoteNames(list, separator string) string {
+	names := strings.Split(list, separator)
+	for i, name := range names {
+		names[i] = sqlquote.Ident(name)
+	}
+	return strings.Join(names, separator)
+}
+
+func (q *ingestRequest) run() (report bulk.RecordsReport, _ error) {
+	records, statement, err := q.parse()
+	if err != nil {
+		return report, err
+	}
+	if err := q.reserve(ingestOverhead); err != nil {
+		return report, err
+	}
+	s, err := q.h.openInDialect(q.r, fn.Postgres, 0)
+	if err != nil {
+		return report, err
+	}
+	defer s.Close()
+	stmts, err := s.Parse(statement)
+	if err != nil {
+		return report, err
+	}
+	p, err := s.Prepare(q.r.Context(), &stmts[0], nil)
+	if err != nil {
+		return report, err
+	}
+	res, err := s.Execute(q.r.Context(), p, nil, session.ExecuteOptions{})
+	if err != nil {
+		return report, err
+	}
+	defer res.Close()
+	in := res.CopyIn()
+	defer in.Close()
+	if records.Body, err = q.readBody(in); err != nil {
+		_ = in.Fail(sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %w", err)) // for the logs
+		return report, err
+	}
+	if report, err = in.LoadRecords(records); err != nil {
+		return report, in.Fail(err)
+	}
+	return report, res.Finish()
+}
+
+// readBody returns the decompressed body. The body is buffered, because the idempotency digest must
+// be known even if the rows are rejected, and so that a slow client keeps no blocks staged.
+func (q *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
+	if q.r.ContentLength > maxIngestBody {
+		return nil, errBodyTooLarge
+	}
+	// Both calls fail only if the connection has no deadlines.
+	control := http.NewResponseController(q.w)
+	_ = control.SetReadDeadline(time.Now().Add(ingestReadTimeout))
+	src, err := q.openBody()
+	if err != nil {
+		return nil, err
+	}
+	defer src.Close()
+	// The buffer grows as data arrives, so a false Content-Length cannot exhaust the budget.
+	body := make([]byte, 0, min(max(q.r.ContentLength+1, 512), ingestOverhead))
+	for {
+		n, err := src.Read(body[len(body):cap(body)])
+		switch body = body[:len(body)+n]; {
+		case len(body) > maxIngestBody:
+			return nil, errBodyTooLarge
+		case err == io.EOF: //nolint:errorlint // a wrapped io.EOF means truncated input
+			_ = control.SetReadDeadline(time.Time{})
+			return body, nil
+		case err != nil:
+			return nil, unreadableBody(err)
+		case len(body) == cap(body):
+			more := min(len(body), maxIngestBody+1-len(body))
+			if err := q.reserve(int64(more)); err != nil {
+				return nil, err
+			}
+			if err := in.Reserve(int64(more)); err != nil {
+				return nil, err
+			}
+			body = append(make([]byte, 0, len(body)+more), body...)
+		}
+	}
+}
+
+func (q *ingestRequest) openBody() (io.ReadCloser, error) {
+	raw := http.MaxBytesReader(q.w, q.r.Body, maxIngestBody)
+	switch strings.ToLower(strings.Join(q.r.Header.Values("Content-Encoding"), ",")) {
+	case "", "identity":
+		return io.NopCloser(raw), nil
+	case "gzip":
+		r, err := gzip.NewReader(raw)
+		if err != nil {
+			return nil, unreadableBody(err)
+		}
+		return r, nil
+	case "zstd":
+		if err := q.reserve(maxZstdWindow); err != nil {
+			return nil, err
+		}
+		r, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxZstdWindow))
+		if err != nil {
+			return nil, unreadableBody(err)
+		}
+		return r.IOReadCloser(), nil
+	}
+	return nil, &statusError{http.StatusUnsupportedMediaType, "Content-Encoding must be gzip or zstd"}
+}
+
+func unreadableBody(err error) error {
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return errBodyTooLarge
+	}
+	return &statusError{http.StatusBadRequest, "could not read the request body: " + err.Error()}
+}

@@ -1,0 +1,164 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// RecordDecoder decodes body with the decoders and transforms of stream ingestion, which the broker
+// does not import. See pushed.Decode in the server tree for the contract.
+type RecordDecoder func(t *schema.Table, input *schema.Schema, format string, body []byte,
+	accept func(rows *column.Batch, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error)
+
+// Records is the input of CopyIn.LoadRecords.
+type Records struct {
+	Decode RecordDecoder
+	Format string
+	Body   []byte
+	// AbortOnError writes nothing if any record is rejected.
+	AbortOnError bool
+	// Key is the idempotency key, or "". Its scope is the table and Client, the caller's identity.
+	Key, Client string
+}
+
+// RecordsReport is the outcome of CopyIn.LoadRecords.
+type RecordsReport struct {
+	// Accepted counts rows, and Rejected counts input records.
+	Accepted int64 `json:"accepted"`
+	Rejected int64 `json:"rejected"`
+	// Duplicate is true if an earlier request with the same key has written the rows.
+	Duplicate bool `json:"duplicate,omitempty"`
+	// Errors describes the first maxLineErrors rejected records, in input order.
+	Errors        []LineError `json:"errors,omitempty"`
+	IgnoredFields []string    `json:"ignoredFields,omitempty"`
+}
+
+// LineError is the reason why the record that starts on a line, counted from 1, was rejected.
+type LineError struct {
+	Line  int32  `json:"line"`
+	Error string `json:"error"`
+}
+
+const maxLineErrors = 100
+
+func (r *RecordsReport) reject(line int32, reason string) {
+	r.Rejected++
+	at, _ := slices.BinarySearchFunc(r.Errors, line, func(e LineError, line int32) int { return cmp.Compare(e.Line, line) })
+	r.Errors = slices.Insert(r.Errors, at, LineError{line, reason})
+	r.Errors = r.Errors[:min(len(r.Errors), maxLineErrors)]
+}
+
+// Reserve charges n bytes of buffered input to the statement until it ends.
+func (c *CopyIn) Reserve(n int64) error { return c.r.Memory.Reserve(n) }
+
+// Fail records err as the statement's outcome and returns the error for the client.
+func (c *CopyIn) Fail(err error) error {
+	c.r.Err = c.r.ClientError(err)
+	return c.r.Err
+}
+
+// LoadRecords takes the place of Write and Finish. It commits the valid records atomically and
+// reports the others. It fails if all records are invalid. No transaction may be open.
+func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
+	write := func() error { return c.writeRecords(in, &report) }
+	if in.Key == "" {
+		err = write()
+	} else {
+		// The cluster state holds only hashes, because keys and bodies can contain personal data.
+		const hashBytes = 16
+		key := sha256.Sum256(fmt.Appendf(nil, "%d %q %q", c.table.ID, in.Client, in.Key))
+		digest := sha256.Sum256(fmt.Appendf(nil, "%q %s %x", in.Key, in.Format, sha256.Sum256(in.Body)))
+		err = c.txn.CommitOnce(c.r.Ctx, c.table.ID, key[:hashBytes], digest[:hashBytes], write)
+	}
+	switch {
+	case errors.Is(err, txn.ErrDuplicateRequest):
+		report.Duplicate, c.r.Tag, err = true, "COPY 0", nil
+	case err != nil:
+		report.Accepted = 0
+	default:
+		c.r.Tag = "COPY " + strconv.FormatInt(report.Accepted, 10)
+	}
+	return report, err
+}
+
+func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
+	input := c.inputSchema()
+	var defaulted []int // the input columns in which the loader replaces NULL
+	for i := range input.Fields {
+		f := &input.Fields[i]
+		if c.takesDefault(f) {
+			defaulted, f.NotNull = append(defaulted, i), false
+		} else if f.Name == c.table.Config.TimeColumn {
+			f.NotNull = true
+		}
+	}
+	accept := func(decoded *column.Batch, lines []int32) (err error) {
+		if err := context.Cause(c.r.Ctx); err != nil || decoded.N == 0 {
+			return err
+		}
+		src := &column.Batch{N: decoded.N, Cols: slices.Clone(decoded.Cols)}
+		for _, i := range defaulted {
+			if src.Cols[i], err = c.loader.FillDefaults(c.r.FnCtx, c.cols[i], src.Cols[i]); err != nil {
+				return err
+			}
+		}
+		return c.writeValidRows(src, lines, report)
+	}
+	if report.IgnoredFields, err = in.Decode(c.table, input, in.Format, in.Body, accept, report.reject); err != nil {
+		return err
+	}
+	if report.Rejected > 0 && (in.AbortOnError || report.Accepted == 0) {
+		return sqlerr.New("22P04", "no rows were written because line %d is invalid", report.Errors[0].Line)
+	}
+	_, err = c.writer.Finish()
+	return err
+}
+
+// takesDefault reports whether a record without a value for f gets the column's SQL default. In a
+// partial upsert, a missing value keeps the stored one instead.
+func (c *CopyIn) takesDefault(f *schema.Field) bool {
+	if u := c.table.Config.Upsert; u != nil && u.Partial && !f.NotNull {
+		return false
+	}
+	return f.Computed != "" || f.HasDefault && c.table.Schema.ColumnNulls
+}
+
+// writeValidRows writes src, except for the records with a row that violates a row constraint.
+func (c *CopyIn) writeValidRows(src *column.Batch, lines []int32, report *RecordsReport) error {
+	rows, err := c.loader.BuildRows(c.r.FnCtx, src)
+	if IsDataError(err) {
+		invalid := map[int32]bool{}
+		for i, line := range lines {
+			if _, err := c.loader.BuildRows(c.r.FnCtx, src.Slice(i, i+1)); IsDataError(err) && !invalid[line] {
+				invalid[line] = true
+				report.reject(line, err.Error())
+			}
+		}
+		if src = src.Where(func(i int) bool { return !invalid[lines[i]] }); src.N == 0 {
+			return nil
+		}
+		rows, err = c.loader.BuildRows(c.r.FnCtx, src)
+	}
+	if err != nil {
+		return err
+	}
+	report.Accepted += int64(rows.N)
+	return c.writer.AddCopy(rows)
+}
+
+// IsDataError reports whether err is a data exception, a constraint violation or an invalid period.
+func IsDataError(err error) bool {
+	code := sqlerr.Code(err)
+	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23") || code == sqlerr.InvalidPeriod
+}

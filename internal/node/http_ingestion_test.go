@@ -1,0 +1,122 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// rowsRequest is a request to POST /v1/tables/{table}/rows.
+type rowsRequest struct{ table, query, body, user, mediaType, encoding, key string }
+
+// expect sends the request. Its status and response must contain all strings in want.
+func (r rowsRequest) expect(t *testing.T, n *Node, want ...string) {
+	t.Helper()
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+n.Addr("broker-addr")+"/v1/tables/"+r.table+"/rows?"+r.query, strings.NewReader(r.body))
+	req.SetBasicAuth(cmp.Or(r.user, "admin"), testPassword)
+	req.Header.Set("Content-Type", cmp.Or(r.mediaType, "application/x-ndjson"))
+	req.Header.Set("Content-Encoding", r.encoding)
+	req.Header.Set("Idempotency-Key", r.key)
+	res, err := httpClient.Do(req)
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	defer res.Body.Close()
+	body, _ := io.ReadAll(res.Body)
+	for _, part := range want {
+		if got := fmt.Sprintf("%d %s", res.StatusCode, body); !strings.Contains(got, part) {
+			t.Errorf("%s: got %s, want %s", r.table, got, part)
+		}
+	}
+}
+
+func TestHTTPIngestion(t *testing.T) {
+	t.Parallel()
+	n := guarded(t, nil)
+	conn := login(t, n, "admin")
+	expect := func(sql, want string) {
+		t.Helper()
+		if err := checkAnswer(conn, sql, want); err != nil {
+			t.Error(err)
+		}
+	}
+	script(t, conn, `CREATE TABLE visits (id serial, n int NOT NULL CHECK (n > 0), city varchar(9) DEFAULT 'none',
+		at timestamptz NOT NULL DEFAULT now(), twice int GENERATED ALWAYS AS (2 * n) STORED) WITH (time_column = at)`)
+	mixed := "{\"n\":1,\"typo\":1}\n\n{\"n\":9}{\"n\":0}\n{oops\n{}\r\n{\"N\":2,\"city\":\"Oslo\"}"
+	rowsRequest{table: "visits", body: mixed, query: "on_error=abort"}.expect(t, n, "422 ", "line 3 is invalid")
+	rowsRequest{table: "visits", body: mixed}.expect(t, n, `200 {"accepted":2,"rejected":3,"errors":[{"line":3,`, "check constraint", `"line":4`, `"line":5`, `["typo"]`)
+	rowsRequest{table: "public.visits", mediaType: "text/csv", body: "n,\"city\"\r\n3,\"a\nb\"\r\nx,c\r\n5,\"d\r\n4,\r\n"}.expect(t, n, `200 {"accepted":2,"rejected":2`, `"line":4`, `"line":5`)
+	rowsRequest{table: "visits", mediaType: "application/json", body: "[\n{\"n\":5}\n]", query: "columns=n"}.expect(t, n, `200 {"accepted":1`)
+	rowsRequest{table: "visits"}.expect(t, n, `200 {"accepted":0`)
+	rowsRequest{table: "visits", mediaType: "text/html"}.expect(t, n, "415 ")
+	rowsRequest{table: "visits%22;--"}.expect(t, n, "404 ")
+	expect("SELECT twice, city FROM visits ORDER BY id", "2|none\n4|Oslo\n6|a\nb\n8|none\n10|none")
+
+	script(t, conn, "CREATE TABLE flags (b bit(3), vf date, vt date, id int DEFAULT 1, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING")
+	rowsRequest{table: "flags", mediaType: "text/csv", body: "b,vf,vt\n1,2024-01-01,\n101,2024-01-01,2023-01-01\n101,2024-01-01,"}.expect(t, n, `200 {"accepted":1,"rejected":2`)
+
+	script(t, conn, "CREATE TABLE docs (doc jsonb)")
+	encoder, _ := zstd.NewWriter(nil)
+	for encoding, compress := range map[string]func(string) string{"gzip": gzipText, "zstd": func(s string) string { return string(encoder.EncodeAll([]byte(s), nil)) }} {
+		body := compress(`{"b":1,"a":2,"b":3}`)
+		rowsRequest{table: "docs", encoding: encoding, body: body}.expect(t, n, "200 ")
+		rowsRequest{table: "docs", encoding: encoding, body: body[:len(body)-1]}.expect(t, n, "400 ")
+		rowsRequest{table: "docs", encoding: encoding, body: strings.Repeat(compress(strings.Repeat(" ", 1<<20)), 65)}.expect(t, n, "413 ")
+	}
+	rowsRequest{table: "docs", body: strings.Repeat("[", 100_000)}.expect(t, n, "422 ")
+	expect("SELECT doc::text, count(*) FROM docs GROUP BY 1", `{"a": 2, "b": 3}|2`)
+
+	script(t, conn, `CREATE TABLE people (name text, zip text, extra jsonb) WITH (unknown_fields = extra, config = '{"ingestionConfig": {
+		"transformConfigs": [{"columnName": "name", "transformFunction": "upper(raw)"}], "filterConfig": {"filterFunction": "raw = ''bot''"},
+		"privacyConfigs": [{"columnName": "zip", "treatment": "TRUNCATE", "length": 2}]}}')`)
+	rowsRequest{table: "people", body: `{"raw":"bot"}{"raw":"a","zip":"12345","ZIP":"12345","x":1}`}.expect(t, n, `200 {"accepted":1,"rejected":0}`)
+	expect("SELECT name, zip, extra::text FROM people", `A|12|{"x": 1}`)
+
+	script(t, conn, "CREATE TABLE notes (n int, secret text)", "CREATE USER producer PASSWORD '"+testPassword+"'")
+	note := rowsRequest{table: "notes", user: "producer", query: "columns=n", body: `{"n":1,"secret":"x"}`}
+	note.expect(t, n, "403 ")
+	script(t, conn, "GRANT INSERT (n) ON notes TO producer")
+	note.expect(t, n, "200 ")
+	rowsRequest{table: "notes", user: "producer", body: note.body}.expect(t, n, "403 ")
+	script(t, conn, "ALTER TABLE notes ENABLE ROW LEVEL SECURITY", "CREATE POLICY large ON notes USING (n > 5)")
+	note.expect(t, n, "403 ")
+	expect("SELECT count(*), count(secret) FROM notes", "1|0")
+}
+
+func TestHTTPIngestionIdempotency(t *testing.T) {
+	t.Parallel()
+	n := guarded(t, nil)
+	script(t, login(t, n, "admin"), "CREATE TABLE plain (id int)", "CREATE TABLE keyed (id int PRIMARY KEY)",
+		"CREATE TABLE upserted (id int PRIMARY KEY, vf date) WITH (mode = upsert)", "CREATE TABLE deduped (id int PRIMARY KEY) WITH (mode = dedup)",
+		"CREATE TABLE versioned (id int, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING")
+	tables := []string{"plain", "keyed", "upserted", "deduped", "versioned"}
+	var body strings.Builder
+	for id := range 5000 {
+		fmt.Fprintf(&body, `{"id":%d,"vf":"2024-01-01"}`+"\n", id)
+	}
+	for _, table := range tables {
+		rowsRequest{table: table, key: "k", body: "invalid"}.expect(t, n, "422 ") // A failure does not use up the key.
+		var wg sync.WaitGroup
+		for range 3 {
+			wg.Go(func() { rowsRequest{table: table, key: "k", body: body.String()}.expect(t, n, `200 {"accepted":5000,`) })
+		}
+		wg.Wait()
+	}
+	n = restart(t, n)
+	awaitReady(t, n)
+	conn := login(t, n, "admin")
+	for _, table := range tables {
+		rowsRequest{table: table, key: "k", body: body.String()}.expect(t, n, `200 {"accepted":5000,"rejected":0,"duplicate":true`)
+		rowsRequest{table: table, key: "k", body: `{"id":-1,"vf":"2024-01-01"}`}.expect(t, n, "409 ")
+		rowsRequest{table: table, key: "other", body: `{"id":-2,"vf":"2024-01-01"}`}.expect(t, n, "200 ")
+		awaitAnswer(t, conn, "SELECT count(*) FROM "+table, "5001")
+	}
+	rowsRequest{table: "keyed", key: "new", body: `{"id":1}`}.expect(t, n, "422 ", "23505")
+}

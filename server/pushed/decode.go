@@ -1,0 +1,171 @@
+// Package pushed decodes the rows that producers push over HTTP. It splits a request body into
+// records and passes them through the decoders and transforms of stream ingestion. It runs on
+// brokers, which receive Decode from package node.
+package pushed
+
+import (
+	"bytes"
+	"cmp"
+	"time"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/csvtext"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/server/transform"
+)
+
+const (
+	batchRecords, batchBytes = 4096, 1 << 20
+	maxRecordBytes           = 8 << 20
+	maxHeaderBytes           = 64 << 10
+)
+
+// Decode converts body to rows with the columns of input, a subset of t's columns that Decode may
+// modify. format is "ndjson", "json" (a single record), "csv" (with a header) or "arrow" (an IPC
+// stream).
+//
+// accept receives each batch, possibly empty, with the line on which each row's record starts. Both
+// are valid only during the call. Lines count from 1, and are row numbers for Arrow. reject receives
+// the invalid records. ignored names fields that match no column. The caller must apply the table's
+// privacy rules.
+func Decode(t *schema.Table, input *schema.Schema, format string, body []byte,
+	accept func(rows *column.Batch, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error) {
+	cfg := *t.Config
+	cfg.Stream, cfg.Ingestion.Privacy = &schema.StreamConfig{Decoder: "json"}, nil
+	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	b := &batcher{accept: accept, reject: reject, arrival: time.Now().UnixMicro()}
+	split := func() error { return b.addLines(body, 1, lineLength) }
+	switch format {
+	case "json":
+		split = func() error { return b.add(body, 1) }
+	case "arrow":
+		split = func() error { return b.addArrow(body) }
+	case "csv":
+		length := csvRecordLength()
+		header := body[:length(body)]
+		if len(bytes.TrimSpace(header)) == 0 || len(header) > maxHeaderBytes {
+			return nil, invalidBody("CSV must start with a header line of at most %d bytes", maxHeaderBytes)
+		}
+		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: string(header), Delimiter: ',', ListDelimiter: ';', Quote: '"'}
+		split = func() error { return b.addLines(body[len(header):], 1+countLines(header), length) }
+	}
+	if f := input.DocumentColumn(); f != nil && f.Path == "" && t.Schema.DocumentColumn() != nil &&
+		(format == "json" || format == "ndjson") && len(cfg.Ingestion.Transforms) == 0 {
+		f.Path = schema.WholeRecordPath
+	}
+	opt := transform.Options(t)
+	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes) // The time column can have a default.
+	opt.ParseSQL = parseSQL
+	if b.decoder, err = transform.NewDecoder(&cfg, input, opt); err != nil {
+		return nil, invalidBody("cannot decode rows for table %q: %w", t.Name, err)
+	}
+	if err = split(); err == nil {
+		err = b.flush()
+	}
+	return b.out.Unmatched, err
+}
+
+func parseSQL(text []byte, t schema.Type) (column.Value, error) {
+	if t.IsBits() { // A wrong length must fail the caller's check instead of being padded here.
+		t.Length = 0
+	}
+	return textio.ParseText(nil, text, t)
+}
+
+func invalidBody(format string, args ...any) error {
+	const badCopyFormat = "22P04"
+	return sqlerr.New(badCopyFormat, format, args...)
+}
+
+func countLines(b []byte) int32 { return int32(bytes.Count(b, []byte{'\n'})) }
+
+// lineLength returns the length of the first line, including its terminator.
+func lineLength(b []byte) int { return cmp.Or(bytes.IndexByte(b, '\n')+1, len(b)) }
+
+// csvRecordLength returns the counterpart of lineLength for CSV, where quoted fields can span lines.
+// A malformed record ends with its first line, so that a stray quote does not hide later records.
+func csvRecordLength() func([]byte) int {
+	tokenizer := csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Message, Delimiter: ',', Quote: '"'})
+	return func(b []byte) int {
+		n := lineLength(b)
+		if bytes.IndexByte(b[:n], '"') < 0 {
+			return n
+		}
+		rest, status := tokenizer.EachField(b, func(csvtext.Field) bool { return true })
+		if status != csvtext.OK {
+			return n
+		}
+		return max(n, len(b)-len(rest))
+	}
+}
+
+// batcher collects records and decodes them in batches.
+type batcher struct {
+	decoder ingest.Decoder
+	accept  func(*column.Batch, []int32) error
+	reject  func(int32, string)
+	arrival int64            // the timestamp of all records, in µs since 1970
+	types   *ingest.FileInfo // set for Arrow
+
+	records []ingest.Record
+	lines   []int32
+	size    int
+	out     ingest.Decoded
+}
+
+// addLines adds the records of a text that starts on the given line. It skips empty lines.
+func (b *batcher) addLines(text []byte, line int32, recordLength func([]byte) int) error {
+	for len(text) > 0 {
+		record := text[:recordLength(text)]
+		if value := bytes.TrimRight(record, "\r\n"); len(value) > 0 {
+			if err := b.add(value, line); err != nil {
+				return err
+			}
+		}
+		text, line = text[len(record):], line+countLines(record)
+	}
+	return nil
+}
+
+func (b *batcher) add(value []byte, line int32) error {
+	b.records, b.lines = append(b.records, ingest.Record{Value: value, Timestamp: b.arrival, File: b.types}), append(b.lines, line)
+	if b.size += len(value); len(b.records) < batchRecords && b.size < batchBytes {
+		return nil
+	}
+	return b.flush()
+}
+
+func (b *batcher) flush() error {
+	if len(b.records) == 0 {
+		return nil
+	}
+	err := b.decode(b.records, b.lines)
+	b.records, b.lines, b.size = b.records[:0], b.lines[:0], 0
+	return err
+}
+
+func (b *batcher) decode(records []ingest.Record, lines []int32) error {
+	if b.decoder.Decode(records, &b.out); b.out.TooLarge {
+		half := len(records) / 2
+		if err := b.decode(records[:half], lines[:half]); err != nil {
+			return err
+		}
+		return b.decode(records[half:], lines[half:])
+	}
+	for _, r := range b.out.Rejected {
+		b.reject(lines[r.Record], r.Reason)
+	}
+	if b.out.RecordRows == nil {
+		return b.accept(&b.out.Rows, lines)
+	}
+	rowLines := make([]int32, 0, b.out.Rows.N)
+	for i, n := range b.out.RecordRows {
+		for range n {
+			rowLines = append(rowLines, lines[i])
+		}
+	}
+	return b.accept(&b.out.Rows, rowLines)
+}

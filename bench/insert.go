@@ -23,7 +23,7 @@ type InsertOptions struct {
 const insertTable = `{"tableName":"bench_events","tableType":"OFFLINE",
  "segmentsConfig":{"timeColumnName":"creationTimestamp","schemaName":"bench_events","replication":"1"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`
 
-// Insert measures durable SQL writes: concurrent single-row INSERTs, then one COPY.
+// Insert measures durable writes: concurrent single-row INSERTs, one COPY, then HTTP ingestion.
 func Insert(ctx context.Context, w io.Writer, o InsertOptions) error {
 	s, err := startStore(ctx)
 	if err != nil {
@@ -40,7 +40,10 @@ func Insert(ctx context.Context, w io.Writer, o InsertOptions) error {
 	if err := s.insertRows(ctx, w, o); err != nil {
 		return err
 	}
-	return s.copyRows(ctx, w, o.Rows)
+	if err := s.copyRows(ctx, w, o.Rows); err != nil {
+		return err
+	}
+	return s.postRows(ctx, w, o)
 }
 
 // insertRows lets clients insert a row at a time.
@@ -56,6 +59,12 @@ func (s *store) insertRows(ctx context.Context, w io.Writer, o InsertOptions) er
 			return err
 		}
 	}
+	return s.measureWrites(w, "INSERT of one row", 1, o, func(client int) error { return insertOne(ctx, conns[client], client) })
+}
+
+// measureWrites calls write, which writes the given number of rows, repeatedly from each client. It
+// prints one line of the results table.
+func (s *store) measureWrites(w io.Writer, name string, rows int, o InsertOptions, write func(client int) error) error {
 	before, err := cpuSeconds(s.cmd.Process.Pid)
 	if err != nil {
 		return err
@@ -63,11 +72,11 @@ func (s *store) insertRows(ctx context.Context, w io.Writer, o InsertOptions) er
 	times, errs := make([][]time.Duration, o.Clients), make([]error, o.Clients)
 	start := time.Now()
 	var wg sync.WaitGroup
-	for i, conn := range conns {
+	for i := range o.Clients {
 		wg.Go(func() {
 			for time.Since(start) < o.Length && errs[i] == nil {
 				at := time.Now()
-				errs[i] = insertOne(ctx, conn, i)
+				errs[i] = write(i)
 				times[i] = append(times[i], time.Since(at))
 			}
 		})
@@ -86,8 +95,8 @@ func (s *store) insertRows(ctx context.Context, w io.Writer, o InsertOptions) er
 	all := slices.Concat(times...)
 	slices.Sort(all)
 	ms := func(share float64) float64 { return float64(all[int(share*float64(len(all)-1))].Microseconds()) / 1000 }
-	fmt.Fprintf(w, "| INSERT of one row, %d clients | %d | %.2f | %.0f | %.2f | %.2f | %.2f |\n", o.Clients, len(all), wall.Seconds(),
-		float64(len(all))/wall.Seconds(), after-before, ms(0.5), ms(0.99))
+	fmt.Fprintf(w, "| %s, %d clients | %d | %.2f | %.0f | %.2f | %.2f | %.2f |\n", name, o.Clients, rows*len(all), wall.Seconds(),
+		float64(rows*len(all))/wall.Seconds(), after-before, ms(0.5), ms(0.99))
 	return nil
 }
 

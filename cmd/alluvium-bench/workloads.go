@@ -32,11 +32,11 @@ func benchIngest() *cobra.Command {
 func benchInsert() *cobra.Command {
 	o := bench.InsertOptions{}
 	cmd := &cobra.Command{
-		Use: "insert", Short: "Measure concurrent single-row INSERTs and COPY", Args: cobra.NoArgs,
+		Use: "insert", Short: "Measure concurrent single-row INSERTs, COPY and HTTP ingestion", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return bench.Insert(cmd.Context(), cmd.OutOrStdout(), o) },
 	}
 	cmd.Flags().IntVar(&o.Clients, "clients", 32, "number of concurrent clients")
-	cmd.Flags().DurationVar(&o.Length, "length", 10*time.Second, "duration of the INSERT measurement")
+	cmd.Flags().DurationVar(&o.Length, "length", 10*time.Second, "duration of each INSERT and HTTP measurement")
 	cmd.Flags().IntVar(&o.Rows, "rows", 5_000_000, "number of rows to load with COPY")
 	return cmd
 }

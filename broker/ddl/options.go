@@ -68,6 +68,10 @@ var options = map[string]func(t *Table, value string) error{
 		t.section("encryptionConfig")["kmsKeyId"] = v
 		return nil
 	},
+	"unknown_fields":     (*Table).setUnknownFields,
+	"auto_column_limit":  (*Table).setAutoColumnLimit,
+	"avro_aliases":       (*Table).setAvroAliases,
+	"avro_reader_schema": func(t *Table, v string) error { return t.setAvroKey("readerSchema", v) },
 	"config": func(t *Table, v string) error {
 		var patch map[string]any
 		if err := json.Unmarshal([]byte(v), &patch); err != nil {
@@ -95,6 +99,7 @@ var streamOptions = map[string]string{
 	"flush_time": "realtime.segment.flush.threshold.time", "on_gap": "alluvium.on.gap",
 	"commit_rows": "alluvium.commit.rows", "commit_time": "alluvium.commit.time", "commit_marker": "alluvium.commit.marker", "op": "alluvium.op",
 	"writable": "alluvium.writable", "path": "stream.KIND.topic.name",
+	"compression": "stream.KIND.decoder.prop.compression", "registry": "stream.KIND.decoder.prop.schema.registry.type",
 	"topic.consumption.rate.limit": "topic.consumption.rate.limit",
 }
 

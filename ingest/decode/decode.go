@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -63,6 +64,8 @@ type Options struct {
 	Delimiter string
 	// Format holds the settings of formats that are not self-describing.
 	Format schema.RecordFormat
+	// Avro enables aliases and defaults.
+	Avro schema.AvroResolution
 	// ParseSQL, if set, parses the text of types that have no form in JSON, such as interval and inet.
 	ParseSQL func(text []byte, t schema.Type) (column.Value, error)
 }
@@ -82,7 +85,16 @@ func New(kind string, s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	if !ok {
 		return nil, fmt.Errorf("decoder %q is not supported (known: %s)", kind, strings.Join(Kinds(), ", "))
 	}
-	return f(s, opt)
+	if !opt.Format.Wrapped() {
+		return f(s, opt)
+	}
+	limit := opt.MaxRecordBytes
+	opt.MaxRecordBytes = 0 // enforced while unwrapping
+	d, err := f(s, opt)
+	if err != nil {
+		return nil, err
+	}
+	return payload.NewDecoder(d, opt.Format, limit), nil
 }
 
 // Kinds lists the supported record formats.

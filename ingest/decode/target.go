@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
@@ -338,7 +337,7 @@ func (t *target) finish() {
 		t.elem.finish()
 	}
 	v := t.vec
-	if t.typ.ID == schema.TypeJSONB {
+	if t.typ.ID == schema.TypeJSONB && t.elem == nil {
 		canonicalizeJSONB(v, &t.canonical)
 	}
 	if !v.Nulls.Any() {

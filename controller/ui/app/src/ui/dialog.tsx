@@ -91,7 +91,10 @@ function ActionDialog(p: { a: Action; close: () => void }) {
   const [values, setValues] = useState(() => initialValues(fields));
   const [plan, setPlan] = useState<ComponentChildren>();
   const [error, setError] = useState<Error>();
-  const [busy, setBusy] = useState(false);
+  // A dialog without fields previews by itself. Its button starts disabled, because a click that was
+  // aimed at "Preview" could otherwise arrive after the preview and confirm the action.
+  const previewsOnOpen = a.preview !== undefined && !a.fields?.length;
+  const [busy, setBusy] = useState(previewsOnOpen);
   const planned = !a.preview || plan !== undefined;
 
   const attempt = async (f: () => Promise<void>) => {
@@ -114,7 +117,7 @@ function ActionDialog(p: { a: Action; close: () => void }) {
       refreshAll();
     });
   useEffect(() => {
-    if (a.preview && !a.fields?.length) void look();
+    if (previewsOnOpen) void look();
   }, []);
 
   return (

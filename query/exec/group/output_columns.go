@@ -2,6 +2,7 @@ package group
 
 import (
 	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
@@ -131,7 +132,8 @@ func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 		}
 	default:
 		for _, g := range rows {
-			t.appendKey(k, int(g), dst)
+			code, null := t.code(k, int(g))
+			kr.appendValue(dst, code, null)
 		}
 	}
 	return dst

@@ -4,11 +4,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
@@ -46,39 +45,13 @@ type AllOptions struct {
 	Length time.Duration
 }
 
-// suiteNames lists the suites of All in the order in which they run. TPC-DS is the longest, so an
-// interrupted run loses the least if it comes last.
-var suiteNames = []string{"ingest", "freshness", "qps", "tpch", "flat", "ssb-joined", "hits", "tpcds"}
-
-// environment records what was measured, where and when.
-type environment struct {
-	Date      string `json:"date"`
-	Processor string `json:"processor"`
-	SIMD      string `json:"simd"`
-	Cores     int    `json:"cores"`
-	MemoryGiB int64  `json:"memory_gib"`
-	Version   string `json:"version"`
-	Commit    string `json:"commit"`
-	// Binary is the SHA-256 of the binary under test.
-	Binary string `json:"binary"`
-}
-
-// runResults holds the results of the suites that have finished, by suite name.
-type runResults struct {
-	Environment environment `json:"environment"`
-	// Queries holds the suites that compare Alluvium with its peers.
-	Queries map[string]*result `json:"queries"`
-	// Tables holds the Markdown of the suites that measure only Alluvium.
-	Tables map[string]string `json:"tables"`
-}
-
 // All runs every suite that the benchmark page reports, and logs its progress to log. It rewrites
 // the page and the chart after each suite, so a failure or an interruption loses only the current
 // suite. It continues after a failure and returns all errors at the end.
 func All(ctx context.Context, log io.Writer, o AllOptions) error {
 	for _, name := range o.Suites {
-		if !slices.Contains(suiteNames, name) {
-			return fmt.Errorf("unknown suite %q; the suites are %s", name, strings.Join(suiteNames, ", "))
+		if !slices.Contains(scorecard.SuiteNames, name) {
+			return fmt.Errorf("unknown suite %q; the suites are %s", name, strings.Join(scorecard.SuiteNames, ", "))
 		}
 	}
 	env, err := describeEnvironment(ctx, o.Commit)
@@ -86,18 +59,18 @@ func All(ctx context.Context, log io.Writer, o AllOptions) error {
 		return err
 	}
 	saved := filepath.Join(o.Cache, "results", "all.json")
-	results := &runResults{Environment: env, Queries: map[string]*result{}, Tables: map[string]string{}}
+	results := &scorecard.RunResults{Environment: env, Queries: map[string]*scorecard.Result{}, Tables: map[string]string{}}
 	if len(o.Suites) > 0 {
-		if err := results.resume(saved); err != nil {
+		if err := results.Resume(saved); err != nil {
 			return err
 		}
 	}
 	// Report a missing page or marker before any time is spent.
-	if _, err := results.updatedPage(o.Page); err != nil {
+	if _, err := results.UpdatedPage(o.Page); err != nil {
 		return err
 	}
 	var errs []error
-	for _, name := range suiteNames {
+	for _, name := range scorecard.SuiteNames {
 		if !wanted(o.Suites, name) {
 			continue
 		}
@@ -106,21 +79,21 @@ func All(ctx context.Context, log io.Writer, o AllOptions) error {
 			continue
 		}
 		start, outcome := time.Now(), "ok"
-		if err := results.measure(ctx, name, &o); err != nil {
+		if err := measureNamedSuite(ctx, results, name, &o); err != nil {
 			outcome = "FAILED: " + err.Error()
 			errs = append(errs, fmt.Errorf("suite %s failed", name))
 		}
 		fmt.Fprintf(log, "%s (%v): %s\n", name, time.Since(start).Round(time.Second), outcome)
-		if err := errors.Join(results.save(saved), results.publish(o.Page)); err != nil {
+		if err := errors.Join(results.Save(saved), results.Publish(o.Page)); err != nil {
 			return err
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// measure runs one suite. If the suite finishes, its results are recorded even if some of its
-// queries failed.
-func (rr *runResults) measure(ctx context.Context, name string, o *AllOptions) error {
+// measureNamedSuite runs one suite. If the suite finishes, its results are recorded even if some of
+// its queries failed.
+func measureNamedSuite(ctx context.Context, rr *scorecard.RunResults, name string, o *AllOptions) error {
 	var (
 		text strings.Builder
 		err  error
@@ -134,7 +107,7 @@ func (rr *runResults) measure(ctx context.Context, name string, o *AllOptions) e
 		qps := QPSOptions{Rows: o.SSBRows, Clients: []int{32}, Length: o.Length, Alone: true, Cache: o.Cache}
 		err = measureQPS(ctx, &text, qps, []string{loadgen.ProtoPrepared, loadgen.ProtoHTTP})
 	default:
-		return rr.measureQueries(ctx, name, o)
+		return measureQuerySuite(ctx, rr, name, o)
 	}
 	if text.Len() > 0 {
 		rr.Tables[name] = text.String()
@@ -142,7 +115,7 @@ func (rr *runResults) measure(ctx context.Context, name string, o *AllOptions) e
 	return err
 }
 
-func (rr *runResults) measureQueries(ctx context.Context, name string, all *AllOptions) error {
+func measureQuerySuite(ctx context.Context, rr *scorecard.RunResults, name string, all *AllOptions) error {
 	var (
 		o   = all.Options
 		s   *suite
@@ -170,59 +143,28 @@ func (rr *runResults) measureQueries(ctx context.Context, name string, all *AllO
 		return err
 	}
 	rr.Queries[name] = r
-	return r.err()
+	return r.Err()
 }
 
-// resume replaces rr with the results saved in path, if they are for the same binary and hardware.
-func (rr *runResults) resume(path string) error {
-	raw, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	var last runResults
-	if err := json.Unmarshal(raw, &last); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	last.Environment.Date, last.Environment.Commit = rr.Environment.Date, rr.Environment.Commit
-	if last.Environment == rr.Environment {
-		*rr = last
-	}
-	return nil
-}
-
-func (rr *runResults) save(path string) error {
-	raw, err := json.MarshalIndent(rr, "", " ")
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(path, raw, 0o644)
-}
-
-func describeEnvironment(ctx context.Context, commit string) (environment, error) {
+func describeEnvironment(ctx context.Context, commit string) (scorecard.Environment, error) {
 	exe, err := ServerBinary()
 	if err != nil {
-		return environment{}, err
+		return scorecard.Environment{}, err
 	}
 	binary, err := os.ReadFile(exe)
 	if err != nil {
-		return environment{}, err
+		return scorecard.Environment{}, err
 	}
 	version, err := exec.CommandContext(ctx, exe, "version").Output()
 	if err != nil {
-		return environment{}, fmt.Errorf("%s version: %w", exe, err)
+		return scorecard.Environment{}, fmt.Errorf("%s version: %w", exe, err)
 	}
 	meminfo, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
-		return environment{}, err
+		return scorecard.Environment{}, err
 	}
 	sum := sha256.Sum256(binary)
-	return environment{
+	return scorecard.Environment{
 		Date:      time.Now().UTC().Format(time.DateOnly),
 		Processor: simd.Processor(),
 		SIMD:      simd.Highest().String(),

@@ -8,10 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/bench/report"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
-
-// selfName is the name of the engine under test in results.
-const selfName = "Alluvium"
 
 // alluvium is the engine under test: a separate process, queried over the PostgreSQL wire protocol.
 type alluvium struct {
@@ -35,7 +33,7 @@ func startAlluvium(ctx context.Context, flags ...string) (*alluvium, error) {
 	return &alluvium{s, conn}, nil
 }
 
-func (a *alluvium) name() string { return selfName }
+func (a *alluvium) name() string { return scorecard.Alluvium }
 func (a *alluvium) pid() int     { return a.cmd.Process.Pid }
 
 func (a *alluvium) close() {
@@ -44,7 +42,7 @@ func (a *alluvium) close() {
 }
 
 // load implements engine.
-func (a *alluvium) load(ctx context.Context, d *dataset) (loadStats, error) {
+func (a *alluvium) load(ctx context.Context, d *dataset) (scorecard.LoadStats, error) {
 	return a.loadDataset(ctx, d, d.Config)
 }
 

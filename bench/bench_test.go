@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/hits"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/bench/tpch"
 	"github.com/alluviumdb/alluvium/bench/wide"
@@ -16,11 +17,11 @@ import (
 
 func TestReplaceSection(t *testing.T) {
 	doc := "a\n<!-- bench:x -->\nold\n<!-- /bench:x -->\nb\n"
-	got, err := replaceSection([]byte(doc), "x", []byte("new\n"))
+	got, err := scorecard.ReplaceSection([]byte(doc), "x", []byte("new\n"))
 	if want := "a\n<!-- bench:x -->\n\nnew\n\n<!-- /bench:x -->\nb\n"; err != nil || string(got) != want {
 		t.Fatalf("%v: %q", err, got)
 	}
-	if _, err := replaceSection([]byte(doc), "y", nil); err == nil {
+	if _, err := scorecard.ReplaceSection([]byte(doc), "y", nil); err == nil {
 		t.Fatal("a missing section was not reported")
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/jsonbench"
 	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/report"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // JSONOptions configures JSON.
@@ -171,7 +172,7 @@ func (b *jsonBench) runClickHouse(ctx context.Context) (*jsonbench.Run, error) {
 		return nil, err
 	}
 	defer p.close()
-	var load loadStats
+	var load scorecard.LoadStats
 	if err := p.call(ctx, map[string]any{"op": "load", "table": "events", "files": b.files, "threads": runtime.NumCPU(), "dir": p.dir}, &load); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/report"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // LatestOptions configures Latest.
@@ -85,7 +86,7 @@ func writeLatest(ctx context.Context, w io.Writer, a *alluvium, o LatestOptions,
 		return err
 	}
 	if r.Errors > 0 {
-		return fmt.Errorf("latest: %w (%d)", errFailed, r.Errors)
+		return fmt.Errorf("latest: %w (%d)", scorecard.ErrFailed, r.Errors)
 	}
 	return nil
 }

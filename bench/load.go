@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
@@ -37,7 +38,7 @@ func (s *store) configFlags(d *dataset, config []byte) ([]string, error) {
 
 // loadDataset creates a table and loads a dataset with `alluvium ingest`. It returns when all rows
 // are visible.
-func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f loadStats, err error) {
+func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f scorecard.LoadStats, err error) {
 	flags, err := s.configFlags(d, config)
 	if err != nil {
 		return f, err

@@ -15,6 +15,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/bench/proc"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -25,9 +26,9 @@ var errNotInstalled = errors.New("is not installed")
 type peerKind struct{ name, module, script string }
 
 var peerKinds = []peerKind{
-	{"DuckDB", "duckdb", "duckdb_peer.py"},
-	{"ClickHouse", "chdb", "clickhouse_peer.py"},
-	{"Hyper", "tableauhyperapi", "hyper_peer.py"},
+	{scorecard.DuckDB, "duckdb", "duckdb_peer.py"},
+	{scorecard.ClickHouse, "chdb", "clickhouse_peer.py"},
+	{scorecard.Hyper, "tableauhyperapi", "hyper_peer.py"},
 }
 
 // peer is a competing engine in a Python process, controlled through JSON lines.
@@ -97,7 +98,7 @@ func (p *peer) call(ctx context.Context, request map[string]any, out any) error 
 }
 
 // load implements engine.
-func (p *peer) load(ctx context.Context, d *dataset) (f loadStats, err error) {
+func (p *peer) load(ctx context.Context, d *dataset) (f scorecard.LoadStats, err error) {
 	type col struct {
 		Name string `json:"name"`
 		Type string `json:"type"`

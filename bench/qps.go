@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/bench/report"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/bench/ssb"
 )
 
@@ -98,7 +99,7 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 		return err
 	}
 	if failed > 0 {
-		return fmt.Errorf("qps: %w (%d)", errFailed, failed)
+		return fmt.Errorf("qps: %w (%d)", scorecard.ErrFailed, failed)
 	}
 	return nil
 }

@@ -8,10 +8,11 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/bench/report"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // writeSuite prints the full report of one suite as Markdown.
-func writeSuite(w io.Writer, s *suite, r *result, o *Options) error {
+func writeSuite(w io.Writer, s *suite, r *scorecard.Result, o *Options) error {
 	var b bytes.Buffer
 	t := table{suite: s, result: r}
 	fmt.Fprintf(&b, "%s\n\n", t.preamble(o))
@@ -25,7 +26,7 @@ func writeSuite(w io.Writer, s *suite, r *result, o *Options) error {
 // table formats the tables of a report.
 type table struct {
 	suite  *suite
-	result *result
+	result *scorecard.Result
 }
 
 func (t *table) preamble(o *Options) string {
@@ -37,24 +38,12 @@ func (t *table) preamble(o *Options) string {
 	return text
 }
 
-// cell returns an engine's median time for a query.
-func cell(e *engineResult, query string) (float64, bool) {
-	if e == nil {
-		return 0, false
-	}
-	b, ok := e.Blocks[query]
-	if !ok || len(b.Millis) == 0 {
-		return 0, false
-	}
-	return report.Median(b.Millis), true
-}
-
 // queries writes one line per query with all engines.
 func (t *table) queries(w io.Writer) {
-	self := t.result.engine(selfName)
+	self := t.result.Engine(scorecard.Alluvium)
 	fmt.Fprint(w, "| query | Alluvium ms | p99 | CPU ms | anon MB |")
 	rule := "|---|---|---|---|---|"
-	peers := t.result.peers()
+	peers := t.result.Peers()
 	for _, p := range peers {
 		fmt.Fprintf(w, " %s |", p.Name)
 		rule += "---|"
@@ -62,11 +51,11 @@ func (t *table) queries(w io.Writer) {
 	fmt.Fprintf(w, " best peer | ratio | CPU ratio¹ |\n%s---|---|---|\n", rule)
 	means := make([]report.Geomean, len(peers)+4)
 	for _, q := range t.suite.Queries {
-		ours, ok := cell(self, q.Name)
+		ours, ok := scorecard.MedianMillis(self, q.Name)
 		fmt.Fprintf(w, "| %s | %s |%s", q.Name, report.Number(ours, ok), details(self, q.Name))
 		best := math.Inf(1)
 		for i, p := range peers {
-			v, ok := cell(p, q.Name)
+			v, ok := scorecard.MedianMillis(p, q.Name)
 			fmt.Fprintf(w, " %s |", report.Number(v, ok))
 			if ok {
 				best = min(best, v)
@@ -109,7 +98,7 @@ func (t *table) cpuRatio(query string) (float64, bool) {
 	for i := range t.result.Engines {
 		e := &t.result.Engines[i]
 		switch b := e.Blocks[query]; {
-		case e.Name == selfName:
+		case e.Name == scorecard.Alluvium:
 			ours = b.CPUMillis
 		case b.CPUMillis > 0:
 			least = min(least, b.CPUMillis)
@@ -119,7 +108,7 @@ func (t *table) cpuRatio(query string) (float64, bool) {
 }
 
 // details are the columns p99, CPU and memory of one query.
-func details(e *engineResult, query string) string {
+func details(e *scorecard.EngineResult, query string) string {
 	b, ok := e.Blocks[query]
 	if !ok {
 		return " – | – | – |"
@@ -134,7 +123,7 @@ func (t *table) variants(w io.Writer) {
 		fmt.Fprintf(w, "\n%s:\n\n| query | ms | p99 | CPU ms | anon MB |\n|---|---|---|---|---|\n", v.Name)
 		var mean report.Geomean
 		for _, q := range t.suite.Queries {
-			if m, ok := cell(v, q.Name); ok {
+			if m, ok := scorecard.MedianMillis(v, q.Name); ok {
 				fmt.Fprintf(w, "| %s | %s |%s\n", q.Name, report.Number(m, ok), details(v, q.Name))
 				mean.Add(m)
 			}
@@ -181,7 +170,7 @@ func (t *table) remarks(w io.Writer) {
 	for _, f := range t.result.Failures {
 		fmt.Fprintf(w, "- %s, %s %s\n", f.Query, f.Engine, f.Text)
 	}
-	if len(t.result.peers()) > 0 {
+	if len(t.result.Peers()) > 0 {
 		fmt.Fprintf(w, "\n¹ CPU time relative to the peer that uses the least. Other load on the machine barely affects it.\n")
 	}
 	if t.suite.Remark != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/loadgen"
 	"github.com/alluviumdb/alluvium/bench/report"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/demo"
 )
 
@@ -125,7 +126,7 @@ func measureSize(ctx context.Context, broker string, servers, copies int, o Scal
 	s.load, err = loadgen.Run(ctx, loadgen.Job{Protocol: loadgen.ProtoPrepared, Addr: f.pg, Clients: 8, Warm: o.Length / 5, Length: o.Length,
 		SQL: scaleQuery, Settings: plainSettings})
 	if err == nil && s.load.Errors > 0 {
-		err = fmt.Errorf("%w (%d): %s", errFailed, s.load.Errors, s.load.Error)
+		err = fmt.Errorf("%w (%d): %s", scorecard.ErrFailed, s.load.Errors, s.load.Error)
 	}
 	return s, err
 }

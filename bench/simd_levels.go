@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/report"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
@@ -28,7 +29,7 @@ type levelRun struct {
 }
 
 // note updates the minimum times of a query.
-func (r *levelRun) note(query string, b measurement) {
+func (r *levelRun) note(query string, b scorecard.Measurement) {
 	least := func(m map[string]float64, x float64) {
 		if old, ok := m[query]; !ok || x < old {
 			m[query] = x

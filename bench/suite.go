@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/bench/report"
+	"github.com/alluviumdb/alluvium/bench/scorecard"
 )
 
 // Options configures the benchmarks that compare engines.
@@ -55,7 +56,7 @@ type suite struct {
 	// Inexact names the peers whose differing results are reported but do not fail the run.
 	Inexact []string
 	// Remark optionally returns an extra line for the report.
-	Remark func(*result) string
+	Remark func(*scorecard.Result) string
 }
 
 // variant is a second measurement of Alluvium under other settings.
@@ -74,78 +75,6 @@ const statementTimeout = "'60s'"
 // plainSettings disable the features that return results without scanning rows.
 var plainSettings = [][2]string{{"star_tree", "off"}, {"result_cache", "off"}}
 
-// engineResult holds the measurements of one engine.
-type engineResult struct {
-	Name   string                 `json:"name"`
-	Load   loadStats              `json:"load"`
-	Blocks map[string]measurement `json:"blocks"`
-}
-
-// failure is a query that failed, or whose result differs from DuckDB's.
-type failure struct {
-	Engine string `json:"engine"`
-	Query  string `json:"query"`
-	Text   string `json:"text"`
-	// Expected is set for a differing result of a peer in suite.Inexact.
-	Expected bool `json:"expected,omitempty"`
-}
-
-// result is what a suite measured.
-type result struct {
-	Name     string         `json:"name"`
-	Title    string         `json:"title"`
-	Queries  []string       `json:"queries"`
-	Rows     int            `json:"rows"`
-	Machine  string         `json:"machine"`
-	Source   int64          `json:"source_bytes"`
-	Engines  []engineResult `json:"engines"`
-	Variants []engineResult `json:"variants"`
-	Failures []failure      `json:"failures"`
-	Notes    []string       `json:"notes"`
-	// Checked is the number of results that were compared.
-	Checked int `json:"checked"`
-}
-
-func (r *result) note(format string, args ...any) {
-	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
-}
-
-// engine returns the measurements of an engine, or nil.
-func (r *result) engine(name string) *engineResult {
-	for i := range r.Engines {
-		if r.Engines[i].Name == name {
-			return &r.Engines[i]
-		}
-	}
-	return nil
-}
-
-// peers returns the results of all engines except Alluvium.
-func (r *result) peers() (out []*engineResult) {
-	for i := range r.Engines {
-		if r.Engines[i].Name != selfName {
-			out = append(out, &r.Engines[i])
-		}
-	}
-	return out
-}
-
-var errFailed = errors.New("queries failed or results differ")
-
-// err returns errFailed if a query failed or unexpectedly returned a different result than DuckDB.
-func (r *result) err() error {
-	n := 0
-	for _, f := range r.Failures {
-		if !f.Expected {
-			n++
-		}
-	}
-	if n > 0 {
-		return fmt.Errorf("%s: %w (%d)", r.Name, errFailed, n)
-	}
-	return nil
-}
-
 // runSuite measures a suite and writes its report. It then returns an error if queries failed or
 // results differed.
 func runSuite(ctx context.Context, w io.Writer, s *suite, o *Options) error {
@@ -156,13 +85,13 @@ func runSuite(ctx context.Context, w io.Writer, s *suite, o *Options) error {
 	if err := writeSuite(w, s, r, o); err != nil {
 		return err
 	}
-	return r.err()
+	return r.Err()
 }
 
 // measureSuite loads a suite's tables into each engine, compares the query results and times the
 // queries. Failed queries and differing results are recorded in the result, not returned.
-func measureSuite(ctx context.Context, s *suite, o *Options) (*result, error) {
-	r := runner{suite: s, opts: o, result: &result{Name: s.Name, Title: s.Title, Machine: report.Machine()}}
+func measureSuite(ctx context.Context, s *suite, o *Options) (*scorecard.Result, error) {
+	r := runner{suite: s, opts: o, result: &scorecard.Result{Name: s.Name, Title: s.Title, Machine: report.Machine()}}
 	defer r.close()
 	for _, q := range s.Queries {
 		r.result.Queries = append(r.result.Queries, q.Name)
@@ -179,12 +108,12 @@ func measureSuite(ctx context.Context, s *suite, o *Options) (*result, error) {
 type runner struct {
 	suite   *suite
 	opts    *Options
-	result  *result
+	result  *scorecard.Result
 	data    []*dataset
 	self    *alluvium
 	engines []engine
 	// reused holds the peers' measurements from an earlier run.
-	reused []engineResult
+	reused []scorecard.EngineResult
 	// answers holds Alluvium's results by query name.
 	answers map[string]answer.Rows
 	// recorded holds DuckDB's results, for Options.Answers.
@@ -230,7 +159,7 @@ func (r *runner) reuse(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--reuse-peers: %w", err)
 	}
-	var last result
+	var last scorecard.Result
 	if err := json.Unmarshal(raw, &last); err != nil {
 		return fmt.Errorf("--reuse-peers: %s: %w", r.path(), err)
 	}
@@ -239,7 +168,7 @@ func (r *runner) reuse(context.Context) error {
 			r.reused = append(r.reused, e)
 		}
 	}
-	r.result.note("The peers' figures are of an earlier run; answers were not compared.")
+	r.result.Note("The peers' figures are of an earlier run; answers were not compared.")
 	return nil
 }
 
@@ -269,7 +198,7 @@ func (r *runner) startPeers(ctx context.Context) error {
 		}
 		p, err := startPeer(ctx, kind, r.opts)
 		if errors.Is(err, errNotInstalled) {
-			r.result.note("%s was not measured: %v.", kind.name, err)
+			r.result.Note("%s was not measured: %v.", kind.name, err)
 			continue
 		}
 		if err != nil {
@@ -292,15 +221,15 @@ func wanted(only []string, name string) bool {
 // load loads the tables into one engine after the other.
 func (r *runner) load(ctx context.Context) error {
 	for _, e := range r.engines {
-		var f loadStats
+		var f scorecard.LoadStats
 		for _, d := range r.data {
 			one, err := e.load(ctx, d)
 			if err != nil {
 				return fmt.Errorf("loading %s into %s: %w", d.Schema.Name, e.name(), err)
 			}
-			f.add(one)
+			f.Add(one)
 		}
-		r.result.Engines = append(r.result.Engines, engineResult{Name: e.name(), Load: f, Blocks: map[string]measurement{}})
+		r.result.Engines = append(r.result.Engines, scorecard.EngineResult{Name: e.name(), Load: f, Blocks: map[string]scorecard.Measurement{}})
 	}
 	_, notes := r.self.disableShortcuts(ctx)
 	r.result.Notes = append(r.result.Notes, notes...)
@@ -333,7 +262,7 @@ func (r *runner) check(ctx context.Context) error {
 		return r.record()
 	}
 	if r.result.Checked == 0 && !r.opts.ReusePeers {
-		r.result.note("Results were not compared, because DuckDB did not run.")
+		r.result.Note("Results were not compared, because DuckDB did not run.")
 	}
 	return nil
 }
@@ -363,7 +292,7 @@ func (r *runner) compare(q *query, answers map[string]answer.Rows) {
 			same = answer.Same
 		}
 		if err := same(rows, want); err != nil {
-			r.result.Failures = append(r.result.Failures, failure{
+			r.result.Failures = append(r.result.Failures, scorecard.Failure{
 				Engine: name, Query: q.Name, Text: fmt.Sprintf("differs from %s: %v", peerKinds[0].name, err),
 				Expected: slices.Contains(r.suite.Inexact, name),
 			})
@@ -372,7 +301,7 @@ func (r *runner) compare(q *query, answers map[string]answer.Rows) {
 }
 
 func (r *runner) fail(engine string, q *query, format string, args ...any) {
-	r.result.Failures = append(r.result.Failures, failure{Engine: engine, Query: q.Name, Text: fmt.Sprintf(format, args...)})
+	r.result.Failures = append(r.result.Failures, scorecard.Failure{Engine: engine, Query: q.Name, Text: fmt.Sprintf(format, args...)})
 }
 
 // failed reports whether an engine cannot run a query.
@@ -400,7 +329,7 @@ func (r *runner) measure(ctx context.Context) error {
 	return nil
 }
 
-func (r *runner) measureQuery(ctx context.Context, e engine, q *query, into map[string]measurement) error {
+func (r *runner) measureQuery(ctx context.Context, e engine, q *query, into map[string]scorecard.Measurement) error {
 	if r.failed(e.name(), q.Name) {
 		return nil
 	}
@@ -413,7 +342,7 @@ func (r *runner) measureQuery(ctx context.Context, e engine, q *query, into map[
 		return nil
 	}
 	sum := into[q.Name]
-	sum.add(b)
+	sum.Add(b)
 	into[q.Name] = sum
 	return nil
 }
@@ -426,14 +355,14 @@ func (r *runner) variants(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			r.result.note("No figures for %s: %v.", v.Name, err)
+			r.result.Note("No figures for %s: %v.", v.Name, err)
 		}
 	}
 	return nil
 }
 
 func (r *runner) variant(ctx context.Context, v *variant) error {
-	out := engineResult{Name: v.Name, Blocks: map[string]measurement{}}
+	out := scorecard.EngineResult{Name: v.Name, Blocks: map[string]scorecard.Measurement{}}
 	self := r.self
 	if v.Config != nil {
 		var err error

@@ -1,4 +1,4 @@
-package bench
+package scorecard
 
 import (
 	"bytes"
@@ -19,9 +19,9 @@ const slowestPerSuite = 3
 // fastestPeer selects, for each query, the peer with the lowest time.
 const fastestPeer = "Fastest peer"
 
-// publish writes the results into the page and draws the chart next to it.
-func (rr *runResults) publish(page string) error {
-	doc, err := rr.updatedPage(page)
+// Publish writes the results into the page and draws the chart next to it.
+func (rr *RunResults) Publish(page string) error {
+	doc, err := rr.UpdatedPage(page)
 	if err != nil {
 		return err
 	}
@@ -31,9 +31,9 @@ func (rr *runResults) publish(page string) error {
 	return os.WriteFile(strings.TrimSuffix(page, filepath.Ext(page))+".svg", rr.chart().SVG(), 0o644)
 }
 
-// updatedPage returns the page with every generated section replaced. Sections without results
+// UpdatedPage returns the page with every generated section replaced. Sections without results
 // are cleared, so that the page never mixes the results of different binaries.
-func (rr *runResults) updatedPage(path string) ([]byte, error) {
+func (rr *RunResults) UpdatedPage(path string) ([]byte, error) {
 	doc, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func (rr *runResults) updatedPage(path string) ([]byte, error) {
 		"qps":         rr.Tables["qps"],
 	}
 	suites := rr.suites()
-	for name, write := range map[string]func(io.Writer, []*result){
+	for name, write := range map[string]func(io.Writer, []*Result){
 		"summary": writeSummary, "slowest": writeSlowest, "loads": writeLoadTimes, "queries": writeQueryTimes,
 	} {
 		var text strings.Builder
@@ -55,15 +55,15 @@ func (rr *runResults) updatedPage(path string) ([]byte, error) {
 		sections[name] = text.String()
 	}
 	for name, text := range sections {
-		if doc, err = replaceSection(doc, name, []byte(cmp.Or(text, "Not measured."))); err != nil {
+		if doc, err = ReplaceSection(doc, name, []byte(cmp.Or(text, "Not measured."))); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
 	return doc, nil
 }
 
-// replaceSection puts body between <!-- bench:NAME --> and <!-- /bench:NAME -->.
-func replaceSection(doc []byte, name string, body []byte) ([]byte, error) {
+// ReplaceSection puts body between <!-- bench:NAME --> and <!-- /bench:NAME -->.
+func ReplaceSection(doc []byte, name string, body []byte) ([]byte, error) {
 	begin, end := fmt.Sprintf("<!-- bench:%s -->\n", name), fmt.Sprintf("<!-- /bench:%s -->", name)
 	before, rest, ok1 := bytes.Cut(doc, []byte(begin))
 	_, after, ok2 := bytes.Cut(rest, []byte(end))
@@ -73,9 +73,9 @@ func replaceSection(doc []byte, name string, body []byte) ([]byte, error) {
 	return slices.Concat(before, []byte(begin+"\n"), bytes.TrimSpace(body), []byte("\n\n"+end), after), nil
 }
 
-// suites returns the finished query suites in the order of suiteNames.
-func (rr *runResults) suites() (out []*result) {
-	for _, name := range suiteNames {
+// suites returns the finished query suites in the order of SuiteNames.
+func (rr *RunResults) suites() (out []*Result) {
+	for _, name := range SuiteNames {
 		if r, ok := rr.Queries[name]; ok {
 			out = append(out, r)
 		}
@@ -84,14 +84,14 @@ func (rr *runResults) suites() (out []*result) {
 }
 
 // describe lists the date, the machine, the versions and the suites that did not finish.
-func (rr *runResults) describe() string {
+func (rr *RunResults) describe() string {
 	env := rr.Environment
 	var b strings.Builder
 	fmt.Fprintf(&b, "- Date: %s\n- Machine: %s, %d cores, SIMD level %s, %d GiB of memory\n- Alluvium: version `%s`, commit `%s`\n",
 		env.Date, env.Processor, env.Cores, env.SIMD, env.MemoryGiB, env.Version, env.Commit)
 	var peers, missing []string
 	for _, r := range rr.suites() {
-		for _, p := range r.peers() {
+		for _, p := range r.Peers() {
 			if name := p.Name + " " + p.Load.Version; !slices.Contains(peers, name) {
 				peers = append(peers, name)
 			}
@@ -100,7 +100,7 @@ func (rr *runResults) describe() string {
 	if len(peers) > 0 {
 		fmt.Fprintf(&b, "- Peers: %s\n", strings.Join(peers, ", "))
 	}
-	for _, name := range suiteNames {
+	for _, name := range SuiteNames {
 		if rr.Queries[name] == nil && rr.Tables[name] == "" {
 			missing = append(missing, "`"+name+"`")
 		}
@@ -112,12 +112,7 @@ func (rr *runResults) describe() string {
 }
 
 // peerNames returns the names of all peers, whether or not they ran.
-func peerNames() (names []string) {
-	for _, kind := range peerKinds {
-		names = append(names, kind.name)
-	}
-	return names
-}
+func peerNames() []string { return []string{DuckDB, ClickHouse, Hyper} }
 
 // comparison holds the median times of one query in Alluvium and in a peer, in milliseconds.
 type comparison struct {
@@ -129,11 +124,11 @@ func (c comparison) ratio() float64 { return c.ours / c.theirs }
 
 // compareQuery compares Alluvium with the named peer or with fastestPeer. It returns false if
 // either side has no time for the query.
-func (r *result) compareQuery(query, peer string) (comparison, bool) {
-	ours, ok := cell(r.engine(selfName), query)
+func (r *Result) compareQuery(query, peer string) (comparison, bool) {
+	ours, ok := MedianMillis(r.Engine(Alluvium), query)
 	c := comparison{query: query, ours: ours}
-	for _, p := range r.peers() {
-		theirs, ran := cell(p, query)
+	for _, p := range r.Peers() {
+		theirs, ran := MedianMillis(p, query)
 		if ran && (peer == p.Name || peer == fastestPeer) && (c.peer == "" || theirs < c.theirs) {
 			c.peer, c.theirs = p.Name, theirs
 		}
@@ -142,7 +137,7 @@ func (r *result) compareQuery(query, peer string) (comparison, bool) {
 }
 
 // comparisons returns the comparisons of the queries that both Alluvium and the peer completed.
-func (r *result) comparisons(peer string) (out []comparison) {
+func (r *Result) comparisons(peer string) (out []comparison) {
 	for _, query := range r.Queries {
 		if c, ok := r.compareQuery(query, peer); ok {
 			out = append(out, c)
@@ -152,7 +147,7 @@ func (r *result) comparisons(peer string) (out []comparison) {
 }
 
 // queryRatio returns the geometric mean of Alluvium's query times divided by the peer's.
-func (r *result) queryRatio(peer string) (float64, bool) {
+func (r *Result) queryRatio(peer string) (float64, bool) {
 	var mean report.Geomean
 	for _, c := range r.comparisons(peer) {
 		mean.Add(c.ratio())
@@ -161,10 +156,10 @@ func (r *result) queryRatio(peer string) (float64, bool) {
 }
 
 // loadRatio returns Alluvium's load time divided by the peer's, not counting the peer's merge.
-func (r *result) loadRatio(peer string) (ratio float64, ok bool) {
-	for _, p := range r.peers() {
+func (r *Result) loadRatio(peer string) (ratio float64, ok bool) {
+	for _, p := range r.Peers() {
 		if peer == p.Name || peer == fastestPeer {
-			ratio, ok = max(ratio, r.engine(selfName).Load.Seconds/p.Load.Seconds), true
+			ratio, ok = max(ratio, r.Engine(Alluvium).Load.Seconds/p.Load.Seconds), true
 		}
 	}
 	return ratio, ok
@@ -188,7 +183,7 @@ func formatRatio(ratio float64, ok bool) string {
 	return report.Number(ratio, ok)
 }
 
-func writeSummary(w io.Writer, suites []*result) {
+func writeSummary(w io.Writer, suites []*Result) {
 	peers := append(peerNames(), fastestPeer)
 	writeHeader(w, slices.Concat([]string{"Workload", "Rows"}, peers, []string{"Queries that a peer wins"})...)
 	checked, failures := 0, 0
@@ -233,7 +228,7 @@ func abbreviate(message string) string {
 	return string(runes)
 }
 
-func writeSlowest(w io.Writer, suites []*result) {
+func writeSlowest(w io.Writer, suites []*Result) {
 	writeHeader(w, "Workload", "Query", "Alluvium ms", fastestPeer, "Peer ms", "Ratio")
 	for _, r := range suites {
 		all := r.comparisons(fastestPeer)
@@ -244,19 +239,19 @@ func writeSlowest(w io.Writer, suites []*result) {
 	}
 }
 
-func writeLoadTimes(w io.Writer, suites []*result) {
-	engines := append([]string{selfName}, peerNames()...)
+func writeLoadTimes(w io.Writer, suites []*Result) {
+	engines := append([]string{Alluvium}, peerNames()...)
 	writeHeader(w, slices.Concat([]string{"Workload"}, engines, []string{"Ratio to the fastest peer"})...)
 	for _, r := range suites {
 		row := []string{r.Title}
 		for _, name := range engines {
-			row = append(row, formatLoad(r.engine(name)))
+			row = append(row, formatLoad(r.Engine(name)))
 		}
 		writeRow(w, append(row, formatRatio(r.loadRatio(fastestPeer)))...)
 	}
 }
 
-func formatLoad(e *engineResult) string {
+func formatLoad(e *EngineResult) string {
 	if e == nil {
 		return "–"
 	}
@@ -266,7 +261,7 @@ func formatLoad(e *engineResult) string {
 	return fmt.Sprintf("%.1f", e.Load.Seconds)
 }
 
-func writeQueryTimes(w io.Writer, suites []*result) {
+func writeQueryTimes(w io.Writer, suites []*Result) {
 	for _, r := range suites {
 		fmt.Fprintf(w, "<details markdown=\"1\">\n<summary>%s</summary>\n\n", r.Title)
 		titles := []string{"Query"}
@@ -277,7 +272,7 @@ func writeQueryTimes(w io.Writer, suites []*result) {
 		for _, query := range r.Queries {
 			row := []string{query}
 			for i := range r.Engines {
-				row = append(row, report.Number(cell(&r.Engines[i], query)))
+				row = append(row, report.Number(MedianMillis(&r.Engines[i], query)))
 			}
 			c, ok := r.compareQuery(query, fastestPeer)
 			writeRow(w, append(row, formatRatio(c.ratio(), ok))...)
@@ -287,7 +282,7 @@ func writeQueryTimes(w io.Writer, suites []*result) {
 }
 
 // chart returns the ratios of the summary table, and the geometric mean of the load time ratios.
-func (rr *runResults) chart() *report.Chart {
+func (rr *RunResults) chart() *report.Chart {
 	env, suites := rr.Environment, rr.suites()
 	c := &report.Chart{
 		Title:    "How much faster or slower Alluvium is than other engines",

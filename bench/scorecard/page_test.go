@@ -1,50 +1,46 @@
-package bench
+package scorecard
 
 import (
 	"bytes"
 	"encoding/xml"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/alluviumdb/alluvium/bench/answer"
 )
 
-func timedEngine(name string, loadSeconds float64, millis map[string]float64) engineResult {
-	e := engineResult{Name: name, Load: loadStats{Version: "1.0", Seconds: loadSeconds}, Blocks: map[string]measurement{}}
+func timedEngine(name string, loadSeconds float64, millis map[string]float64) EngineResult {
+	e := EngineResult{Name: name, Load: LoadStats{Version: "1.0", Seconds: loadSeconds}, Blocks: map[string]Measurement{}}
 	for query, t := range millis {
-		e.Blocks[query] = measurement{Millis: []float64{t}}
+		e.Blocks[query] = Measurement{Millis: []float64{t}}
 	}
 	return e
 }
 
 // sampleResults has one finished query suite, in which Hyper failed q2, Alluvium failed q3, and
 // ClickHouse did not run.
-func sampleResults() *runResults {
-	return &runResults{
-		Environment: environment{Date: "2026-01-02", Processor: "A & B", Commit: "abc123", Binary: "1"},
+func sampleResults() *RunResults {
+	return &RunResults{
+		Environment: Environment{Date: "2026-01-02", Processor: "A & B", Commit: "abc123", Binary: "1"},
 		Tables:      map[string]string{"ingest": "the ingestion table"},
-		Queries: map[string]*result{"tpch": {
+		Queries: map[string]*Result{"tpch": {
 			Title: "TPC-H", Rows: 1000, Queries: []string{"q1", "q2", "q3"},
-			Engines: []engineResult{
-				timedEngine(selfName, 6, map[string]float64{"q1": 1, "q2": 16}),
+			Engines: []EngineResult{
+				timedEngine(Alluvium, 6, map[string]float64{"q1": 1, "q2": 16}),
 				timedEngine("DuckDB", 3, map[string]float64{"q1": 64, "q2": 4, "q3": 1}),
 				timedEngine("Hyper", 12, map[string]float64{"q1": 2, "q3": 1}),
 			},
-			Failures: []failure{
+			Failures: []Failure{
 				{Engine: "Hyper", Query: "q2", Text: "fails: `x`\nis unknown"},
-				{Engine: selfName, Query: "q3", Text: "fails: timeout"},
+				{Engine: Alluvium, Query: "q3", Text: "fails: timeout"},
 			},
 		}},
 	}
 }
 
 func TestPublish(t *testing.T) {
-	doc, err := os.ReadFile("../docs/benchmarks.md")
+	doc, err := os.ReadFile("../../docs/benchmarks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +49,7 @@ func TestPublish(t *testing.T) {
 	if err := os.WriteFile(page, doc, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := sampleResults().publish(page); err != nil {
+	if err := sampleResults().Publish(page); err != nil {
 		t.Fatal(err)
 	}
 	if doc, err = os.ReadFile(page); err != nil {
@@ -94,40 +90,17 @@ func TestPublish(t *testing.T) {
 
 func TestResumeRequiresSameBinary(t *testing.T) {
 	last, path := sampleResults(), filepath.Join(t.TempDir(), "all.json")
-	if err := last.save(path); err != nil {
+	if err := last.Save(path); err != nil {
 		t.Fatal(err)
 	}
 	for binary, want := range map[string]int{last.Environment.Binary: 1, "another": 0} {
-		next := runResults{Environment: last.Environment}
+		next := RunResults{Environment: last.Environment}
 		next.Environment.Binary, next.Environment.Date = binary, "2026-01-03"
-		if err := next.resume(path); err != nil {
+		if err := next.Resume(path); err != nil {
 			t.Fatal(err)
 		}
 		if got := len(next.suites()); got != want {
 			t.Errorf("binary %q: kept %d suites, want %d", binary, got, want)
-		}
-	}
-}
-
-func TestOnlyInexactPeersMayDiffer(t *testing.T) {
-	one, two := "1", "2"
-	for engine, want := range map[string]error{"Hyper": nil, "ClickHouse": errFailed, selfName: errFailed} {
-		r := runner{suite: &suite{Inexact: []string{"Hyper"}}, result: &result{}, recorded: map[string]answer.Rows{}}
-		r.compare(&query{Name: "q1"}, map[string]answer.Rows{"DuckDB": {{&one}}, engine: {{&two}}})
-		if err := r.result.err(); !errors.Is(err, want) || len(r.result.Failures) != 1 {
-			t.Errorf("%s differs: got %v and %d failures, want %v and 1", engine, err, len(r.result.Failures), want)
-		}
-	}
-}
-
-func TestRunsWithin(t *testing.T) {
-	for _, c := range []struct {
-		budget time.Duration
-		first  float64
-		want   int
-	}{{0, 5000, 9}, {time.Second, 0, 9}, {time.Second, 1, 9}, {time.Second, 300, 4}, {time.Second, 5000, 1}} {
-		if got := runsWithin(c.budget, c.first, 9); got != c.want {
-			t.Errorf("runsWithin(%v, %v, 9) = %d, want %d", c.budget, c.first, got, c.want)
 		}
 	}
 }

@@ -160,7 +160,13 @@ test("retention and columns are edited in forms", async () => {
   await agree("Apply");
   await column("Freight").locator("text=bigint").waitFor();
   assert.deepEqual(await ui.sql(`SELECT sum("Freight") FROM ${tableName}`), [[150]]);
-  await column("Freight").locator("text=Drop…").click();
+  const enabledBeforePreview = await column("Freight").locator("text=Drop…").evaluate(async (button) => {
+    const opened = new Promise((resolve) => new MutationObserver(resolve).observe(document.body, { subtree: true, attributeFilter: ["open"] }));
+    button.click();
+    await opened;
+    return !document.querySelector("dialog[open] button[type=submit]").disabled;
+  });
+  assert.equal(enabledBeforePreview, false);
   await agree("Drop column");
   await column("Freight").waitFor({ state: "detached" });
   await page.click("nav.tabs >> text=Settings");

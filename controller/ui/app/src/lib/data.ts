@@ -61,6 +61,12 @@ export class Source<T> {
     return this.running;
   }
 
+  /** Fetches after a mutation. A fetch in flight may have read the old data, so it is not shared. */
+  async invalidate(): Promise<void> {
+    await this.running;
+    return this.refresh();
+  }
+
   private async fetch() {
     try {
       const data = await this.load();
@@ -131,7 +137,7 @@ export function usePaged<K extends Paged>(op: K, params: Params<K>, every: numbe
 
 /** Refetches all data. Call it after a mutation. */
 export function refreshAll() {
-  for (const s of sources.values()) void s.refresh();
+  for (const s of sources.values()) void s.invalidate();
 }
 
 /** Returns the current time and re-renders the component every second. */

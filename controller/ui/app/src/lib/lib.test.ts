@@ -127,3 +127,12 @@ test("links to the documentation name existing pages", () => {
   expect(linked.length).toBeGreaterThan(20);
   expect(linked.filter((page) => !pages.includes(page))).toEqual([]);
 });
+
+test("a mutation during a fetch causes another fetch", async () => {
+  let stored = "old";
+  const source = new Source(async () => stored);
+  void source.refresh();
+  stored = "new";
+  await source.invalidate();
+  expect(source.state.data).toBe("new");
+});

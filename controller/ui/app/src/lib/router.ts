@@ -1,6 +1,6 @@
 // Addresses of pages: real URLs under /ui/, so that links, the back button and
 // reloads work. Plain <a href> elements are enough; listen() catches their clicks.
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 
 const base = "/ui";
 
@@ -47,7 +47,8 @@ export function setQuery(name: string, value: string) {
 
 export function usePlace(): Place {
   const [now, set] = useState(() => place(location));
-  useEffect(() => {
+  // Subscribe before the first frame, so that no navigation is missed.
+  useLayoutEffect(() => {
     const on = () => set(place(location));
     addEventListener(changed, on);
     addEventListener("popstate", on);

@@ -28,7 +28,7 @@ function close(id: number) {
 /** Renders the open dialogs. */
 export function Dialogs() {
   const [list, set] = useState(open);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const on = () => set(open);
     addEventListener(changed, on);
     return () => removeEventListener(changed, on);

@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Given, Mounted } from "./codemirror";
 
 /** An editor for JSON and other text. Falls back to a text area until CodeMirror has loaded. */
@@ -26,7 +26,8 @@ export function Editor(p: Given & { mounted?: (m: Mounted) => void }) {
       made.current = undefined;
     };
   }, []);
-  useEffect(() => made.current?.set(p.value), [p.value]);
+  // A frame later, p.value could be older than the document and would undo what was typed.
+  useLayoutEffect(() => made.current?.set(p.value), [p.value]);
   return (
     <div class="editor">
       <div ref={host} />

@@ -24,7 +24,8 @@ func documentSegment(t *testing.T, first int, format uint32) segment.Segment {
 		if i%1000 == 7 {
 			rare = `, "rare": "x"`
 		}
-		docs.AppendString(fmt.Sprintf(`{"k": "v%d", "n": %d, "z": %d, "mix": %s%s}`, i%5, i, min(i, 1), []string{"1", `"1"`, `{"a": 2}`}[i%3], rare))
+		docs.AppendString(fmt.Sprintf(`{"k": "v%d", "n": %d, "z": %d, "mix": %s%s, "from%d": "w%d"}`,
+			i%5, i, min(i, 1), []string{"1", `"1"`, `{"a": 2}`}[i%3], rare, first, i%2))
 	}
 	table := &schema.Table{ID: 1, Name: "t", Schema: &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSONB}}}}
 	fs, name := vfs.NewMem(), fmt.Sprint("docs", first)
@@ -59,6 +60,12 @@ func TestSubColumns(t *testing.T) {
 	slices.Reverse(quotient.Args)
 	guarded := &plan.And{Args: []plan.Expr{op("=", member("z"), column.TextValue("1")), op("=", quotient, column.IntValue(schema.Int32, 1))}}
 
+	// The conditions are evaluated per dictionary value, after the rewrite for each segment.
+	conditional := &plan.Case{Typ: schema.Int32, Whens: []plan.When{
+		{Cond: op("=", member("k"), column.TextValue("v1")), Then: n},
+		{Cond: op("=", member("from0"), column.TextValue("w1")), Then: op("+", n, column.IntValue(schema.Int32, 1))},
+	}}
+
 	var old []segment.Segment
 	for i := range 3 {
 		old = append(old, documentSegment(t, 3000*i, segment.FormatShredded-1))
@@ -72,6 +79,7 @@ func TestSubColumns(t *testing.T) {
 		{op("=", member("k"), column.TextValue("v1")), n, "(doc.k text, doc.n bigint)"},
 		{op(">", n, column.IntValue(schema.Int32, 5990)), member("k"), "pruned"},
 		{op("=", member("mix"), column.TextValue("1")), member("mix"), "(doc.mix text, doc.mix bigint, doc.mix assembled)"},
+		{op(">", n, column.IntValue(schema.Int32, 5)), conditional, "doc.from0 text"},
 		{guarded, n, "(doc.z bigint, doc.n bigint)"},
 		{op("?", doc, column.TextValue("rare")), member("rare"), "(doc.rare assembled, doc.$remainder bytea)"},
 		{op("@>", doc, column.BytesValue(schema.JSONB, []byte(`{"n": 5, "mix": {"a": 2}}`))), doc, "(doc.n bigint, doc.mix.a bigint, all of doc)"},

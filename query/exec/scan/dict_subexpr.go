@@ -69,24 +69,25 @@ func isExtractable(e plan.Expr) bool {
 	return !readsOther && col >= 0
 }
 
-// planParts returns the plans of the parts of x. It returns nil unless each part reads a dictionary
-// that is smaller than the number of rows to evaluate.
-func (x *Expr) planParts(sp *Segment, rows float64) (plans []*ExprPlan) {
+// planParts splits x and plans its parts. It returns nil unless each part reads a dictionary that
+// is smaller than the number of rows to evaluate.
+func (x *Expr) planParts(sp *Segment, rows float64) (_ *splitExpr, plans []*ExprPlan) {
 	x.splitOnce.Do(func() { x.split = newSplitExpr(x) })
 	if x.split == nil {
-		return nil
+		return nil, nil
 	}
 	for _, part := range x.split.parts {
 		if c := sp.Cols[part.Cols[0]]; c.Const != nil || !c.IsDict() || float64(c.Values.N) > rows {
-			return nil
+			return nil, nil
 		}
 		plans = append(plans, part.sidePlan(sp, &ExprPlan{Mode: ModeDict, Col: part.Cols[0]}))
 	}
-	return plans
+	return x.split, plans
 }
 
 // splitReader holds one worker's program and buffers for a splitExpr.
 type splitReader struct {
+	expr *splitExpr
 	prog *eval.Program
 	in   column.Batch
 	bufs []column.Vector
@@ -96,7 +97,7 @@ type splitReader struct {
 // there are none or one fails: the failing value may be filtered out or guarded by a CASE.
 func (r *Reader) partsReady(x *exprReader) bool {
 	for i, p := range x.s.parts {
-		if p.values(r.Ctx, r.Segment, x.x.split.parts[i]) == nil {
+		if p.values(r.Ctx, r.Segment, x.s.split.parts[i]) == nil {
 			return false
 		}
 	}
@@ -105,13 +106,13 @@ func (r *Reader) partsReady(x *exprReader) bool {
 
 // prepareSplit is like prepare for an expression whose parts are ready.
 func (r *Reader) prepareSplit(x *exprReader, c *Chunk) (*eval.Program, *column.Batch, error) {
-	s := x.x.split
-	if x.split == nil {
+	s := x.s.split
+	if x.split == nil || x.split.expr != s {
 		prog, err := eval.Compile(s.rest, nil)
 		if err != nil {
 			return nil, nil, err
 		}
-		x.split = &splitReader{prog: prog, bufs: make([]column.Vector, len(s.parts))}
+		x.split = &splitReader{expr: s, prog: prog, bufs: make([]column.Vector, len(s.parts))}
 		x.split.in.Cols = make([]*column.Vector, s.firstPart+len(s.parts))
 	}
 	in := &x.split.in

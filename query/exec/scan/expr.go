@@ -1,8 +1,6 @@
 package scan
 
 import (
-	"sync"
-	"sync/atomic"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -10,6 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
+	"sync"
+	"sync/atomic"
 )
 
 // Expr is a leaf expression with its segment-independent properties.
@@ -53,7 +53,9 @@ type ExprPlan struct {
 	Col  int // input column for ModeColumn and ModeDict
 	// x is the expression rewritten for this segment, or nil.
 	x *Expr
-	// parts holds the plans of Expr.split.parts for ModeEval, or nil.
+	// split is the expression that ModeEval evaluates in parts, or nil. It can differ between
+	// segments, like x. parts holds the plans of split.parts.
+	split *splitExpr
 	parts []*ExprPlan
 	// rewritten is true if x reads JSON sub-columns. The original columns may then not be open.
 	rewritten bool
@@ -73,7 +75,7 @@ func (s *ExprPlan) choose(sp *Segment, x *Expr, rows float64) {
 	if s.chooseTruncated(sp, x, rows) {
 		return
 	}
-	s.Mode, s.Col = ModeEval, 0
+	s.Mode, s.Col, s.split, s.parts = ModeEval, 0, nil, nil
 	switch {
 	case x.Volatile:
 	case x.col >= 0:
@@ -83,7 +85,7 @@ func (s *ExprPlan) choose(sp *Segment, x *Expr, rows float64) {
 	case len(x.Cols) == 1 && sp.Cols[x.Cols[0]].IsDict() && x.prefersDict(sp.Cols[x.Cols[0]].Values, rows):
 		s.Mode, s.Col = ModeDict, x.Cols[0]
 	case len(x.Cols) > 1 && !sp.records:
-		s.parts = x.planParts(sp, rows)
+		s.split, s.parts = x.planParts(sp, rows)
 	}
 }
 

@@ -69,15 +69,27 @@ func isExtractable(e plan.Expr) bool {
 	return !readsOther && col >= 0
 }
 
-// planParts splits x and plans its parts. It returns nil unless each part reads a dictionary that
-// is smaller than the number of rows to evaluate.
+// maxPartValues returns the size of the largest dictionary on which a part is evaluated. A CASE or a
+// LIMIT may need the part for only a few of the rows, and one worker evaluates the whole dictionary
+// while the others wait, so that work must be small relative to the scan.
+func maxPartValues(leaf *plan.Leaf, rows float64) float64 {
+	const smallDictionary, minRowsPerValue = 1024, 16
+	small := min(rows, smallDictionary)
+	if !leaf.Aggregate && leaf.Limit >= 0 {
+		rows = min(rows, float64(leaf.Limit))
+	}
+	return max(small, rows/minRowsPerValue)
+}
+
+// planParts splits x and plans its parts. It returns nil unless each part reads a dictionary of at
+// most maxPartValues values.
 func (x *Expr) planParts(sp *Segment, rows float64) (_ *splitExpr, plans []*ExprPlan) {
 	x.splitOnce.Do(func() { x.split = newSplitExpr(x) })
 	if x.split == nil {
 		return nil, nil
 	}
 	for _, part := range x.split.parts {
-		if c := sp.Cols[part.Cols[0]]; c.Const != nil || !c.IsDict() || float64(c.Values.N) > rows {
+		if c := sp.Cols[part.Cols[0]]; c.Const != nil || !c.IsDict() || float64(c.Values.N) > maxPartValues(sp.Task.Leaf, rows) {
 			return nil, nil
 		}
 		plans = append(plans, part.sidePlan(sp, &ExprPlan{Mode: ModeDict, Col: part.Cols[0]}))

@@ -135,6 +135,7 @@ func (f *roleFlags) prepare() (err error) {
 	}
 	restrictUmask()
 	resource.SpareProcessor()
+	resource.AllowPacing()
 	return nil
 }
 

@@ -29,12 +29,17 @@ const (
 
 // pacing is process-wide, like the Go scheduler. Times are values of uptime.
 var pacing struct {
+	allowed         atomic.Bool
 	latestStatement atomic.Int64
 	latestStart     atomic.Int64
 	contendedUntil  atomic.Int64
 	// busy caches the number of running and runnable goroutines, which takes a runtime lock to read.
 	busy, sampledAt atomic.Int64
 }
+
+// AllowPacing lets long work pause from now on. Only the main program calls it: pauses depend on
+// process-wide state and on real time, so they would deadlock a test in virtual time.
+func AllowPacing() { pacing.allowed.Store(true) }
 
 // pauseQueue orders paused goroutines. Only the one that has sent to it polls for a free core.
 var pauseQueue = make(chan struct{}, 1)
@@ -96,7 +101,7 @@ func YieldToQueries() {
 }
 
 func yieldAt(now time.Duration) {
-	if int64(now) >= pacing.contendedUntil.Load() {
+	if int64(now) >= pacing.contendedUntil.Load() || !pacing.allowed.Load() {
 		return
 	}
 	next := nextChecks.Get().(*time.Duration)

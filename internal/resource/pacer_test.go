@@ -54,6 +54,8 @@ func TestPausesAreBounded(t *testing.T) {
 // The test also fails if a Go release drops the scheduler metrics.
 func TestOverloadPausesLongWork(t *testing.T) {
 	defer pacing.contendedUntil.Store(0)
+	AllowPacing()
+	defer pacing.allowed.Store(false)
 	var paused atomic.Bool
 	var wg sync.WaitGroup
 	for range Cores() + 2 {

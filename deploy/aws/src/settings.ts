@@ -25,6 +25,7 @@ const defaults = {
   topicArns: [] as string[],
   bucketArns: [] as string[],
   queueArns: [] as string[],
+  glueSchemaRegistry: false,
   keyArns: [] as string[],
   roleArns: [] as string[],
 };

@@ -145,7 +145,7 @@ test("settings take effect", () => {
   };
   const { template: t } = synth({
     ...others,
-    binary: program(0xb7), sample: "false", internal: "true", streamArns: stream, roleArns: [role], minServers: "4",
+    binary: program(0xb7), sample: "false", internal: "true", streamArns: stream, roleArns: [role], minServers: "4", glueSchemaRegistry: "true",
     certificateArn: "arn:aws:acm:eu-west-1:111122223333:certificate/a",
   });
   t.resourceCountIs("AWS::Kinesis::Stream", 0);
@@ -156,6 +156,7 @@ test("settings take effect", () => {
   assert.equal(all("AutoScaling::AutoScalingGroup", "Servers", t)[0][1].Properties.MinSize, "4");
   const arns = [stream, `${stream}/consumer/alluvium-*`, role, cluster, ...Object.values(others)];
   for (const arn of arns) assert.ok(JSON.stringify(statements("Servers", t)).includes(`"${arn}"`), arn);
+  for (const name of groups) assert.equal(JSON.stringify(statements(name, t)).includes("glue:GetSchemaVersion"), name === "Servers", name);
 });
 
 test("wrong settings are named", () => {

@@ -181,6 +181,7 @@ export class AlluviumStack extends Stack {
         ...allow("FanOut", streams.flatMap((arn) => [arn, `${arn}/consumer/alluvium-*`])),
         ...allow("ReadTopics", topicArns.flatMap((arn) => [arn.replace(/:topic(\/[^/]+\/[^/]+).*/, ":cluster$1"), arn])),
         ...allow("ReadQueues", queueArns),
+        ...allow("ReadSchemas", this.s.glueSchemaRegistry ? ["*"] : []), // A lookup by version ID has no resource ARN.
       ],
     });
   }

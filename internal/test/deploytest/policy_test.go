@@ -86,7 +86,7 @@ func neededActions(t *testing.T) map[string]string {
 }
 
 // actionsOf returns the IAM actions that a source file needs. It recognizes AWS SDK calls by their
-// input types, such as s3.GetObjectInput.
+// input types, such as s3.GetObjectInput, and Glue calls by their X-Amz-Target header.
 func actionsOf(t *testing.T, name, text string) (actions []string) {
 	file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 	must(t, err)
@@ -110,6 +110,11 @@ func actionsOf(t *testing.T, name, text string) (actions []string) {
 		}
 	}
 	for n := range ast.Preorder(file) {
+		if lit, ok := n.(*ast.BasicLit); ok {
+			if call, isGlue := strings.CutPrefix(strings.Trim(lit.Value, `"`), "AWSGlue."); isGlue {
+				actions = append(actions, "glue:"+call)
+			}
+		}
 		sel, ok := n.(*ast.SelectorExpr)
 		if !ok {
 			continue

@@ -34,7 +34,7 @@ func newIngestionFeature(t *schema.Table) string {
 	case s == nil:
 	case s.Format.Wrapped():
 		return "compressed records and the Glue Schema Registry"
-	case s.Decoder != "debezium" && s.Decoder != "protobuf" && slices.ContainsFunc(t.Schema.Fields, isJSONB):
+	case slices.ContainsFunc(t.Schema.Fields, isJSONB):
 		return "jsonb columns in a stream table"
 	}
 	return ""

@@ -58,7 +58,7 @@ var rules = []rule{
 	{"internal/security/identity", []string{"internal/security/auth", "internal/security/certs"}},
 	{"internal/security/access", []string{"api/pb", "internal/security/auth"}},
 	{"internal/column", []string{"internal/schema"}},
-	{"internal/json/jsonb", []string{"internal/schema", "internal/column"}},
+	{"internal/json/jsonb", []string{"internal/schema", "internal/column", "internal/json/jsontext"}},
 	{"internal/rowblock", []string{"internal/schema", "internal/column"}},
 	{"internal/awsconf", nil},
 	{"internal/objstore/s3test", nil},

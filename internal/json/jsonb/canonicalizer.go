@@ -2,27 +2,22 @@ package jsonb
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"math/bits"
 	"slices"
-	"strconv"
 	"sync"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
-// AppendCanonical appends the canonical form of a JSON document. On error it returns dst unchanged.
+// AppendCanonical appends the canonical form of a JSON document, even if the document fails Check.
+// On error it returns dst unchanged.
 func AppendCanonical(dst, s []byte) ([]byte, error) {
-	c := canonicalizers.Get().(*canonicalizer)
-	c.src, c.out, c.members = s, dst, c.members[:0]
-	end := c.value(skipSpace(s, 0), 0)
-	out := c.out
-	c.src, c.out = nil, nil
-	if len(s) <= maxPooledDocument {
-		canonicalizers.Put(c)
-	}
-	if end >= 0 && skipSpace(s, end) == len(s) {
+	if out, end := new(Parser).AppendPrefix(dst, s, maxFastDepth); end >= 0 && skipSpace(s, end) == len(s) {
 		return out, nil
 	}
 	v, err := Decode(s)
@@ -32,25 +27,68 @@ func AppendCanonical(dst, s []byte) ([]byte, error) {
 	return Append(dst, v), nil
 }
 
+// Parser converts new input to jsonb and enforces the rules of Check. All documents that one Parser
+// reads share MaxGrowth. The zero value is ready to use.
+type Parser struct{ growth int }
+
+// Expanded reports whether exponent notation has made a document longer.
+func (p *Parser) Expanded() bool { return p.growth > 0 }
+
+// Append appends the canonical form of a JSON document. On error it returns dst unchanged.
+func (p *Parser) Append(dst, s []byte) ([]byte, error) {
+	if out, end := p.AppendPrefix(dst, s, maxFastDepth); end >= 0 && skipSpace(s, end) == len(s) {
+		return out, nil
+	}
+	if !json.Valid(s) {
+		return dst, errTrailing
+	}
+	var err error
+	if p.growth, err = check(s, p.growth); err != nil {
+		return dst, err
+	}
+	return AppendCanonical(dst, s)
+}
+
+// AppendPrefix is the fast path of Append for the value at the start of s. It returns the position
+// after the value. It returns dst and -1 if the value is invalid or is nested too deeply, which is
+// always the case beyond maxDepth levels.
+func (p *Parser) AppendPrefix(dst, s []byte, maxDepth int) (out []byte, end int) {
+	c := canonicalizers.Get().(*canonicalizer)
+	c.src, c.out, c.members, c.keys, c.growth = s, dst, c.members[:0], c.keys[:0], p.growth
+	end = c.value(skipSpace(s, 0), min(maxDepth, maxFastDepth))
+	small := len(c.out)-len(dst) <= maxPooledDocument && cap(c.unsorted) <= maxPooledDocument
+	if end >= 0 {
+		dst, p.growth = c.out, c.growth
+	}
+	if c.src, c.out = nil, nil; small {
+		canonicalizers.Put(c)
+	}
+	return dst, end
+}
+
 const (
 	maxPooledDocument = 1 << 20
 	// maxFastDepth bounds how often the canonicalizer moves a byte, which is once per enclosing object.
-	maxFastDepth = 32
+	// It covers the nesting limit of records, so that ingestion never builds a tree.
+	maxFastDepth = 256
 )
 
 var canonicalizers = sync.Pool{New: func() any { return new(canonicalizer) }}
 
 // canonicalizer converts a document in one pass, without building a tree. Its methods take the
-// position of a token in src and return the position after it. They return -1 for invalid JSON and
-// for rare input that is left to Decode: escaped keys, invalid Unicode and deep nesting.
+// position of a token in src and return the position after it; depth is the nesting that is still
+// allowed. They return -1 for invalid JSON or UTF-8, deep nesting and input that fails Check.
 type canonicalizer struct {
 	src, out []byte
 	members  []memberSpan // a stack with the members of all open objects
+	keys     []byte       // the decoded form of keys that are escaped or not ASCII
 	unsorted []byte
+	growth   int
 }
 
-// memberSpan locates `"key": value` in the output.
-type memberSpan struct{ start, keyLen, end int }
+// memberSpan locates `"key": value` in the output. The decoded key has keyLen bytes and starts at
+// src[keyAt], or at keys[^keyAt] if keyAt is negative.
+type memberSpan struct{ start, end, keyAt, keyLen int }
 
 func skipSpace(s []byte, i int) int {
 	for i < len(s) && s[i] <= ' ' && (s[i] == ' ' || s[i] == '\n' || s[i] == '\t' || s[i] == '\r') {
@@ -68,12 +106,9 @@ func (c *canonicalizer) peek(i int) byte {
 }
 
 func (c *canonicalizer) value(i, depth int) int {
-	if depth > maxFastDepth {
-		return -1
-	}
 	switch c.peek(i) {
 	case '"':
-		return c.string(i, true)
+		return c.string(i)
 	case '{':
 		return c.object(i, depth)
 	case '[':
@@ -132,6 +167,12 @@ func (c *canonicalizer) number(start int) int {
 		return -1
 	}
 	text := c.src[start:i]
+	if exponent || len(text) > column.MaxNumericScale {
+		var err error
+		if c.growth, err = checkNumber(bytes.TrimPrefix(text, []byte("-")), c.growth); err != nil {
+			return -1
+		}
+	}
 	if negativeZero := text[0] == '-' && len(bytes.TrimLeft(text, "-0.")) == 0; exponent || negativeZero {
 		c.out = append(c.out, number(json.Number(text))...)
 	} else {
@@ -159,7 +200,7 @@ func SkipUnescaped(s []byte, i int) (end int, ascii bool) {
 	return i, seen&highs == 0
 }
 
-func (c *canonicalizer) string(start int, allowEscapes bool) int {
+func (c *canonicalizer) string(start int) int {
 	for i := start + 1; i >= 0; start = i {
 		end, ascii := SkipUnescaped(c.src, i)
 		switch next := c.peek(end); {
@@ -168,7 +209,7 @@ func (c *canonicalizer) string(start int, allowEscapes bool) int {
 		case next == '"':
 			c.out = append(c.out, c.src[start:end+1]...)
 			return end + 1
-		case next != '\\' || !allowEscapes:
+		case next != '\\':
 			return -1
 		}
 		c.out = append(c.out, c.src[start:end]...)
@@ -186,38 +227,27 @@ func (c *canonicalizer) escape(i int) int {
 		c.out = append(c.out, b)
 		return i + 2
 	}
-	r := c.codeUnit(i)
-	if utf16.IsSurrogate(r) {
-		i += 6
-		r = utf16.DecodeRune(r, c.codeUnit(i))
-	}
-	if r == utf8.RuneError {
+	r, end := codePoint(c.src, i)
+	if r <= 0 {
 		return -1
 	}
 	var buf [8]byte
 	quoted := AppendString(buf[:0], string(r))
 	c.out = append(c.out, quoted[1:len(quoted)-1]...)
-	return i + 6
-}
-
-// codeUnit decodes the \uXXXX at i. It returns utf8.RuneError if there is none.
-func (c *canonicalizer) codeUnit(i int) rune {
-	if i+6 <= len(c.src) && c.src[i] == '\\' && c.src[i+1] == 'u' {
-		if x, err := strconv.ParseUint(string(c.src[i+2:i+6]), 16, 16); err == nil {
-			return rune(x)
-		}
-	}
-	return utf8.RuneError
+	return end
 }
 
 func (c *canonicalizer) array(i, depth int) int {
+	if depth <= 0 {
+		return -1
+	}
 	c.out = append(c.out, '[')
 	i = skipSpace(c.src, i+1)
 	for first := true; c.peek(i) != ']'; first = false {
 		if !first {
 			i = c.separator(i, ',')
 		}
-		if i = c.value(i, depth+1); i < 0 {
+		if i = c.value(i, depth-1); i < 0 {
 			return -1
 		}
 		i = skipSpace(c.src, i)
@@ -236,6 +266,9 @@ func (c *canonicalizer) separator(i int, b byte) int {
 }
 
 func (c *canonicalizer) object(i, depth int) int {
+	if depth <= 0 {
+		return -1
+	}
 	c.out = append(c.out, '{')
 	base, sorted := len(c.members), true
 	for i = skipSpace(c.src, i+1); c.peek(i) != '}'; i = skipSpace(c.src, i) {
@@ -247,11 +280,10 @@ func (c *canonicalizer) object(i, depth int) int {
 		if c.peek(i) != '"' {
 			return -1
 		}
-		if i = c.string(i, false); i < 0 {
+		if i = c.key(i, &m); i < 0 {
 			return -1
 		}
-		m.keyLen = len(c.out) - m.start
-		if i = c.value(c.separator(skipSpace(c.src, i), ':'), depth+1); i < 0 {
+		if i = c.value(c.separator(skipSpace(c.src, i), ':'), depth-1); i < 0 {
 			return -1
 		}
 		m.end = len(c.out)
@@ -265,20 +297,57 @@ func (c *canonicalizer) object(i, depth int) int {
 	return i + 1
 }
 
+// key copies a key and records the location of its decoded form in m.
+func (c *canonicalizer) key(i int, m *memberSpan) int {
+	if end, ascii := SkipUnescaped(c.src, i+1); ascii && c.peek(end) == '"' {
+		m.keyAt, m.keyLen = i+1, end-i-1
+		c.out = append(c.out, c.src[i:end+1]...)
+		return end + 1
+	}
+	if i = c.string(i); i >= 0 {
+		key := jsontext.Unquote(c.out[m.start:])
+		m.keyAt, m.keyLen = ^len(c.keys), len(key)
+		c.keys = append(c.keys, key...)
+	}
+	return i
+}
+
 func (c *canonicalizer) compare(a, b memberSpan) int {
 	if a.keyLen != b.keyLen {
 		return a.keyLen - b.keyLen
 	}
-	return bytes.Compare(c.out[a.start:a.start+a.keyLen], c.out[b.start:b.start+b.keyLen])
+	return bytes.Compare(c.keyOf(a), c.keyOf(b))
+}
+
+func (c *canonicalizer) keyOf(m memberSpan) []byte {
+	if m.keyAt < 0 {
+		return c.keys[^m.keyAt:][:m.keyLen]
+	}
+	return c.src[m.keyAt:][:m.keyLen]
+}
+
+// sortSpans is a stable sort by key. Most objects are small, and their keys differ in length.
+func (c *canonicalizer) sortSpans(members []memberSpan) {
+	const maxInsertionSort = 24
+	if len(members) > maxInsertionSort {
+		slices.SortFunc(members, func(a, b memberSpan) int { return cmp.Or(c.compare(a, b), a.start-b.start) })
+		return
+	}
+	for i, m := range members {
+		for ; i > 0 && (members[i-1].keyLen > m.keyLen || members[i-1].keyLen == m.keyLen && c.compare(members[i-1], m) > 0); i-- {
+			members[i] = members[i-1]
+		}
+		members[i] = m
+	}
 }
 
 // sortMembers rewrites the members at the end of the output in key order, with the last duplicate.
 func (c *canonicalizer) sortMembers(members []memberSpan) {
 	start := members[0].start
-	slices.SortStableFunc(members, c.compare)
+	c.sortSpans(members)
 	unique := members[:0]
 	for i, m := range members {
-		if i+1 == len(members) || c.compare(m, members[i+1]) != 0 {
+		if i+1 == len(members) || m.keyLen != members[i+1].keyLen || c.compare(m, members[i+1]) != 0 {
 			unique = append(unique, m)
 		}
 	}

@@ -1,6 +1,8 @@
 package jsonb
 
 import (
+	"cmp"
+	"errors"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -12,8 +14,8 @@ func randomText(rng *rand.Rand, depth int) string {
 	var parts []string
 	switch kind := rng.IntN(5); {
 	case kind < 2 && depth < 4:
-		for range rng.IntN(5) {
-			key := pick("a", "b", "", "ab", "a!", "é", "zz", "a long key", "a long kez", pick("c", "d", `\u0061`, `\n`))
+		for range rng.IntN(5) + 30*(rng.IntN(50)/49) {
+			key := pick("a", "b", "", "ab", "a!", "é", "zz", "a long key", "a long kez", pick("c", "d", `\u0061`, `\n`, `\u00e9`, `\"`, `\\`, `\u001f`))
 			parts = append(parts, space()+`"`+key+`"`+space()+":"+space()+randomText(rng, depth+1)+space())
 		}
 		return "{" + strings.Join(parts, ",") + space() + "}"
@@ -29,7 +31,7 @@ func randomText(rng *rand.Rand, depth int) string {
 		}
 		return `"` + strings.Join(parts, "") + `"`
 	}
-	return pick("true", "false", "null", "0", "-0", "-0.00", "0.0", "1.0", "-0.010", "1e2", "1.50E-3", "1e+99999", "-17", strings.Repeat("9", 50))
+	return pick("true", "false", "null", "0", "-0", "-0.00", "0.0", "1.0", "-0.010", "1e2", "1.50E-3", pick("1e+99999", "1e-99999"), "-17", strings.Repeat("9", 50))
 }
 
 func TestCanonicalMatchesDecodedTree(t *testing.T) {
@@ -52,6 +54,12 @@ func TestCanonicalMatchesDecodedTree(t *testing.T) {
 		}
 		if got, err := AppendCanonical([]byte("prefix"), doc); string(got) != string(want) || (err == nil) != (wantErr == nil) {
 			t.Fatalf("%q: got %q, %v; want %q, %v", doc, got, err, want, wantErr)
+		}
+		if wantErr = cmp.Or(wantErr, Check(doc)); wantErr != nil {
+			want = []byte("prefix")
+		}
+		if got, err := new(Parser).Append([]byte("prefix"), doc); string(got) != string(want) || !errors.Is(err, wantErr) {
+			t.Fatalf("Parser: %q: got %q, %v; want %q, %v", doc, got, err, want, wantErr)
 		}
 	}
 }

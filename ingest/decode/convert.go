@@ -2,6 +2,7 @@ package decode
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"math"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
@@ -25,8 +27,7 @@ func (t *target) fromText(s, raw []byte) string {
 	case opInstant, opDate, opTime:
 		return t.timeFromText(s, raw)
 	case opJSON:
-		t.putJSONString(s, raw)
-		return ""
+		return t.putJSONString(s, raw)
 	case opBool:
 		return t.boolFromText(s, raw)
 	case opUUID:
@@ -147,20 +148,40 @@ func (t *target) putInstant(micros int64, raw []byte) string {
 
 // putJSONString appends a string to a JSON column. A string that contains a JSON object or array is
 // unwrapped, because events often embed JSON that way.
-func (t *target) putJSONString(s, raw []byte) {
+func (t *target) putJSONString(s, raw []byte) string {
 	inner := bytes.TrimSpace(s)
 	if len(inner) > 0 && (inner[0] == '{' || inner[0] == '[') {
 		sub := jsonscan.Scanner{MaxDepth: t.maxDepth}
 		if end := sub.Skip(inner, 0, 0); end == len(inner) {
-			t.fromJSON(inner)
-			return
+			return t.fromJSON(inner)
 		}
 	}
-	t.vec.AppendBytes(raw)
+	return t.putJSON(raw)
+}
+
+// putJSON appends a JSON value: verbatim to a json column, and in canonical form to a jsonb column.
+func (t *target) putJSON(raw []byte) string {
+	var err error
+	switch v := t.vec; {
+	case t.typ.ID == schema.TypeJSON:
+		v.Data = append(v.Data, raw...)
+	case t.unchecked:
+		v.Data, err = jsonb.AppendCanonical(v.Data, raw)
+	default:
+		v.Data, err = cmp.Or(t.parser, new(jsonb.Parser)).Append(v.Data, raw)
+	}
+	if err != nil {
+		return err.Error()
+	}
+	t.vec.AppendBytes(nil)
+	return ""
 }
 
 // fromJSON appends an object or array, which is valid, as JSON text.
 func (t *target) fromJSON(raw []byte) string {
+	if t.typ.ID == schema.TypeJSONB {
+		return t.putJSON(raw)
+	}
 	if t.op != opText && t.op != opJSON {
 		what := "object"
 		if raw[0] == '[' {
@@ -319,8 +340,7 @@ func (t *target) fromNumber(raw []byte) string {
 	case opText:
 		return t.putText(raw)
 	case opJSON:
-		t.vec.AppendBytes(raw)
-		return ""
+		return t.putJSON(raw)
 	case opBytes, opUUID, opTime, opEvent, opSQL:
 		if t.typ.ID == schema.TypeMoney {
 			return t.putSQL("number", raw, raw)

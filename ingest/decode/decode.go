@@ -49,6 +49,8 @@ type Options struct {
 	// FillDefault reports whether a missing value becomes the field's default instead of NULL. It
 	// may be nil.
 	FillDefault func(*schema.Field) bool
+	// UncheckedJSONB reports whether a jsonb field is exempt from jsonb.Check. It may be nil.
+	UncheckedJSONB func(*schema.Field) bool
 	// Runs requests the columns in Decoded.Runs, where strings repeated by unnesting are
 	// dictionary-encoded.
 	Runs bool

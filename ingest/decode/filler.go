@@ -198,8 +198,7 @@ func (f *Filler) Untyped(s []byte) string {
 			return f.done(f.e.fromJSON(s))
 		}
 	}
-	f.e.vec.AppendBytes(AppendQuoted(f.buf[:0], s))
-	return f.done("")
+	return f.done(f.e.putJSON(AppendQuoted(f.buf[:0], s)))
 }
 
 // AppendQuoted appends s as a JSON string, replacing invalid UTF-8.

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -58,8 +59,9 @@ type jsonDecoder struct {
 	changes *debezium
 	avro    schema.AvroResolution
 
-	file  fileBinding // describes the file that the current record comes from
-	typed Filler      // reused by fromTyped
+	file   fileBinding  // describes the file that the current record comes from
+	parser jsonb.Parser // reset for each record
+	typed  Filler       // reused by fromTyped
 }
 
 // NewJSON returns a JSON decoder for a schema. It fails on unsupported column types and paths.
@@ -102,6 +104,9 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 		return err
 	}
 	t.column, t.scalar().owner = len(d.cols), t
+	if e := t.scalar(); e.typ.ID == schema.TypeJSONB && !e.unchecked {
+		e.parser = &d.parser
+	}
 	d.targets = append(d.targets, t)
 	d.cols = append(d.cols, t.vec)
 	if t.elem != nil || t.vec.Kind() == schema.KindBytes {
@@ -236,7 +241,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	if d.maxBytes > 0 && len(b) > d.maxBytes {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
 	}
-	d.record, d.failed = r, nil
+	d.record, d.failed, d.parser = r, nil, jsonb.Parser{}
 	switch {
 	case r.Schema != nil && r.Schema.GlueID != "": // package payload has removed the header
 		return d.readerOf(r.Schema).read(b)
@@ -311,9 +316,12 @@ func (d *jsonDecoder) oneRow(b []byte, i, depth int) int {
 		return d.Unexpected(b, i, "an object")
 	}
 	d.root.at.begin()
-	if len(d.root.targets) == 0 {
+	switch {
+	case len(d.root.targets) == 0:
 		i = d.object(b, i+1, &d.root, depth+1)
-	} else {
+	case len(d.targets) == 1 && d.targets[0].parser != nil: // branch would scan the record twice
+		i = d.member(b, i, &d.root, depth)
+	default:
 		i = d.branch(b, i, &d.root, depth)
 	}
 	if i < 0 || len(d.file.partitions) > 0 && !d.fillPartitions() || !d.end(d.root.at) {
@@ -623,6 +631,13 @@ func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
 // composite reads an object or array into a text or JSON field, which keeps it
 // as JSON text without white space.
 func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
+	if t.parser != nil { // Validate and convert jsonb in one pass. The code below explains a failure.
+		var n int
+		if t.vec.Data, n = t.parser.AppendPrefix(t.vec.Data, b[i:], d.MaxDepth-depth); n >= 0 {
+			t.vec.AppendBytes(nil)
+			return i + n
+		}
+	}
 	end := d.Skip(b, i, depth)
 	if end < 0 {
 		return -1

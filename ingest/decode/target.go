@@ -2,8 +2,8 @@ package decode
 
 import (
 	"fmt"
-	"slices"
 	"strings"
+
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
@@ -70,7 +70,8 @@ type target struct {
 	nulls     column.Bitmap // reusable buffer for vec.Nulls
 	maxDepth  int           // opJSON: bounds JSON inside strings
 
-	canonical column.Vector // scratch for canonicalizeJSONB
+	unchecked bool          // jsonb: as Options.UncheckedJSONB
+	parser    *jsonb.Parser // jsonb: shared by the values of a record; nil if unchecked or outside a decoder
 }
 
 // newTarget compiles a field.
@@ -186,7 +187,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.op, t.maxLength = opText, f.MaxLength
 		t.length, t.padded = int(typ.Length), typ.ID == schema.TypeChar
 	case schema.TypeJSON, schema.TypeJSONB:
-		t.op = opJSON
+		t.op, t.unchecked = opJSON, opt.UncheckedJSONB != nil && opt.UncheckedJSONB(f)
 	case schema.TypeBytea:
 		t.op = opBytes
 	case schema.TypeUUID:
@@ -330,16 +331,12 @@ func (t *target) reset() {
 	t.vec.Reset(t.typ)
 }
 
-// finish canonicalizes jsonb values and makes the null bitmap either nil or long enough for all
-// rows.
+// finish makes the null bitmap either nil or long enough for all rows.
 func (t *target) finish() {
 	if t.elem != nil {
 		t.elem.finish()
 	}
 	v := t.vec
-	if t.typ.ID == schema.TypeJSONB && t.elem == nil {
-		canonicalizeJSONB(v, &t.canonical)
-	}
 	if !v.Nulls.Any() {
 		if v.Nulls != nil {
 			t.nulls = v.Nulls[:0]
@@ -350,26 +347,6 @@ func (t *target) finish() {
 	for len(v.Nulls) < column.Words(v.N) {
 		v.Nulls = append(v.Nulls, 0)
 	}
-}
-
-// canonicalizeJSONB normalizes documents as SQL does, so that equal values have equal bytes.
-// It swaps the memory of v with that of the scratch vector out.
-func canonicalizeJSONB(v, out *column.Vector) {
-	out.Nulls = nil // the target may have retained this bitmap
-	out.Reset(v.Type)
-	out.Data = slices.Grow(out.Data, len(v.Data)+len(v.Data)/8)
-	for i := range v.N {
-		if v.IsNull(i) {
-			out.AppendNull()
-			continue
-		}
-		var err error
-		if out.Data, err = jsonb.AppendCanonical(out.Data, v.Bytes(i)); err != nil {
-			out.Data = append(out.Data, v.Bytes(i)...)
-		}
-		out.AppendBytes(nil)
-	}
-	*v, *out = *out, *v
 }
 
 // truncate shortens a vector to n rows, and drops the elements of a list that was not finished.

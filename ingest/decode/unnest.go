@@ -209,7 +209,8 @@ func (d *jsonDecoder) repeatedBytes(latest bool) (size int) {
 // overflows reports whether the batch has become too large with the record that was just decoded.
 func (d *jsonDecoder) overflows(r *ingest.Record, rows int) bool {
 	size := 0
-	if r.Schema != nil || d.plain != nil { // A few bytes of a binary format can be a long list or text.
+	// A few bytes of a binary format or of exponent notation can be a long list or text.
+	if r.Schema != nil || d.plain != nil || d.parser.Expanded() {
 		for _, v := range d.variable {
 			size += vectorBytes(v)
 		}

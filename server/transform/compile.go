@@ -58,6 +58,9 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	c := &compiler{cfg: cfg, schema: s, streamed: streamed, opt: opt, p: &pipeline{read: &schema.Schema{Name: s.Name}},
 		byName: map[string]*rule{}, sources: map[string]schema.Field{}, values: map[string]*value{}}
 	c.opt.TimeColumn, c.opt.FillDefault, c.opt.Runs = "", nil, false
+	// Only jsonb columns are checked. Expressions must give the same rows as on a replica of an older
+	// release, which has no such columns in stream tables but can have intermediate jsonb values.
+	c.opt.UncheckedJSONB = func(f *schema.Field) bool { return s.Index(f.Name) < 0 }
 	filter := c.readRules()
 	c.opt.Strict = c.withInputs(opt.Strict)
 	c.p.readOptions, c.p.levels = c.opt, []*level{{}}
@@ -331,7 +334,7 @@ func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 		return &value{}
 	}
 	r.emitted = true
-	s := &step{own: own, ctx: fn.Context{Context: context.Background(), Dialect: r.dialect}}
+	s := &step{own: own, ctx: fn.Context{Context: context.Background(), Dialect: r.dialect, UncheckedJSONB: true}}
 	for _, id := range r.expr.Names {
 		if id.Name == r.name {
 			s.inputs = append(s.inputs, c.raw(id.Name))

@@ -4,8 +4,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
@@ -39,4 +41,15 @@ func TestNULInFileIsNeverTruncated(t *testing.T) {
 	f(pinot+`,"ingestionConfig":{"continueOnError":true}`, true)
 	f(pinot+`,"ingestionConfig":{"continueOnError":false}`, false)
 	f("", false)
+}
+
+// A table without jsonb columns can have replicas of an older release, which accepts any JSON.
+func TestOnlyJSONBColumnsAreChecked(t *testing.T) {
+	records := []ingest.Record{{Value: []byte(`{"raw":{"a":"\u0000","b":1e999999}}`)}}
+	for columns, want := range map[string]string{"raw:STRING kind:STRING": "|object", "raw:STRING kind:STRING doc:JSONB": "doc: jsonb cannot store"} {
+		d := newDecoder(t, table(t, columns, transforms("doc", "cast(raw as jsonb)", "kind", "jsonb_typeof(doc)")))
+		if got := inBatches(t, d, records, 1)[0]; !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", columns, got, want)
+		}
+	}
 }

@@ -1,0 +1,57 @@
+package decode
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/json/jsonb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func TestJSONBInput(t *testing.T) {
+	field := schema.Field{Name: "j", Type: schema.JSONB}
+	nul, tooLarge := "j: "+jsonb.ErrNUL.Error(), "j: "+jsonb.ErrNumberRange.Error()
+	records := []string{`{"j":{"a":"\u0000"}}`, `{"j":"\u0000"}`, `{"j":1e131072}`, `{"j":"[1e-16384]"}`, `{"j":[1e2],"ignored":"\u0000"}`}
+	expect(t, decodeAll(newJSON(t, Options{}, field), records...), "[100]", "#0 "+nul, "#1 "+nul, "#2 "+tooLarge, "#3 "+tooLarge)
+	expect(t, decodeAll(newJSON(t, Options{Lenient: true}, field), records...), "NULL", "NULL", "NULL", "NULL", "[100]")
+
+	f, err := NewFiller(&field, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, reason := range []string{f.Text([]byte{0}), f.Untyped([]byte{0}), f.Untyped([]byte("1e131072")), f.Document([]byte(`["\u0000"]`))} {
+		if reason == "" || f.Len() > 0 {
+			t.Errorf("the filler accepted value %d", i)
+		}
+	}
+}
+
+func TestJSONBExpansionIsBounded(t *testing.T) {
+	d := newJSON(t, Options{}, schema.Field{Name: "j", Type: schema.JSONB, Path: "$"})
+	half := "[" + strings.Repeat("0e-999,", jsonb.MaxGrowth/1900) + "0]"
+	expect(t, decodeAll(d, half+half, "1e5"), "100000", "#0 j: "+jsonb.ErrGrowth.Error())
+	if !decodeAll(d, slices.Repeat([]string{half}, 9)...).TooLarge {
+		t.Error("the batch was not split")
+	}
+}
+
+// The single pass must accept and reject the same records as the scanner.
+func TestJSONBSinglePassMatchesScanner(t *testing.T) {
+	field := schema.Field{Name: "j", Type: schema.JSONB, Path: "$"}
+	fast := newJSON(t, Options{MaxDepth: 3}, field)
+	general := newJSON(t, Options{MaxDepth: 3, UncheckedJSONB: func(*schema.Field) bool { return true }}, field)
+	rng := rand.New(rand.NewPCG(1, 2))
+	pieces := []string{"", " ", "[]", "{}", "[", "]", "{", "}", ",", ":", `"`, `\`, "0", "-", ".", "e", "\xff", "\n", `\ud83d`}
+	for range 20_000 {
+		record := `{"b":[1,{"é":2,"\u00e9":-0.5}],"a\n":true,"":[[]]} [null,"\ud83d\ude00"]7`
+		for range rng.IntN(3) {
+			at := rng.IntN(len(record))
+			record = record[:at] + pieces[rng.IntN(len(pieces))] + record[at+rng.IntN(2):]
+		}
+		if got, want := rows(decodeAll(fast, record)), rows(decodeAll(general, record)); got != want && !strings.Contains(record, `\u0000`) {
+			t.Fatalf("%q: got %s, want %s", record, got, want)
+		}
+	}
+}

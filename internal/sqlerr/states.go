@@ -54,6 +54,7 @@ var States = []State{
 	{"22P02", "invalid_text_representation", "A string cannot be parsed as the required type.", "The message shows the string."},
 	{"22P03", "invalid_binary_representation", "A binary parameter is invalid for its type.", "Declare the correct parameter type, or have the driver send text."},
 	{"22P04", "bad_copy_file_format", "A line of COPY input is malformed.", "The message names the line and column. The statement wrote no rows."},
+	{"22P05", "untranslatable_character", "A jsonb value contains the NUL character.", "Remove the character, or use the type json."},
 	{"23502", "not_null_violation", "A NOT NULL column would contain NULL.", "Supply a value, or give the column a default."},
 	{"23503", "foreign_key_violation", "A row references a missing row, or a deleted row is still referenced.", "Insert referenced rows first, and delete referencing rows first."},
 	{"23505", "unique_violation", "A row with this key already exists.", "Update the row, or use ON CONFLICT."},

@@ -23,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -32,6 +33,8 @@ type insertPlan struct {
 	table *schema.Table
 	// from maps each field of the table to a column of the source, or to -1 for the default.
 	from []int
+	// exempt lists the fields that checkDocuments skips: stored values and input that is already checked.
+	exempt []int
 	// fixed overrides the defaults of some fields with constants.
 	fixed     map[int]column.Value
 	rules     *constraint.Rules // nil if the table has none
@@ -292,6 +295,19 @@ func (ins *insertPlan) missing(ctx *fn.Context, i, n int) (*column.Vector, error
 	return column.NewConst(x, n), err
 }
 
+// checkDocuments rejects new jsonb values that the type's input function would reject. Such values
+// can derive from json values, or from rows that an older release stored.
+func (ins *insertPlan) checkDocuments(rows *column.Batch) error {
+	for i, v := range rows.Cols {
+		if f := &ins.table.Schema.Fields[i]; f.Type.ID == schema.TypeJSONB && !slices.Contains(ins.exempt, i) {
+			if err := textio.CheckJSONB(v); err != nil {
+				return constraint.InColumn(err, f)
+			}
+		}
+	}
+	return nil
+}
+
 // buildRows converts source rows to rows of the table. It applies defaults, casts and generated
 // columns, and checks row constraints.
 func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, error) {
@@ -316,6 +332,9 @@ func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Ba
 		}
 	}
 	if err := ins.rules.Generate(ctx, ins.table, out); err != nil {
+		return nil, err
+	}
+	if err := ins.checkDocuments(out); err != nil {
 		return nil, err
 	}
 	if err := normalizePeriods(ctx, ins.table, out); err != nil {

@@ -34,7 +34,7 @@ func (l *Loader) SetColumns(ctx context.Context, env *stmt.Env, p *stmt.Prepared
 }
 
 func (l *Loader) mapColumns(cols []int) {
-	l.ins.from = make([]int, len(l.ins.table.Schema.Fields))
+	l.ins.from, l.ins.exempt = make([]int, len(l.ins.table.Schema.Fields)), cols
 	for i := range l.ins.from {
 		l.ins.from[i] = slices.Index(cols, i)
 	}

@@ -46,6 +46,9 @@ func planSource(ctx context.Context, env *stmt.Env, p *stmt.Prepared, sel *pg.Se
 func selectRow(t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.Node) *insertPlan {
 	ins := &insertPlan{table: t, from: make([]int, len(values))}
 	for i, v := range values {
+		if v == nil {
+			ins.exempt = append(ins.exempt, i)
+		}
 		if v.GetSetToDefault() != nil {
 			ins.from[i] = -1
 			continue

@@ -176,6 +176,8 @@ func conversion(from, to schema.Type) (converter, error) {
 		return castFromText, nil
 	case pgtype.NumericRank(from) > 0 && pgtype.NumericRank(to) > 0:
 		return numericConversion(from, to), nil
+	case from.ID == schema.TypeJSON && to.ID == schema.TypeJSONB:
+		return castJSONToJSONB, nil
 	case from.ID == to.ID:
 		return castSame, nil
 	}
@@ -221,6 +223,16 @@ func scalarConversion(from, to schema.Type) (converter, error) {
 		return castToText, nil
 	}
 	return castFromText, nil
+}
+
+// castJSONToJSONB accepts every json value. jsonb operators apply this cast implicitly to json
+// columns, where one stored \u0000 would otherwise fail every query. Writes check the result.
+func castJSONToJSONB(c *castArgs) error {
+	return c.each(func(i int) error {
+		doc, err := textio.ParseJSONB(c.v.Bytes(i))
+		c.out.AppendBytes(doc)
+		return err
+	})
 }
 
 // castToText applies the text output function to each row.

@@ -3,12 +3,15 @@ package textio
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"strconv"
 
 	"github.com/theory/sqljson/path"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // InvalidJSONError returns the error 22P02 for the type named t.
@@ -24,13 +27,56 @@ func parseJSON(s []byte) ([]byte, error) {
 	return bytes.Clone(s), nil
 }
 
-// ParseJSONB validates JSON and returns its canonical jsonb form.
+// ParseJSONB validates JSON and returns its canonical jsonb form. It is for text that derives from
+// existing JSON values, and therefore does not apply CheckJSONB.
 func ParseJSONB(s []byte) ([]byte, error) {
 	doc, err := jsonb.Canonical(s)
-	if err != nil {
-		return nil, InvalidJSONError("jsonb").WithDetail("The text is not valid JSON: %.60q.", s)
+	return doc, jsonbError(s, err)
+}
+
+// parseJSONBInput is the input function of jsonb.
+func parseJSONBInput(ctx *fn.Context, s []byte) ([]byte, error) {
+	if ctx != nil && ctx.UncheckedJSONB {
+		return ParseJSONB(s)
 	}
-	return doc, nil
+	doc, err := new(jsonb.Parser).Append(make([]byte, 0, len(s)+len(s)/8), s)
+	return doc, jsonbError(s, err)
+}
+
+// CheckJSONB applies jsonb.Check to a vector of jsonb or jsonb[]. It fails with 22P05 for \u0000 and
+// with 22003 for a number beyond the range of numeric.
+func CheckJSONB(v *column.Vector) error {
+	for i := range v.N {
+		var err error
+		switch {
+		case v.IsNull(i):
+		case v.Type.List:
+			err = CheckJSONB(v.Value(i).List)
+		default:
+			doc := v.Value(i).B
+			err = jsonbError(doc, jsonb.Check(doc))
+		}
+		if err != nil || v.Const {
+			return err
+		}
+	}
+	return nil
+}
+
+func jsonbError(doc []byte, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, jsonb.ErrNUL):
+		return sqlerr.New("22P05", "unsupported Unicode escape sequence").WithDetail(`\u0000 cannot be converted to text.`)
+	case errors.Is(err, jsonb.ErrSurrogate):
+		return InvalidJSONError("json").WithDetail("Unicode low surrogate must follow a high surrogate.")
+	case errors.Is(err, jsonb.ErrNumberRange):
+		return sqlerr.New(sqlerr.NumericOutOfRange, "value overflows numeric format")
+	case errors.Is(err, jsonb.ErrGrowth):
+		return sqlerr.New("54000", "jsonb value is too large: %w", err)
+	}
+	return InvalidJSONError("jsonb").WithDetail("The text is not valid JSON: %.60q.", doc)
 }
 
 // JSONKind names the kind of a JSON text, as json_typeof does.

@@ -40,6 +40,9 @@ func ParseText(ctx *fn.Context, s []byte, t schema.Type) (column.Value, error) {
 		return column.Value{Type: t, Iv: iv}, err
 	case schema.TypeNested:
 		return parseNested(ctx, s, t)
+	case schema.TypeJSONB:
+		b, err := parseJSONBInput(ctx, s)
+		return column.BytesValue(t, b), err
 	case schema.TypeTimeTZ:
 		b, err := parseTimeTZ(ctx, string(s))
 		return column.BytesValue(t, b), err
@@ -64,8 +67,6 @@ func parseBytes(s []byte, t schema.Type) ([]byte, error) {
 		return parseUUID(string(s))
 	case schema.TypeJSON:
 		return parseJSON(s)
-	case schema.TypeJSONB:
-		return ParseJSONB(s)
 	case schema.TypeInet, schema.TypeCIDR:
 		return parseInet(string(s), t)
 	case schema.TypeMacaddr, schema.TypeMacaddr8:

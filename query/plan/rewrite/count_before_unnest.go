@@ -63,7 +63,8 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 		}
 		i := slices.IndexFunc(columns, v.Equal)
 		if v.Typ == schema.JSONB {
-			return &plan.Cast{Arg: counted.Ref(i, -1), Typ: schema.JSONB}
+			// A direct cast from text would reject stored values that are no longer valid input.
+			return &plan.Cast{Arg: &plan.Cast{Arg: counted.Ref(i, -1), Typ: schema.JSON}, Typ: schema.JSONB}
 		}
 		counted.Cols[i].TableOID, counted.Cols[i].AttNum = table.Cols[v.Col].TableOID, table.Cols[v.Col].AttNum
 		return counted.Ref(i, -1)

@@ -1,0 +1,31 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestJSONBInput(t *testing.T) {
+	t.Parallel()
+	n := guarded(t, nil)
+	conn := login(t, n, "admin")
+	script(t, conn, "CREATE TABLE docs (id int, raw json, doc jsonb, list jsonb[])")
+	for value, code := range map[string]string{`["\u0000"]`: "22P05", "[1e131072]": "22003"} {
+		script(t, conn, "TRUNCATE docs", "INSERT INTO docs VALUES (1, '"+value+"')")
+		for _, sql := range []string{
+			"SELECT '" + value + "'::jsonb", "SELECT raw::text::jsonb FROM docs", "INSERT INTO docs (doc) VALUES ('" + value + "')",
+			"INSERT INTO docs (doc) SELECT raw FROM docs", "UPDATE docs SET doc = jsonb_build_array(raw)", "UPDATE docs SET list = ARRAY[raw::jsonb]",
+			"CREATE TABLE copied AS SELECT raw::jsonb FROM docs", "ALTER TABLE docs ALTER raw TYPE jsonb",
+		} {
+			if err := checkAnswer(conn, sql, "ERROR "+code); err != nil {
+				t.Error(err)
+			}
+		}
+		if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(value), "COPY docs (doc) FROM STDIN (FORMAT csv, QUOTE '|')"); !strings.Contains(fmt.Sprint(err), code) {
+			t.Errorf("COPY of %s: %v", value, err)
+		}
+		rowsRequest{table: "docs", body: `{"doc":` + value + "}"}.expect(t, n, "422 ", "doc: ")
+		awaitAnswer(t, conn, "SELECT jsonb_typeof(raw), raw @> '[]' FROM docs", "array|t")
+	}
+}

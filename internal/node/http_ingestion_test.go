@@ -54,6 +54,7 @@ func TestHTTPIngestion(t *testing.T) {
 	rowsRequest{table: "visits", body: mixed}.expect(t, n, `200 {"accepted":2,"rejected":3,"errors":[{"line":3,`, "check constraint", `"line":4`, `"line":5`, `["typo"]`)
 	rowsRequest{table: "public.visits", mediaType: "text/csv", body: "n,\"city\"\r\n3,\"a\nb\"\r\nx,c\r\n5,\"d\r\n4,\r\n"}.expect(t, n, `200 {"accepted":2,"rejected":2`, `"line":4`, `"line":5`)
 	rowsRequest{table: "visits", mediaType: "application/json", body: "[\n{\"n\":5}\n]", query: "columns=n"}.expect(t, n, `200 {"accepted":1`)
+	rowsRequest{table: "visits", mediaType: "text/csv", body: "n,city\n" + strings.Repeat(`a","b`+"\n", 5000)}.expect(t, n, "422 ", "unbalanced quotes")
 	rowsRequest{table: "visits"}.expect(t, n, `200 {"accepted":0`)
 	rowsRequest{table: "visits", mediaType: "text/html"}.expect(t, n, "415 ")
 	rowsRequest{table: "visits%22;--"}.expect(t, n, "404 ")

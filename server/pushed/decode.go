@@ -44,7 +44,7 @@ func Decode(t *schema.Table, input *schema.Schema, format string, body []byte,
 	case "arrow":
 		split = func() error { return b.addArrow(body) }
 	case "csv":
-		length := csvRecordLength()
+		length := csvRecordLength(len(body))
 		header := body[:length(body)]
 		if len(bytes.TrimSpace(header)) == 0 || len(header) > maxHeaderBytes {
 			return nil, invalidBody("CSV must start with a header line of at most %d bytes", maxHeaderBytes)
@@ -87,18 +87,30 @@ func lineLength(b []byte) int { return cmp.Or(bytes.IndexByte(b, '\n')+1, len(b)
 
 // csvRecordLength returns the counterpart of lineLength for CSV, where quoted fields can span lines.
 // A malformed record ends with its first line, so that a stray quote does not hide later records.
-func csvRecordLength() func([]byte) int {
+// Rescanning the other lines can take quadratic time, so the function returns -1 once malformed
+// records have cost several passes over a body of the given size.
+func csvRecordLength(size int) func([]byte) int {
+	budget := 8*size + batchBytes
 	tokenizer := csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Message, Delimiter: ',', Quote: '"'})
 	return func(b []byte) int {
-		n := lineLength(b)
+		n, scanned := lineLength(b), 0
 		if bytes.IndexByte(b[:n], '"') < 0 {
 			return n
 		}
-		rest, status := tokenizer.EachField(b, func(csvtext.Field) bool { return true })
-		if status != csvtext.OK {
-			return n
+		rest, status := tokenizer.EachField(b, func(f csvtext.Field) bool {
+			scanned += len(f.Text) + 1
+			return true
+		})
+		if status == csvtext.OK {
+			return max(n, len(b)-len(rest))
 		}
-		return max(n, len(b)-len(rest))
+		if status == csvtext.Incomplete {
+			scanned = len(b)
+		}
+		if budget -= scanned; budget < 0 {
+			return -1
+		}
+		return n
 	}
 }
 
@@ -119,7 +131,11 @@ type batcher struct {
 // addLines adds the records of a text that starts on the given line. It skips empty lines.
 func (b *batcher) addLines(text []byte, line int32, recordLength func([]byte) int) error {
 	for len(text) > 0 {
-		record := text[:recordLength(text)]
+		n := recordLength(text)
+		if n < 0 {
+			return invalidBody("malformed CSV: too many unbalanced quotes up to line %d", line)
+		}
+		record := text[:n]
 		if value := bytes.TrimRight(record, "\r\n"); len(value) > 0 {
 			if err := b.add(value, line); err != nil {
 				return err

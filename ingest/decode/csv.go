@@ -105,6 +105,8 @@ func (r *csvRows) isNull(cell []byte, quoted bool) bool {
 
 func (r *csvRows) put(f *Filler, cell []byte, quoted bool) string {
 	switch {
+	case f.t.probe:
+		return f.Bool(r.isNull(cell, quoted))
 	case r.isNull(cell, quoted):
 		return f.Null()
 	case f.List() && utf8.Valid(cell):

@@ -487,6 +487,10 @@ func (d *jsonDecoder) field(b []byte, i int, t *target, depth int) int {
 		t.at.filled--
 	}
 	t.at.filled++
+	if t.probe {
+		t.putBool(b[i] == 'n')
+		return d.Skip(b, i, depth)
+	}
 	var end int
 	if t.elem == nil {
 		end = d.scalar(b, i, t, depth)

@@ -12,7 +12,7 @@ import (
 // path with [*] is an error.
 func PathKeys(f *schema.Field) ([]string, error) {
 	if f.Path == "" {
-		return []string{f.Name}, nil
+		return []string{strings.TrimPrefix(f.Name, nullProbePrefix)}, nil
 	}
 	return parsePath(f.Path)
 }
@@ -30,7 +30,7 @@ func OuterKeys(f *schema.Field) ([]string, error) {
 // without a path uses its name.
 func pathSteps(f *schema.Field) ([][]string, error) {
 	if f.Path == "" {
-		return [][]string{{f.Name}}, nil
+		return [][]string{{strings.TrimPrefix(f.Name, nullProbePrefix)}}, nil
 	}
 	return parseSteps(f.Path)
 }

@@ -49,6 +49,7 @@ type target struct {
 	required     string
 	defaultValue *column.Vector // one row that replaces missing values; nil means NULL
 	fromArrival  bool
+	probe        bool                                            // see NullProbe
 	lenient      bool                                            // as Options.Lenient
 	filler       *Filler                                         // for formats whose values have types
 	absent       int                                             // rows of the batch without a value, including rejected ones
@@ -158,7 +159,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 	t.vec = column.New(typ, 0)
 	switch typ.ID {
 	case schema.TypeBool:
-		t.op = opBool
+		t.op, t.probe = opBool, strings.HasPrefix(f.Name, nullProbePrefix)
 	case schema.TypeInt16:
 		t.op, t.lo, t.hi = opInt, -1<<15, 1<<15-1
 	case schema.TypeInt32:

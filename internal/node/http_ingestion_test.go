@@ -58,7 +58,7 @@ func TestHTTPIngestion(t *testing.T) {
 	rowsRequest{table: "visits"}.expect(t, n, `200 {"accepted":0`)
 	rowsRequest{table: "visits", mediaType: "text/html"}.expect(t, n, "415 ")
 	rowsRequest{table: "visits%22;--"}.expect(t, n, "404 ")
-	expect("SELECT twice, city FROM visits ORDER BY id", "2|none\n4|Oslo\n6|a\nb\n8|none\n10|none")
+	expect("SELECT twice, coalesce(city, 'NULL') FROM visits ORDER BY id", "2|none\n4|Oslo\n6|a\nb\n8|NULL\n10|none")
 
 	script(t, conn, "CREATE TABLE flags (b bit(3), vf date, vt date, id int DEFAULT 1, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING")
 	rowsRequest{table: "flags", mediaType: "text/csv", body: "b,vf,vt\n1,2024-01-01,\n101,2024-01-01,2023-01-01\n101,2024-01-01,"}.expect(t, n, `200 {"accepted":1,"rejected":2`)
@@ -79,6 +79,16 @@ func TestHTTPIngestion(t *testing.T) {
 		"privacyConfigs": [{"columnName": "zip", "treatment": "TRUNCATE", "length": 2}]}}')`)
 	rowsRequest{table: "people", body: `{"raw":"bot"}{"raw":"a","zip":"12345","ZIP":"12345","x":1}`}.expect(t, n, `200 {"accepted":1,"rejected":0}`)
 	expect("SELECT name, zip, extra::text FROM people", `A|12|{"x": 1}`)
+	rowsRequest{table: "people", query: "columns=extra", body: `{"raw":"b","zip":"12345","x":2}`}.expect(t, n, "200 ")
+	expect("SELECT extra::text FROM people WHERE zip IS NULL", `{"x": 2}`)
+
+	for table, options := range map[string]string{"direct": "", "filtered": `, config = '{"ingestionConfig": {"filterConfig": {"filterFunction": "id = 0"}}}'`} {
+		script(t, conn, "CREATE TABLE "+table+" (id int, a int DEFAULT 7, b int NOT NULL DEFAULT 8, c int DEFAULT 9) WITH (paths = 'c = x.y'"+options+")")
+		rowsRequest{table: table, body: `{"id":1} {"id":2,"A":null,"x":{"y":null}}
+			{"id":3,"b":null}
+			{"id":4,"a":null,"a":1,"x":{}}`}.expect(t, n, `200 {"accepted":3,"rejected":1,"errors":[{"line":2`)
+		expect("SELECT id, coalesce(a, -1), b, coalesce(c, -1) FROM "+table+" ORDER BY id", "1|7|8|9\n2|-1|8|-1\n4|1|8|9")
+	}
 
 	script(t, conn, "CREATE TABLE notes (n int, secret text)", "CREATE USER producer PASSWORD '"+testPassword+"'")
 	note := rowsRequest{table: "notes", user: "producer", query: "columns=n", body: `{"n":1,"secret":"x"}`}

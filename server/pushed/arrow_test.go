@@ -47,7 +47,7 @@ func TestArrow(t *testing.T) {
 	w.Close()
 
 	var accepted, rejected []int32
-	_, err = Decode(table, table.Schema, "arrow", stream.Bytes(), func(rows *column.Batch, lines []int32) error {
+	_, err = Decode(table, table.Schema, nil, "arrow", stream.Bytes(), func(rows *column.Batch, _ []*column.Vector, lines []int32) error {
 		accepted = append(accepted, lines...)
 		for i := 0; i < len(want) && rows.N > 0; i++ {
 			if got := string(textio.FormatText(nil, nil, rows.Cols[i], 0)); got != want[i] {
@@ -61,7 +61,7 @@ func TestArrow(t *testing.T) {
 	}
 
 	decode := func(body []byte) error {
-		_, err := Decode(table, table.Schema, "arrow", body, func(*column.Batch, []int32) error { return nil }, func(int32, string) {})
+		_, err := Decode(table, table.Schema, nil, "arrow", body, func(*column.Batch, []*column.Vector, []int32) error { return nil }, func(int32, string) {})
 		return err
 	}
 	if decode(stream.Bytes()[:stream.Len()-20]) == nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
-	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 const (
@@ -23,19 +22,18 @@ const (
 	maxHeaderBytes           = 64 << 10
 )
 
-// Decode converts body to rows with the columns of input, a subset of t's columns that Decode may
-// modify. format is "ndjson", "json" (a single record), "csv" (with a header) or "arrow" (an IPC
-// stream).
+// Decode converts body to rows with the columns of input, a subset of t's columns. format is
+// "ndjson", "json" (a single record), "csv" (with a header) or "arrow" (an IPC stream).
 //
-// accept receives each batch, possibly empty, with the line on which each row's record starts. Both
-// are valid only during the call. Lines count from 1, and are row numbers for Arrow. reject receives
-// the invalid records. ignored names fields that match no column. The caller must apply the table's
-// privacy rules.
-func Decode(t *schema.Table, input *schema.Schema, format string, body []byte,
-	accept func(rows *column.Batch, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error) {
-	cfg := *t.Config
-	cfg.Stream, cfg.Ingestion.Privacy = &schema.StreamConfig{Decoder: "json"}, nil
+// accept receives each batch, possibly empty, with the line on which each row's record starts.
+// nulls[k], unless nil, is true where a record has an explicit null for column probed[k] of input.
+// The arguments are valid only during the call. Lines count from 1, and are row numbers for Arrow.
+// reject receives the invalid records. ignored names fields that match no column. The caller must
+// apply the table's privacy rules.
+func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
+	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error) {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	spec := decoderSpec{table: t, input: input, probed: probed, format: format}
 	b := &batcher{accept: accept, reject: reject, arrival: time.Now().UnixMicro()}
 	split := func() error { return b.addLines(body, 1, lineLength) }
 	switch format {
@@ -49,17 +47,10 @@ func Decode(t *schema.Table, input *schema.Schema, format string, body []byte,
 		if len(bytes.TrimSpace(header)) == 0 || len(header) > maxHeaderBytes {
 			return nil, invalidBody("CSV must start with a header line of at most %d bytes", maxHeaderBytes)
 		}
-		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: string(header), Delimiter: ',', ListDelimiter: ';', Quote: '"'}
+		spec.header = string(header)
 		split = func() error { return b.addLines(body[len(header):], 1+countLines(header), length) }
 	}
-	if f := input.DocumentColumn(); f != nil && f.Path == "" && t.Schema.DocumentColumn() != nil &&
-		(format == "json" || format == "ndjson") && len(cfg.Ingestion.Transforms) == 0 {
-		f.Path = schema.WholeRecordPath
-	}
-	opt := transform.Options(t)
-	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes) // The time column can have a default.
-	opt.ParseSQL = parseSQL
-	if b.decoder, err = transform.NewDecoder(&cfg, input, opt); err != nil {
+	if b.decoder, err = newRowDecoder(spec); err != nil {
 		return nil, invalidBody("cannot decode rows for table %q: %w", t.Name, err)
 	}
 	if err = split(); err == nil {
@@ -116,8 +107,8 @@ func csvRecordLength(size int) func([]byte) int {
 
 // batcher collects records and decodes them in batches.
 type batcher struct {
-	decoder ingest.Decoder
-	accept  func(*column.Batch, []int32) error
+	decoder *rowDecoder
+	accept  func(*column.Batch, []*column.Vector, []int32) error
 	reject  func(int32, string)
 	arrival int64            // the timestamp of all records, in µs since 1970
 	types   *ingest.FileInfo // set for Arrow
@@ -174,8 +165,9 @@ func (b *batcher) decode(records []ingest.Record, lines []int32) error {
 	for _, r := range b.out.Rejected {
 		b.reject(lines[r.Record], r.Reason)
 	}
+	rows, nulls := b.decoder.splitProbes(&b.out.Rows)
 	if b.out.RecordRows == nil {
-		return b.accept(&b.out.Rows, lines)
+		return b.accept(rows, nulls, lines)
 	}
 	rowLines := make([]int32, 0, b.out.Rows.N)
 	for i, n := range b.out.RecordRows {
@@ -183,5 +175,5 @@ func (b *batcher) decode(records []ingest.Record, lines []int32) error {
 			rowLines = append(rowLines, lines[i])
 		}
 	}
-	return b.accept(&b.out.Rows, rowLines)
+	return b.accept(rows, nulls, rowLines)
 }

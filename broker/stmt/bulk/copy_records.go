@@ -18,8 +18,8 @@ import (
 
 // RecordDecoder decodes body with the decoders and transforms of stream ingestion, which the broker
 // does not import. See pushed.Decode in the server tree for the contract.
-type RecordDecoder func(t *schema.Table, input *schema.Schema, format string, body []byte,
-	accept func(rows *column.Batch, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error)
+type RecordDecoder func(t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
+	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error)
 
 // Records is the input of CopyIn.LoadRecords.
 type Records struct {
@@ -94,7 +94,7 @@ func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
 
 func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 	input := c.inputSchema()
-	var defaulted []int // the input columns in which the loader replaces NULL
+	var defaulted []int // the input columns in which the loader replaces missing values
 	for i := range input.Fields {
 		f := &input.Fields[i]
 		if c.takesDefault(f) {
@@ -103,19 +103,19 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 			f.NotNull = true
 		}
 	}
-	accept := func(decoded *column.Batch, lines []int32) (err error) {
+	accept := func(decoded *column.Batch, nulls []*column.Vector, lines []int32) (err error) {
 		if err := context.Cause(c.r.Ctx); err != nil || decoded.N == 0 {
 			return err
 		}
 		src := &column.Batch{N: decoded.N, Cols: slices.Clone(decoded.Cols)}
-		for _, i := range defaulted {
-			if src.Cols[i], err = c.loader.FillDefaults(c.r.FnCtx, c.cols[i], src.Cols[i]); err != nil {
+		for k, i := range defaulted {
+			if src.Cols[i], err = c.loader.FillDefaults(c.r.FnCtx, c.cols[i], src.Cols[i], nulls[k]); err != nil {
 				return err
 			}
 		}
 		return c.writeValidRows(src, lines, report)
 	}
-	if report.IgnoredFields, err = in.Decode(c.table, input, in.Format, in.Body, accept, report.reject); err != nil {
+	if report.IgnoredFields, err = in.Decode(c.table, input, defaulted, in.Format, in.Body, accept, report.reject); err != nil {
 		return err
 	}
 	if report.Rejected > 0 && (in.AbortOnError || report.Accepted == 0) {

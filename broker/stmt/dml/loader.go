@@ -54,12 +54,20 @@ func (l *Loader) WithConstants(cols []int, constants map[int]column.Value) Loade
 // Constant returns the value that WithConstants gave to a field.
 func (l *Loader) Constant(field int) column.Value { return l.ins.fixed[field] }
 
-// FillDefaults returns v, the input of a field, with the field's default in place of each NULL.
-func (l *Loader) FillDefaults(ctx *fn.Context, field int, v *column.Vector) (*column.Vector, error) {
-	if !v.HasNulls() {
+// FillDefaults returns v, the input of a field, with the field's default in place of each NULL. A
+// NULL remains where the boolean vector explicit, which may be nil, is true.
+func (l *Loader) FillDefaults(ctx *fn.Context, field int, v, explicit *column.Vector) (*column.Vector, error) {
+	missing := func(i int) bool { return v.IsNull(i) && (explicit == nil || explicit.IsNull(i) || !explicit.Bools[i]) }
+	count := 0
+	for i := range v.N {
+		if missing(i) {
+			count++
+		}
+	}
+	if count == 0 {
 		return v, nil
 	}
-	defaults, err := l.ins.missing(ctx, field, v.Nulls.Count())
+	defaults, err := l.ins.missing(ctx, field, count)
 	if err == nil {
 		defaults, err = constraint.Coerce(ctx, l.ins.table, &l.ins.table.Schema.Fields[field], defaults)
 	}
@@ -68,7 +76,7 @@ func (l *Loader) FillDefaults(ctx *fn.Context, field int, v *column.Vector) (*co
 	}
 	out, next := column.New(v.Type, v.N), 0
 	for i := range v.N {
-		if v.IsNull(i) {
+		if missing(i) {
 			out.Append(defaults.Value(next))
 			next++
 		} else {

@@ -1,0 +1,84 @@
+package pushed
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/transform"
+)
+
+// decoderSpec holds everything that a rowDecoder depends on. See Decode for the fields.
+type decoderSpec struct {
+	table  *schema.Table
+	input  *schema.Schema
+	probed []int
+	format string
+	header string // of CSV
+}
+
+// rowDecoder produces the input columns, followed by null probes.
+type rowDecoder struct {
+	ingest.Decoder
+	decoderSpec
+	probes []int // the output column for each of probed, or -1
+}
+
+func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
+	t, cfg, read := spec.table, *spec.table.Config, *spec.input
+	cfg.Stream, cfg.Ingestion.Privacy = &schema.StreamConfig{Decoder: "json"}, nil
+	read.Fields = slices.Clone(read.Fields)
+	switch spec.format {
+	case "csv":
+		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: spec.header, Delimiter: ',', ListDelimiter: ';', Quote: '"'}
+	case "json", "ndjson":
+		if f := read.DocumentColumn(); f != nil && f.Path == "" && t.Schema.DocumentColumn() != nil && len(cfg.Ingestion.Transforms) == 0 {
+			f.Path = schema.WholeRecordPath
+		}
+	}
+	d := &rowDecoder{decoderSpec: spec}
+	for _, i := range spec.probed {
+		d.probes = append(d.probes, addProbe(&read, &read.Fields[i]))
+	}
+	if read.UnknownFieldsColumn() >= 0 {
+		// The field of an omitted column is not unknown. Storing it would bypass the column's privacy
+		// rule and privileges, so a probe consumes it.
+		for _, f := range t.Schema.Fields {
+			if read.Index(f.Name) < 0 {
+				f.Path, _, _ = strings.Cut(f.Path, "[*]") // The probe must not add rows.
+				addProbe(&read, &f)
+			}
+		}
+	}
+	opt := transform.Options(t)
+	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes) // The time column can have a default.
+	opt.ParseSQL = parseSQL
+	d.Decoder, err = transform.NewDecoder(&cfg, &read, opt)
+	return d, err
+}
+
+// addProbe adds a null probe for f to s and returns its index. It returns -1 if f does not read a
+// field of the record.
+func addProbe(s *schema.Schema, f *schema.Field) int {
+	keys, _ := decode.OuterKeys(f) // The decoder reports an invalid path.
+	if len(keys) == 0 || schema.IsRecordPart(keys[0]) || f.FromArrival || f.Path == schema.UnknownFieldsPath {
+		return -1
+	}
+	s.Fields = append(s.Fields, decode.NullProbe(f))
+	return len(s.Fields) - 1
+}
+
+// splitProbes separates a decoded batch into the input columns and the probes.
+func (d *rowDecoder) splitProbes(b *column.Batch) (rows *column.Batch, nulls []*column.Vector) {
+	nulls = make([]*column.Vector, len(d.probes))
+	for k, i := range d.probes {
+		if i >= 0 {
+			nulls[k] = b.Cols[i]
+		}
+	}
+	return &column.Batch{N: b.N, Cols: b.Cols[:len(d.input.Fields)]}, nulls
+}

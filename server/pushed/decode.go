@@ -50,11 +50,15 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 		spec.header = string(header)
 		split = func() error { return b.addLines(body[len(header):], 1+countLines(header), length) }
 	}
-	if b.decoder, err = newRowDecoder(spec); err != nil {
+	if b.decoder, err = acquireDecoder(spec); err != nil {
 		return nil, invalidBody("cannot decode rows for table %q: %w", t.Name, err)
 	}
 	if err = split(); err == nil {
 		err = b.flush()
+	}
+	// A decoder keeps the unmatched names that it has seen, which must not reach another request.
+	if err == nil && len(body) <= maxPooledBody && format != "arrow" && b.out.Rows.N > 0 && len(b.out.Unmatched) == 0 {
+		b.decoder.release()
 	}
 	return b.out.Unmatched, err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
@@ -27,6 +28,27 @@ type rowDecoder struct {
 	decoderSpec
 	probes []int // the output column for each of probed, or -1
 }
+
+// maxPooledBody is the largest request whose decoder, with its buffers, is reused.
+const maxPooledBody = 16 << 10
+
+// decoderPools holds idle decoders by table ID. Compiling a decoder and its transforms costs far
+// more than decoding one row.
+var decoderPools [64]sync.Pool
+
+func (s *decoderSpec) pool() *sync.Pool { return &decoderPools[s.table.ID%uint32(len(decoderPools))] }
+
+// acquireDecoder reuses or compiles a decoder. Table definitions are immutable, so equal pointers
+// imply the same config.
+func acquireDecoder(spec decoderSpec) (*rowDecoder, error) {
+	if d, ok := spec.pool().Get().(*rowDecoder); ok && d.table == spec.table && d.format == spec.format && d.header == spec.header &&
+		slices.Equal(d.input.Fields, spec.input.Fields) && slices.Equal(d.probed, spec.probed) {
+		return d, nil
+	}
+	return newRowDecoder(spec)
+}
+
+func (d *rowDecoder) release() { d.pool().Put(d) }
 
 func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	t, cfg, read := spec.table, *spec.table.Config, *spec.input

@@ -106,8 +106,8 @@ func (k *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 	}
 	env.BeginWithRunner(ctx, r, p.Text(), false)
 	in := &CopyIn{copyFromPlan: k, r: r, txn: env.Txn, writer: k.loader.Begin(env, r)}
-	in.begin()
 	if k.address != "" {
+		in.begin()
 		return in.load(env.Files)
 	}
 	r.Transfer = in
@@ -148,6 +148,7 @@ func (c *CopyIn) Columns() int { return len(c.cols) }
 // IsBinary reports whether the input has the binary format.
 func (c *CopyIn) IsBinary() bool { return c.opt.Format == "binary" }
 
+// begin allocates the buffers for parsing, which LoadRecords does not need.
 func (c *CopyIn) begin() {
 	c.fields = make([]copyField, len(c.cols))
 	for i, at := range c.cols {
@@ -183,6 +184,9 @@ func (c *CopyIn) Write(data []byte) error {
 
 // take parses complete rows and returns the number of bytes consumed.
 func (c *CopyIn) take(data []byte, last bool) (int, error) {
+	if c.fields == nil {
+		c.begin()
+	}
 	if c.IsBinary() {
 		return c.takeBinary(data, last)
 	}

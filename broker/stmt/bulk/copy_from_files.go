@@ -159,7 +159,7 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 // inputSchema returns the columns that are read from the input.
 func (k *copyFromPlan) inputSchema() *schema.Schema {
 	table := k.table.Schema
-	s := &schema.Schema{Name: table.Name, Version: table.Version}
+	s := &schema.Schema{Name: table.Name, Version: table.Version, Fields: make([]schema.Field, 0, len(k.cols))}
 	for _, at := range k.cols {
 		s.Fields = append(s.Fields, table.Fields[at])
 	}

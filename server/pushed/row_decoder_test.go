@@ -1,0 +1,43 @@
+package pushed
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// No request may observe the state of a decoder that an earlier request used.
+func TestRequestsAreIndependent(t *testing.T) {
+	both := &schema.Schema{Fields: []schema.Field{{Name: "a", Type: schema.Int32}, {Name: "b", Type: schema.Int32}}}
+	table := &schema.Table{Schema: both, Config: &schema.TableConfig{}}
+	filtered := &schema.Table{Schema: both, Config: &schema.TableConfig{Ingestion: schema.Ingestion{Filter: "a = 1"}}}
+	requests := []struct {
+		table              *schema.Table
+		input              *schema.Schema
+		format, body, want string
+	}{
+		{table, both, "ndjson", `{"a":1,"b":2}`, "[1] []"},
+		{table, both, "ndjson", `{"a":3,"secret":2}`, "[3] [secret]"},
+		{table, &schema.Schema{Fields: both.Fields[1:]}, "ndjson", `{"b":2}`, "[2] []"},
+		{filtered, both, "ndjson", `{"a":1}{"a":5}`, "[5] []"},
+		{table, both, "csv", "a,b\n1,2", "[1] []"},
+		{table, both, "csv", "b,a\n1,2", "[2] []"},
+	}
+	for first := range requests {
+		for second := range requests {
+			for _, i := range []int{first, second} {
+				var values []int32
+				r := requests[i]
+				ignored, err := Decode(r.table, r.input, nil, r.format, []byte(r.body), func(rows *column.Batch, _ []*column.Vector, _ []int32) error {
+					values = append(values, rows.Cols[0].Int32s...)
+					return nil
+				}, func(_ int32, reason string) { t.Error(reason) })
+				if got := fmt.Sprint(values, ignored); err != nil || got != r.want {
+					t.Errorf("requests %d and %d: got %s, %v; want %s", first, second, got, err, r.want)
+				}
+			}
+		}
+	}
+}

@@ -99,6 +99,9 @@ func TestHTTPIngestion(t *testing.T) {
 	script(t, conn, "ALTER TABLE notes ENABLE ROW LEVEL SECURITY", "CREATE POLICY large ON notes USING (n > 5)")
 	note.expect(t, n, "403 ")
 	expect("SELECT count(*), count(secret) FROM notes", "1|0")
+
+	script(t, conn, "GRANT INSERT ON docs TO producer", "ALTER USER producer SET memory_limit = '1MB'")
+	rowsRequest{table: "docs", user: "producer", body: strings.Repeat("0e-999\n", 4000)}.expect(t, n, "429 ", "memory")
 }
 
 func TestHTTPIngestionIdempotency(t *testing.T) {

@@ -6,6 +6,7 @@ package pushed
 import (
 	"bytes"
 	"cmp"
+	"runtime"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -158,8 +159,20 @@ func (b *batcher) flush() error {
 	return err
 }
 
+// decodeSlots limits concurrent decoding to the number of CPUs. Decoding a record can take ten times
+// its size in scratch memory, which no account covers.
+var decodeSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
+
+func (b *batcher) runDecoder(records []ingest.Record) {
+	if b.size > maxPooledBody { // Small requests do not wait behind large ones.
+		decodeSlots <- struct{}{}
+		defer func() { <-decodeSlots }()
+	}
+	b.decoder.Decode(records, &b.out)
+}
+
 func (b *batcher) decode(records []ingest.Record, lines []int32) error {
-	if b.decoder.Decode(records, &b.out); b.out.TooLarge {
+	if b.runDecoder(records); b.out.TooLarge {
 		half := len(records) / 2
 		if err := b.decode(records[:half], lines[:half]); err != nil {
 			return err

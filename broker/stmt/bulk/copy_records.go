@@ -103,9 +103,16 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 			f.NotNull = true
 		}
 	}
+	var reserved int64 // for the largest decoded batch, which can be far larger than the body
 	accept := func(decoded *column.Batch, nulls []*column.Vector, lines []int32) (err error) {
 		if err := context.Cause(c.r.Ctx); err != nil || decoded.N == 0 {
 			return err
+		}
+		if size := txn.BatchSize(decoded); size > reserved {
+			if err := c.Reserve(size - reserved); err != nil {
+				return err
+			}
+			reserved = size
 		}
 		src := &column.Batch{N: decoded.N, Cols: slices.Clone(decoded.Cols)}
 		for k, i := range defaulted {

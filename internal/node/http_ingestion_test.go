@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -133,4 +134,37 @@ func TestHTTPIngestionIdempotency(t *testing.T) {
 		awaitAnswer(t, conn, "SELECT count(*) FROM "+table, "5001")
 	}
 	rowsRequest{table: "keyed", key: "new", body: `{"id":1}`}.expect(t, n, "422 ", "23505")
+}
+
+// The brokers have no controller of their own, so the duplicate and conflict codes cross gRPC.
+func TestHTTPIngestionIdempotencyAcrossBrokers(t *testing.T) {
+	t.Parallel()
+	nodes := startSeparateRoles(t, func(*Config) {})
+	cfg := ephemeralConfig(t.TempDir())
+	requirePassword(&cfg)
+	cfg.Controllers = []string{nodes["controller"].Addr("controller-grpc-addr")}
+	second, err := StartBroker(context.Background(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(second.Close)
+	awaitReady(t, second)
+	brokers := []*Node{nodes["broker"], second}
+	conn := login(t, second, "admin")
+	for table, columns := range map[string]string{"plain": "(id int)", "keyed": "(id int PRIMARY KEY)"} {
+		script(t, login(t, brokers[0], "admin"), "CREATE TABLE "+table+columns)
+		awaitAnswer(t, conn, "SELECT count(*) FROM "+table, "0")
+		for id := range 10 {
+			request := rowsRequest{table: table, key: fmt.Sprint(id), body: fmt.Sprintf(`{"id":%d}`, id)}
+			var wg sync.WaitGroup
+			for _, b := range brokers {
+				wg.Go(func() { request.expect(t, b, `200 {"accepted":1,`) })
+			}
+			wg.Wait()
+			request.expect(t, brokers[id%2], `"duplicate":true`)
+			request.body = `{"id":-1}`
+			request.expect(t, brokers[id%2], "409 ")
+		}
+		awaitAnswer(t, conn, "SELECT count(*), sum(id)::int FROM "+table, "10|45")
+	}
 }

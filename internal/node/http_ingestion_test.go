@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -54,10 +55,11 @@ func TestHTTPIngestion(t *testing.T) {
 	rowsRequest{table: "visits", body: mixed}.expect(t, n, `200 {"accepted":2,"rejected":3,"errors":[{"line":3,`, "check constraint", `"line":4`, `"line":5`, `["typo"]`)
 	rowsRequest{table: "public.visits", mediaType: "text/csv", body: "n,\"city\"\r\n3,\"a\nb\"\r\nx,c\r\n5,\"d\r\n4,\r\n"}.expect(t, n, `200 {"accepted":2,"rejected":2`, `"line":4`, `"line":5`)
 	rowsRequest{table: "visits", mediaType: "application/json", body: "[\n{\"n\":5}\n]", query: "columns=n"}.expect(t, n, `200 {"accepted":1`)
+	rowsRequest{table: "visits", mediaType: "text/csv", body: "n,city\n" + strings.Repeat(`a","b`+"\n", 5000)}.expect(t, n, "422 ", "unbalanced quotes")
 	rowsRequest{table: "visits"}.expect(t, n, `200 {"accepted":0`)
 	rowsRequest{table: "visits", mediaType: "text/html"}.expect(t, n, "415 ")
 	rowsRequest{table: "visits%22;--"}.expect(t, n, "404 ")
-	expect("SELECT twice, city FROM visits ORDER BY id", "2|none\n4|Oslo\n6|a\nb\n8|none\n10|none")
+	expect("SELECT twice, coalesce(city, 'NULL') FROM visits ORDER BY id", "2|none\n4|Oslo\n6|a\nb\n8|NULL\n10|none")
 
 	script(t, conn, "CREATE TABLE flags (b bit(3), vf date, vt date, id int DEFAULT 1, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING")
 	rowsRequest{table: "flags", mediaType: "text/csv", body: "b,vf,vt\n1,2024-01-01,\n101,2024-01-01,2023-01-01\n101,2024-01-01,"}.expect(t, n, `200 {"accepted":1,"rejected":2`)
@@ -78,6 +80,16 @@ func TestHTTPIngestion(t *testing.T) {
 		"privacyConfigs": [{"columnName": "zip", "treatment": "TRUNCATE", "length": 2}]}}')`)
 	rowsRequest{table: "people", body: `{"raw":"bot"}{"raw":"a","zip":"12345","ZIP":"12345","x":1}`}.expect(t, n, `200 {"accepted":1,"rejected":0}`)
 	expect("SELECT name, zip, extra::text FROM people", `A|12|{"x": 1}`)
+	rowsRequest{table: "people", query: "columns=extra", body: `{"raw":"b","zip":"12345","x":2}`}.expect(t, n, "200 ")
+	expect("SELECT extra::text FROM people WHERE zip IS NULL", `{"x": 2}`)
+
+	for table, options := range map[string]string{"direct": "", "filtered": `, config = '{"ingestionConfig": {"filterConfig": {"filterFunction": "id = 0"}}}'`} {
+		script(t, conn, "CREATE TABLE "+table+" (id int, a int DEFAULT 7, b int NOT NULL DEFAULT 8, c int DEFAULT 9) WITH (paths = 'c = x.y'"+options+")")
+		rowsRequest{table: table, body: `{"id":1} {"id":2,"A":null,"x":{"y":null}}
+			{"id":3,"b":null}
+			{"id":4,"a":null,"a":1,"x":{}}`}.expect(t, n, `200 {"accepted":3,"rejected":1,"errors":[{"line":2`)
+		expect("SELECT id, coalesce(a, -1), b, coalesce(c, -1) FROM "+table+" ORDER BY id", "1|7|8|9\n2|-1|8|-1\n4|1|8|9")
+	}
 
 	script(t, conn, "CREATE TABLE notes (n int, secret text)", "CREATE USER producer PASSWORD '"+testPassword+"'")
 	note := rowsRequest{table: "notes", user: "producer", query: "columns=n", body: `{"n":1,"secret":"x"}`}
@@ -88,6 +100,9 @@ func TestHTTPIngestion(t *testing.T) {
 	script(t, conn, "ALTER TABLE notes ENABLE ROW LEVEL SECURITY", "CREATE POLICY large ON notes USING (n > 5)")
 	note.expect(t, n, "403 ")
 	expect("SELECT count(*), count(secret) FROM notes", "1|0")
+
+	script(t, conn, "GRANT INSERT ON docs TO producer", "ALTER USER producer SET memory_limit = '1MB'")
+	rowsRequest{table: "docs", user: "producer", body: strings.Repeat("0e-999\n", 4000)}.expect(t, n, "429 ", "memory")
 }
 
 func TestHTTPIngestionIdempotency(t *testing.T) {
@@ -119,4 +134,37 @@ func TestHTTPIngestionIdempotency(t *testing.T) {
 		awaitAnswer(t, conn, "SELECT count(*) FROM "+table, "5001")
 	}
 	rowsRequest{table: "keyed", key: "new", body: `{"id":1}`}.expect(t, n, "422 ", "23505")
+}
+
+// The brokers have no controller of their own, so the duplicate and conflict codes cross gRPC.
+func TestHTTPIngestionIdempotencyAcrossBrokers(t *testing.T) {
+	t.Parallel()
+	nodes := startSeparateRoles(t, func(*Config) {})
+	cfg := ephemeralConfig(t.TempDir())
+	requirePassword(&cfg)
+	cfg.Controllers = []string{nodes["controller"].Addr("controller-grpc-addr")}
+	second, err := StartBroker(context.Background(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(second.Close)
+	awaitReady(t, second)
+	brokers := []*Node{nodes["broker"], second}
+	conn := login(t, second, "admin")
+	for table, columns := range map[string]string{"plain": "(id int)", "keyed": "(id int PRIMARY KEY)"} {
+		script(t, login(t, brokers[0], "admin"), "CREATE TABLE "+table+columns)
+		awaitAnswer(t, conn, "SELECT count(*) FROM "+table, "0")
+		for id := range 10 {
+			request := rowsRequest{table: table, key: fmt.Sprint(id), body: fmt.Sprintf(`{"id":%d}`, id)}
+			var wg sync.WaitGroup
+			for _, b := range brokers {
+				wg.Go(func() { request.expect(t, b, `200 {"accepted":1,`) })
+			}
+			wg.Wait()
+			request.expect(t, brokers[id%2], `"duplicate":true`)
+			request.body = `{"id":-1}`
+			request.expect(t, brokers[id%2], "409 ")
+		}
+		awaitAnswer(t, conn, "SELECT count(*), sum(id)::int FROM "+table, "10|45")
+	}
 }

@@ -6,6 +6,7 @@ package pushed
 import (
 	"bytes"
 	"cmp"
+	"runtime"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -14,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
-	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 const (
@@ -23,19 +23,18 @@ const (
 	maxHeaderBytes           = 64 << 10
 )
 
-// Decode converts body to rows with the columns of input, a subset of t's columns that Decode may
-// modify. format is "ndjson", "json" (a single record), "csv" (with a header) or "arrow" (an IPC
-// stream).
+// Decode converts body to rows with the columns of input, a subset of t's columns. format is
+// "ndjson", "json" (a single record), "csv" (with a header) or "arrow" (an IPC stream).
 //
-// accept receives each batch, possibly empty, with the line on which each row's record starts. Both
-// are valid only during the call. Lines count from 1, and are row numbers for Arrow. reject receives
-// the invalid records. ignored names fields that match no column. The caller must apply the table's
-// privacy rules.
-func Decode(t *schema.Table, input *schema.Schema, format string, body []byte,
-	accept func(rows *column.Batch, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error) {
-	cfg := *t.Config
-	cfg.Stream, cfg.Ingestion.Privacy = &schema.StreamConfig{Decoder: "json"}, nil
+// accept receives each batch, possibly empty, with the line on which each row's record starts.
+// nulls[k], unless nil, is true where a record has an explicit null for column probed[k] of input.
+// The arguments are valid only during the call. Lines count from 1, and are row numbers for Arrow.
+// reject receives the invalid records. ignored names fields that match no column. The caller must
+// apply the table's privacy rules.
+func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
+	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error) {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	spec := decoderSpec{table: t, input: input, probed: probed, format: format}
 	b := &batcher{accept: accept, reject: reject, arrival: time.Now().UnixMicro()}
 	split := func() error { return b.addLines(body, 1, lineLength) }
 	switch format {
@@ -44,26 +43,23 @@ func Decode(t *schema.Table, input *schema.Schema, format string, body []byte,
 	case "arrow":
 		split = func() error { return b.addArrow(body) }
 	case "csv":
-		length := csvRecordLength()
+		length := csvRecordLength(len(body))
 		header := body[:length(body)]
 		if len(bytes.TrimSpace(header)) == 0 || len(header) > maxHeaderBytes {
 			return nil, invalidBody("CSV must start with a header line of at most %d bytes", maxHeaderBytes)
 		}
-		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: string(header), Delimiter: ',', ListDelimiter: ';', Quote: '"'}
+		spec.header = string(header)
 		split = func() error { return b.addLines(body[len(header):], 1+countLines(header), length) }
 	}
-	if f := input.DocumentColumn(); f != nil && f.Path == "" && t.Schema.DocumentColumn() != nil &&
-		(format == "json" || format == "ndjson") && len(cfg.Ingestion.Transforms) == 0 {
-		f.Path = schema.WholeRecordPath
-	}
-	opt := transform.Options(t)
-	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes) // The time column can have a default.
-	opt.ParseSQL = parseSQL
-	if b.decoder, err = transform.NewDecoder(&cfg, input, opt); err != nil {
+	if b.decoder, err = acquireDecoder(spec); err != nil {
 		return nil, invalidBody("cannot decode rows for table %q: %w", t.Name, err)
 	}
 	if err = split(); err == nil {
 		err = b.flush()
+	}
+	// A decoder keeps the unmatched names that it has seen, which must not reach another request.
+	if err == nil && len(body) <= maxPooledBody && format != "arrow" && b.out.Rows.N > 0 && len(b.out.Unmatched) == 0 {
+		b.decoder.release()
 	}
 	return b.out.Unmatched, err
 }
@@ -87,25 +83,37 @@ func lineLength(b []byte) int { return cmp.Or(bytes.IndexByte(b, '\n')+1, len(b)
 
 // csvRecordLength returns the counterpart of lineLength for CSV, where quoted fields can span lines.
 // A malformed record ends with its first line, so that a stray quote does not hide later records.
-func csvRecordLength() func([]byte) int {
+// Rescanning the other lines can take quadratic time, so the function returns -1 once malformed
+// records have cost several passes over a body of the given size.
+func csvRecordLength(size int) func([]byte) int {
+	budget := 8*size + batchBytes
 	tokenizer := csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Message, Delimiter: ',', Quote: '"'})
 	return func(b []byte) int {
-		n := lineLength(b)
+		n, scanned := lineLength(b), 0
 		if bytes.IndexByte(b[:n], '"') < 0 {
 			return n
 		}
-		rest, status := tokenizer.EachField(b, func(csvtext.Field) bool { return true })
-		if status != csvtext.OK {
-			return n
+		rest, status := tokenizer.EachField(b, func(f csvtext.Field) bool {
+			scanned += len(f.Text) + 1
+			return true
+		})
+		if status == csvtext.OK {
+			return max(n, len(b)-len(rest))
 		}
-		return max(n, len(b)-len(rest))
+		if status == csvtext.Incomplete {
+			scanned = len(b)
+		}
+		if budget -= scanned; budget < 0 {
+			return -1
+		}
+		return n
 	}
 }
 
 // batcher collects records and decodes them in batches.
 type batcher struct {
-	decoder ingest.Decoder
-	accept  func(*column.Batch, []int32) error
+	decoder *rowDecoder
+	accept  func(*column.Batch, []*column.Vector, []int32) error
 	reject  func(int32, string)
 	arrival int64            // the timestamp of all records, in µs since 1970
 	types   *ingest.FileInfo // set for Arrow
@@ -119,7 +127,11 @@ type batcher struct {
 // addLines adds the records of a text that starts on the given line. It skips empty lines.
 func (b *batcher) addLines(text []byte, line int32, recordLength func([]byte) int) error {
 	for len(text) > 0 {
-		record := text[:recordLength(text)]
+		n := recordLength(text)
+		if n < 0 {
+			return invalidBody("malformed CSV: too many unbalanced quotes up to line %d", line)
+		}
+		record := text[:n]
 		if value := bytes.TrimRight(record, "\r\n"); len(value) > 0 {
 			if err := b.add(value, line); err != nil {
 				return err
@@ -147,8 +159,20 @@ func (b *batcher) flush() error {
 	return err
 }
 
+// decodeSlots limits concurrent decoding to the number of CPUs. Decoding a record can take ten times
+// its size in scratch memory, which no account covers.
+var decodeSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
+
+func (b *batcher) runDecoder(records []ingest.Record) {
+	if b.size > maxPooledBody { // Small requests do not wait behind large ones.
+		decodeSlots <- struct{}{}
+		defer func() { <-decodeSlots }()
+	}
+	b.decoder.Decode(records, &b.out)
+}
+
 func (b *batcher) decode(records []ingest.Record, lines []int32) error {
-	if b.decoder.Decode(records, &b.out); b.out.TooLarge {
+	if b.runDecoder(records); b.out.TooLarge {
 		half := len(records) / 2
 		if err := b.decode(records[:half], lines[:half]); err != nil {
 			return err
@@ -158,8 +182,9 @@ func (b *batcher) decode(records []ingest.Record, lines []int32) error {
 	for _, r := range b.out.Rejected {
 		b.reject(lines[r.Record], r.Reason)
 	}
+	rows, nulls := b.decoder.splitProbes(&b.out.Rows)
 	if b.out.RecordRows == nil {
-		return b.accept(&b.out.Rows, lines)
+		return b.accept(rows, nulls, lines)
 	}
 	rowLines := make([]int32, 0, b.out.Rows.N)
 	for i, n := range b.out.RecordRows {
@@ -167,5 +192,5 @@ func (b *batcher) decode(records []ingest.Record, lines []int32) error {
 			rowLines = append(rowLines, lines[i])
 		}
 	}
-	return b.accept(&b.out.Rows, rowLines)
+	return b.accept(rows, nulls, rowLines)
 }

@@ -3,6 +3,7 @@ package scatter
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -24,10 +26,12 @@ const (
 	// sampled. Misestimating a smaller table costs little.
 	sampleRows     = 4096
 	minSampledRows = 10_000
-	// sampleWait is how long planning waits for the first sample of a column.
-	sampleWait    = 20 * time.Millisecond
-	sampleTimeout = 10 * time.Second
-	sampleMemory  = 64 << 20
+	// maxSampledSegments bounds the cost of a sample, which opens the column in every segment.
+	maxSampledSegments = 1024
+	// maxQueuedSamples bounds the samples that are waiting or running.
+	maxQueuedSamples = 64
+	sampleTimeout    = 10 * time.Second
+	sampleMemory     = 64 << 20 // also bounds the bytes of sampled strings
 	// A sample is refreshed on use after sampleMaxAge, or once the table's size has changed by the
 	// fraction sampleMaxDrift. An unused sample is evicted after sampleRetention.
 	sampleMaxAge    = 10 * time.Minute
@@ -36,15 +40,21 @@ const (
 )
 
 // columnSampler caches the distributions of the columns that the planner has requested. It takes
-// one sample at a time, which bounds the load on servers and the delay of a statement. The zero
-// value is ready to use, and it is safe for concurrent use.
+// one sample at a time, which bounds the load on servers. The zero value is ready to use, and it
+// is safe for concurrent use.
 type columnSampler struct {
 	wg sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
 	samples map[sampledColumn]columnSample
-	cancel  context.CancelFunc // not nil while a sample is being taken
+	queue   []sampleRequest // the first request is running
 	closed  bool
+}
+
+type sampleRequest struct {
+	key    sampledColumn
+	cancel context.CancelFunc
+	done   chan struct{}
 }
 
 type sampledColumn struct{ table, column uint32 }
@@ -59,62 +69,75 @@ type columnSample struct {
 func (c *columnSampler) cached(key sampledColumn) *plan.Distribution {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.samples[key].distribution
+	if s := c.samples[key]; time.Since(s.taken) <= sampleRetention {
+		return s.distribution
+	}
+	return nil
 }
 
-// refresh runs take in the background if the column's sample is missing or stale. It waits only for
-// a missing sample, and for at most sampleWait.
-func (c *columnSampler) refresh(key sampledColumn, tableRows float64, take func(context.Context) *plan.Distribution) {
+// refresh queues take if the column's sample is missing or stale. If it queues the column's first
+// sample, it returns a channel that is closed when that sample is stored, and otherwise nil.
+func (c *columnSampler) refresh(key sampledColumn, tableRows float64, take func(context.Context) *plan.Distribution) <-chan struct{} {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	old, known := c.samples[key]
 	fresh := known && time.Since(old.taken) < sampleMaxAge && math.Abs(tableRows-old.tableRows) <= sampleMaxDrift*old.tableRows
-	if fresh || c.cancel != nil || c.closed {
-		c.mu.Unlock()
-		return
+	queued := slices.ContainsFunc(c.queue, func(r sampleRequest) bool { return r.key == key })
+	if fresh || queued || c.closed || len(c.queue) == maxQueuedSamples {
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), sampleTimeout)
-	c.cancel = cancel
+	var previous chan struct{}
+	if n := len(c.queue); n > 0 {
+		previous = c.queue[n-1].done
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	c.queue = append(c.queue, sampleRequest{key, cancel, done})
 	safego.BestEffort(&c.wg, func() {
+		if previous != nil {
+			<-previous
+		}
 		sample := columnSample{tableRows: tableRows, taken: time.Now()}
-		defer cancel()
-		defer c.store(key, &sample)
+		defer c.store(&sample)
 		sample.distribution = take(ctx)
 	})
-	c.mu.Unlock()
-	if !known {
-		select {
-		case <-ctx.Done():
-		case <-time.After(sampleWait):
-		}
+	if known {
+		return nil
 	}
+	return done
 }
 
 // store records the outcome of the running sample and allows the next one to start.
-func (c *columnSampler) store(key sampledColumn, sample *columnSample) {
+func (c *columnSampler) store(sample *columnSample) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.samples == nil {
 		c.samples = map[sampledColumn]columnSample{}
 	}
 	maps.DeleteFunc(c.samples, func(_ sampledColumn, s columnSample) bool { return sample.taken.Sub(s.taken) > sampleRetention })
-	c.samples[key], c.cancel = *sample, nil
+	r := c.queue[0]
+	c.samples[r.key], c.queue = *sample, c.queue[1:]
+	r.cancel()
+	close(r.done)
 }
 
-// close cancels the running sample and waits for it.
+// close cancels the queued samples and waits for them.
 func (c *columnSampler) close() {
 	c.mu.Lock()
-	if c.closed = true; c.cancel != nil {
-		c.cancel()
+	c.closed = true
+	for _, r := range c.queue {
+		r.cancel()
 	}
 	c.mu.Unlock()
 	c.wg.Wait()
 }
 
-// canSample reports whether sampling t is cheap: it neither resolves history nor reads the deep
-// store.
-func canSample(t *schema.Table) bool {
-	return t != nil && t.Config != nil && t.Model() != schema.ModelTemporal &&
-		!slices.ContainsFunc(t.Config.Placement.Tiers, func(tier schema.TierConfig) bool { return tier.Remote })
+// canSample reports whether sampling a table is cheap: it opens few segments, resolves no history,
+// and reads no cold tier.
+func canSample(table *clusterview.Table) bool {
+	t := table.Def
+	return t != nil && t.Config != nil && t.Model() != schema.ModelTemporal && len(t.Config.Placement.Tiers) == 0 &&
+		table.NumSegments() <= maxSampledSegments
 }
 
 // sampledStatistics adds distributions to the statistics from segment metadata.
@@ -127,12 +150,16 @@ type sampledStatistics struct {
 // Column implements plan.Statistics.
 func (t *sampledStatistics) Column(id uint32) plan.ColumnStatistics {
 	out := t.Statistics.Column(id)
-	out.Distribution = func(collect bool) *plan.Distribution {
-		key := sampledColumn{t.table.ID, id}
-		if collect && t.Rows() >= minSampledRows {
-			t.s.sampler.refresh(key, t.Rows(), func(ctx context.Context) *plan.Distribution { return t.sample(ctx, id) })
+	key := sampledColumn{t.table.ID, id}
+	out.Distribution = func() *plan.Distribution { return t.s.sampler.cached(key) }
+	out.Sample = func(wait time.Duration) {
+		done := t.s.sampler.refresh(key, t.Rows(), func(ctx context.Context) *plan.Distribution { return t.sample(ctx, id) })
+		if done != nil {
+			select {
+			case <-done:
+			case <-time.After(wait):
+			}
 		}
-		return t.s.sampler.cached(key)
 	}
 	return out
 }
@@ -157,7 +184,11 @@ func (t *sampledStatistics) sample(ctx context.Context, id uint32) *plan.Distrib
 		Out:    []plan.OutCol{{Name: f.Name, Type: f.Type}},
 	}
 	var builder costmodel.DistributionBuilder
+	size := 0
 	add := func(b *column.Batch, _ bool) error {
+		if size += len(b.Cols[0].Data); size > sampleMemory {
+			return errors.New("the sample is too large")
+		}
 		builder.Add(b.Cols[0])
 		return nil
 	}
@@ -165,6 +196,8 @@ func (t *sampledStatistics) sample(ctx context.Context, id uint32) *plan.Distrib
 	if r.checkEnabled(t.table) != nil {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
 	env := &fn.Context{Context: ctx, NowMicros: time.Now().UnixMicro()}
 	if _, err := r.attempt(env, r.pinned(), false, func() *leafRun { return &leafRun{leaf: scan, emit: add} }); err != nil {
 		return nil

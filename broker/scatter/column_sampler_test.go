@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -16,30 +18,50 @@ func TestColumnSampler(t *testing.T) {
 		var c columnSampler
 		defer c.close()
 		var taken atomic.Int64
-		request := func(column uint32, rows float64, takes, wantWait time.Duration, wantTaken int64) {
+		request := func(column uint32, rows float64, wantFirst bool, wantTaken int64) {
 			t.Helper()
-			start := time.Now()
-			c.refresh(sampledColumn{1, column}, rows, func(ctx context.Context) *plan.Distribution {
+			done := c.refresh(sampledColumn{1, column}, rows, func(ctx context.Context) *plan.Distribution {
 				taken.Add(1)
 				select {
 				case <-ctx.Done():
-				case <-time.After(takes):
+				case <-time.After(time.Second):
 				}
 				return &plan.Distribution{}
 			})
 			synctest.Wait()
-			if waited := time.Since(start); waited != wantWait || taken.Load() != wantTaken {
-				t.Errorf("waited %v after %d samples, want %v and %d", waited, taken.Load(), wantWait, wantTaken)
+			if first := done != nil; first != wantFirst || taken.Load() != wantTaken {
+				t.Errorf("first is %v after %d samples, want %v and %d", first, taken.Load(), wantFirst, wantTaken)
 			}
 		}
-		request(1, 100, time.Millisecond, time.Millisecond, 1)
-		request(1, 110, time.Second, 0, 1) // still fresh
-		request(1, 200, time.Second, 0, 2) // refreshed in the background
-		request(2, 200, time.Second, 0, 2) // one sample at a time
+		request(1, 100, true, 1)
+		request(1, 100, false, 1) // already running
+		time.Sleep(2 * time.Second)
+		request(1, 110, false, 1) // still fresh
+		request(1, 200, false, 2) // refreshed in the background
+		request(2, 200, true, 2)  // queued
 		if c.cached(sampledColumn{1, 1}) == nil {
 			t.Error("the stale sample is unavailable during its refresh")
 		}
-		time.Sleep(2 * time.Second)
-		request(2, 200, time.Hour, sampleWait, 3)
+		time.Sleep(3 * time.Second)
+		if c.cached(sampledColumn{1, 2}) == nil {
+			t.Error("the queued sample was not taken")
+		}
+		time.Sleep(sampleRetention)
+		if c.cached(sampledColumn{1, 2}) != nil {
+			t.Error("an expired sample is in use")
+		}
+		request(3, 200, true, 4) // canceled by close
+		request(4, 200, true, 4)
 	})
+}
+
+func TestTieredTableIsNotSampled(t *testing.T) {
+	table := &clusterview.Table{Def: &schema.Table{Config: &schema.TableConfig{}}}
+	if !canSample(table) {
+		t.Error("a plain table is not sampled")
+	}
+	table.Def.Config.Placement.Tiers = []schema.TierConfig{{Name: "cold", Tag: "hdd"}}
+	if canSample(table) {
+		t.Error("a table with a cold tier is sampled")
+	}
 }

@@ -216,7 +216,7 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 func (s *Scatter) Statistics(table uint32) plan.Statistics {
 	st := s.view.State()
 	known := s.router.Statistics(st, table)
-	if known == nil || !canSample(st.Tables[table].Def) {
+	if known == nil || !canSample(st.Tables[table]) || known.Rows() < minSampledRows {
 		return known
 	}
 	return &sampledStatistics{Statistics: known, s: s, table: st.Tables[table].Def}

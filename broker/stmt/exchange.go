@@ -2,6 +2,7 @@ package stmt
 
 import (
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 	"github.com/alluviumdb/alluvium/query/plan/distribute"
 )
 
@@ -23,5 +24,9 @@ func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 	if n := e.Exchanging(plan.TablesBelow(root)); n == 0 || n == 1 && !always {
 		return root
 	}
-	return distribute.AddExchanges(root, distribute.Options{Statistics: env.Statistics, Dialect: k.Dialect, Always: always, Finished: e.Finished})
+	stats := env.Statistics
+	if r.Hides { // the exchanges in EXPLAIN would reveal which values are common in hidden rows
+		stats = costmodel.WithoutDistributions(stats)
+	}
+	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: k.Dialect, Always: always, Finished: e.Finished})
 }

@@ -65,6 +65,7 @@ type Query struct {
 	dynamic bool        // Bind has something to substitute or fold
 	joins   []uint32    // IDs of the tables that have leaf joins
 	sizes   costmodel.TableSizes
+	missing costmodel.MissingSamples
 	rules   optrule.Config
 }
 
@@ -108,18 +109,22 @@ func enabledRules(o *plan.Options) optrule.Config {
 // optimize runs the passes that follow binding.
 func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, error) {
 	rules := enabledRules(&opt)
-	if b.Hides { // the join order would reveal which values are common in hidden rows
-		opt.Statistics = costmodel.WithoutDistributions(opt.Statistics)
+	var sampling costmodel.Sampling
+	stats := costmodel.WithoutDistributions(opt.Statistics)
+	if b.Hides { // the plan would reveal which values are common in hidden rows
+		opt.Statistics = stats
+	} else {
+		stats = sampling.Start(opt.Statistics, largestTable(b.Query, opt.Statistics))
 	}
-	trials := &physical.TrialPlanner{Ctx: ctx, Statistics: opt.Statistics, Rules: rules, Sizes: costmodel.TableSizes{}}
+	trials := &physical.TrialPlanner{Ctx: ctx, Statistics: stats, Rules: rules, Sizes: costmodel.TableSizes{}}
 	inlined := rules.Enabled(optrule.InlineSharedCTE) && rewrite.InlineSharedCTEs(b.Query, trials)
 	rewrite.Simplify(ctx, b.Query, rules)
-	unnested := rewrite.Decorrelate(b.Query, opt.Dialect, opt.Statistics, trials, rules)
+	unnested := rewrite.Decorrelate(b.Query, opt.Dialect, stats, trials, rules)
 	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}
 	rewrite.PushJSONPaths(b.Query, opt.Dialect, rules)
-	p, err := physical.Build(ctx, b.Query, opt.Statistics, rules)
+	p, err := physical.Build(ctx, b.Query, stats, rules)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +141,7 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	q := &Query{
 		Root: root, Columns: root.Columns(), ParamTypes: b.ParamTypes,
 		Reads: b.Reads, Hides: b.Hides, PolicyReads: b.PolicyReads, Unchecked: b.Unchecked, ahead: b.Ahead,
-		dynamic: b.Hides || isDynamic(root, map[*plan.CTE]bool{}), sizes: p.Sizes, rules: rules,
+		dynamic: b.Hides || isDynamic(root, map[*plan.CTE]bool{}), sizes: p.Sizes, missing: sampling.Missing, rules: rules,
 		Unnested: inlined || unnested || p.Speculative, Exchanges: exchanges, Repeated: rescannedTables(root), Uncacheable: b.Uncacheable, Written: readsStreamlessTable(root),
 		NestedLocking: b.NestedLocking,
 	}

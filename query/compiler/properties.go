@@ -4,9 +4,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
@@ -46,8 +48,8 @@ func readsStreamlessTable(root plan.Node) (yes bool) {
 // staleFactor is the factor by which a table can grow or shrink before its plans are stale.
 const staleFactor = 2
 
-// Stale reports whether a table has grown or shrunk enough that the query should be re-planned. A
-// plan that does not depend on statistics is never stale.
+// Stale reports whether the query should be re-planned, because a table has grown or shrunk, or a
+// late sample shows skew. A plan that does not depend on statistics is never stale.
 func (q *Query) Stale(of plan.StatisticsOf) bool {
 	for id, was := range q.sizes {
 		now := costmodel.TableRows(of, id)
@@ -55,7 +57,24 @@ func (q *Query) Stale(of plan.StatisticsOf) bool {
 			return true
 		}
 	}
-	return false
+	return q.missing.ShowSkew(of)
+}
+
+// largestTable returns the row count of the largest table of q, or 0 if q reads only one relation
+// and so has no joins to plan.
+func largestTable(q *logical.Query, of plan.StatisticsOf) (rows float64) {
+	relations := logical.DefinedIn(q)
+	for r := range relations {
+		if len(relations) == 1 || r.Table == nil {
+			continue
+		}
+		for _, t := range []*schema.Table{r.Table.Table, r.Table.Offline} {
+			if t != nil {
+				rows = max(rows, costmodel.TableRows(of, t.ID))
+			}
+		}
+	}
+	return rows
 }
 
 // isDynamic reports whether a plan has parameters, or expressions that are

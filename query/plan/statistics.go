@@ -1,6 +1,10 @@
 package plan
 
-import "github.com/alluviumdb/alluvium/internal/column"
+import (
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+)
 
 // Statistics describes the contents of a table. It may be approximate or stale: statistics affect
 // the speed of a plan, never its result.
@@ -18,9 +22,12 @@ type ColumnStatistics struct {
 	// Min and Max bound the values if HasRange is set.
 	HasRange bool
 	Min, Max column.Value
-	// Distribution, if not nil, returns the column's distribution, or nil if it is unknown. If
-	// collect is true, it may sample the table and block briefly.
-	Distribution func(collect bool) *Distribution
+	// Distribution, if not nil, returns the distribution from the column's latest sample, or nil if
+	// there is none.
+	Distribution func() *Distribution
+	// Sample, which is set together with Distribution, starts sampling in the background unless a
+	// recent sample exists. It waits up to the given time for the column's first sample.
+	Sample func(wait time.Duration)
 }
 
 // Distribution describes how the non-NULL values of a column deviate from a uniform distribution.

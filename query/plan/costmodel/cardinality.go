@@ -26,10 +26,8 @@ type columnEstimate struct {
 	lo, hi   float64
 	mean     float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
 
-	// sampled is plan.ColumnStatistics.Distribution, and collect is its argument. sampled is nil
-	// outside the scan of the column's table.
-	sampled    func(collect bool) *plan.Distribution
-	collect    bool
+	// sampled is plan.ColumnStatistics.Distribution. It is nil outside the scan of the column's table.
+	sampled    func() *plan.Distribution
 	restricted bool // a predicate on this column has been applied
 }
 
@@ -241,7 +239,6 @@ func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
 		for i := range l.Cols {
 			if c := &l.Cols[i]; s != nil && c.ID != 0 {
 				p.Cols[i].merge(s.Column(c.ID), rows, p.Rows)
-				p.Cols[i].collect = e.z != nil // a finalized plan has no choices left that justify sampling
 			}
 		}
 		p.Rows += rows

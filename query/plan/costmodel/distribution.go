@@ -120,7 +120,7 @@ func (c *columnEstimate) distribution() *plan.Distribution {
 	if c.sampled == nil {
 		return nil
 	}
-	return c.sampled(c.collect)
+	return c.sampled()
 }
 
 // histogramSelectivity estimates the comparison "column op x" among the values from c.lo to c.hi.
@@ -166,27 +166,4 @@ func comparedColumn(e plan.Expr) (*plan.ColRef, bool) {
 	}
 	ref, ok := e.(*plan.ColRef)
 	return ref, ok
-}
-
-// WithoutDistributions returns the statistics without histograms and common values. of may be nil.
-func WithoutDistributions(of plan.StatisticsOf) plan.StatisticsOf {
-	if of == nil {
-		return nil
-	}
-	return func(id uint32) plan.Statistics {
-		if s := of(id); s != nil {
-			return uniformTable{s}
-		}
-		return nil
-	}
-}
-
-// uniformTable hides the distributions of a table.
-type uniformTable struct{ plan.Statistics }
-
-// Column implements plan.Statistics.
-func (t uniformTable) Column(id uint32) plan.ColumnStatistics {
-	c := t.Statistics.Column(id)
-	c.Distribution = nil
-	return c
 }

@@ -18,7 +18,7 @@ func sampledTable(values []int64, distinct float64) (*Cardinality, *plan.Distrib
 	s := plan.ColumnStatistics{Distinct: distinct, HasRange: true,
 		Min: column.IntValue(schema.Int64, slices.Min(values)), Max: column.IntValue(schema.Int64, slices.Max(values))}
 	d := b.Build(s)
-	s.Distribution = func(bool) *plan.Distribution { return d }
+	s.Distribution = func() *plan.Distribution { return d }
 	p := &Cardinality{Rows: float64(len(values)), Cols: make([]columnEstimate, 1)}
 	p.Cols[0].merge(s, p.Rows, 0)
 	return p, d

@@ -62,6 +62,10 @@ func (e *Estimator) distrustsFilter(l *plan.Leaf) bool {
 	if e.stats == nil {
 		return false
 	}
-	_, observed := e.stats(l.Table.ID).(observedTable)
+	s := e.stats(l.Table.ID)
+	if m, ok := s.(mappedTable); ok {
+		s = m.Statistics
+	}
+	_, observed := s.(observedTable)
 	return observed
 }

@@ -1,0 +1,47 @@
+package costmodel
+
+import (
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// slowTable is a table whose samples never arrive within the wait.
+type slowTable struct {
+	requests int
+	arrived  *plan.Distribution
+}
+
+func (*slowTable) Rows() float64 { return 1 }
+
+func (s *slowTable) Column(uint32) plan.ColumnStatistics {
+	return plan.ColumnStatistics{
+		Distribution: func() *plan.Distribution { return s.arrived },
+		Sample:       func(wait time.Duration) { s.requests++; time.Sleep(wait) },
+	}
+}
+
+func TestSampling(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		table := &slowTable{}
+		of := func(uint32) plan.Statistics { return table }
+		var s Sampling
+		if s.Start(of, minSamplingRows-1)(1).Column(1).Distribution != nil {
+			t.Error("a statement on small tables uses samples")
+		}
+		stats, start := s.Start(of, 1e12), time.Now()
+		for _, id := range []uint32{1, 2, 3, 1} {
+			stats(1).Column(id).Distribution()
+		}
+		if waited := time.Since(start); waited != maxSampleWait || table.requests != 3 {
+			t.Errorf("waited %v for %d samples", waited, table.requests)
+		}
+		for d, want := range map[*plan.Distribution]bool{nil: false, {}: false, {Bounds: []float64{0, 1, 9}}: true} {
+			if table.arrived = d; s.Missing.ShowSkew(of) != want {
+				t.Errorf("ShowSkew with %v is not %v", d, want)
+			}
+		}
+	})
+}

@@ -374,7 +374,7 @@ func numberOf(v column.Value) (x float64, ok bool) {
 	case schema.KindFloat32, schema.KindFloat64:
 		return v.F, !math.IsNaN(v.F) && !math.IsInf(v.F, 0)
 	case schema.KindDecimal:
-		return v.D.Float64(), v.B == nil
+		return v.D.Float64(), v.B == nil && !v.D.IsSpecial()
 	case schema.KindBytes:
 		for i := range 8 {
 			x *= 256

@@ -61,3 +61,16 @@ func TestUniformColumnHasEmptyDistribution(t *testing.T) {
 		t.Errorf("got %+v", d)
 	}
 }
+
+// A NaN or infinite bound would turn estimates and join costs into NaN.
+func TestHistogramOmitsSpecialNumerics(t *testing.T) {
+	nan, err := column.ParseDecimal("NaN")
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := &column.Vector{Type: schema.Numeric, N: 1, Decimals: []column.Decimal{nan}}
+	var b DistributionBuilder
+	if b.Add(v); len(b.numbers) > 0 {
+		t.Errorf("got %v", b.numbers)
+	}
+}

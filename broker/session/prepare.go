@@ -182,7 +182,7 @@ func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.
 		p.Query = q
 	} else {
 		s.eng.metrics.planMiss.Inc()
-		q, err := s.env.Plan(ctx, parsed, stmt.ParamTypes(p, parsed), key.keepSubqueries)
+		q, err := s.env.PlanAfter(ctx, q, parsed, stmt.ParamTypes(p, parsed), key.keepSubqueries)
 		if err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package stmt
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -21,13 +20,16 @@ func (env *Env) startAdaptive(ctx context.Context, r *Execution, p *Prepared, ro
 	if !p.Query.Restartable || p.Query.Hides || p.locking != nil || p.Names != nil {
 		return env.startWithFallback(ctx, r, p, root, params, rel.Env{})
 	}
+	current := *p // another execution can re-plan p before this one is fetched
+	p = &current
 	a := &adaptiveRows{restart: func(j *plan.LeafJoin) (rel.Rows, error) {
-		next := *p
-		// The original plan remains valid, so it runs again if re-planning fails or the catalog
-		// has changed.
-		stats := costmodel.WithMinRows(env.Statistics, j.Build.(*plan.Leaf), j.SwapRows)
+		next, table := *p, j.Build.(*plan.Leaf).Table.ID
+		p.Query.RecordRestart(table)
+		// The original plan remains valid, so it runs again if re-planning fails, or if the
+		// catalog or the settings have changed.
+		stats := costmodel.WithMinRows(p.Query.WithFeedback(env.Statistics), table, j.SwapRows)
 		q, err := env.planWith(ctx, p.Parsed, ParamTypes(p, p.Parsed), env.Settings.Parsed().KeepSubqueries, env.PlanCatalog(), stats)
-		if err == nil && p.CatalogVersion == env.Txn.CatalogVersion() && slices.Equal(q.ParamTypes, p.Query.ParamTypes) && !q.Hides {
+		if err == nil && p.CatalogVersion == env.Txn.CatalogVersion() && p.SystemTime == env.Settings.Parsed().SystemTimeText && q.CanReplace(p.Query) {
 			next.Query = q
 		}
 		root, err := env.BindPlan(r, &next, params)

@@ -24,6 +24,12 @@ func (env *Env) PlanIn(ctx context.Context, parsed *sql.Statement, types []schem
 	return env.planWith(ctx, parsed, types, keepSubqueries, names, env.Statistics)
 }
 
+// PlanAfter is like Plan, but applies what executions of the stale plan have observed. stale may be
+// nil.
+func (env *Env) PlanAfter(ctx context.Context, stale *compiler.Query, parsed *sql.Statement, types []schema.Type, keepSubqueries bool) (*compiler.Query, error) {
+	return env.planWith(ctx, parsed, types, keepSubqueries, env.PlanCatalog(), stale.WithFeedback(env.Statistics))
+}
+
 // planWith is like PlanIn, but uses the given statistics.
 func (env *Env) planWith(ctx context.Context, parsed *sql.Statement, types []schema.Type, keepSubqueries bool, names plan.Catalog, stats plan.StatisticsOf) (*compiler.Query, error) {
 	start := env.Now()

@@ -5,6 +5,7 @@ package compiler
 
 import (
 	"maps"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -23,8 +24,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Query is a planned statement. It is immutable and safe for concurrent use:
-// Bind copies what it changes.
+// Query is a planned statement. It is safe for concurrent use, and immutable except for
+// RecordRestart. Bind copies what it changes.
 type Query struct {
 	// Root may still contain parameters and stable functions. Call Bind to get an executable plan.
 	Root       plan.Node
@@ -61,12 +62,14 @@ type Query struct {
 	// that sessions which share the plan can check them.
 	Unchecked []plan.SideEffect
 
-	ahead   []plan.Expr // constants that Bind evaluates before any row is read; see package rls
-	dynamic bool        // Bind has something to substitute or fold
-	joins   []uint32    // IDs of the tables that have leaf joins
-	sizes   costmodel.TableSizes
-	missing costmodel.MissingSamples
-	rules   optrule.Config
+	ahead    []plan.Expr // constants that Bind evaluates before any row is read; see package rls
+	dynamic  bool        // Bind has something to substitute or fold
+	joins    []uint32    // IDs of the tables that have leaf joins
+	sizes    costmodel.TableSizes
+	missing  costmodel.MissingSamples
+	rules    optrule.Config
+	settings bindSettings
+	restart  *restartState // nil unless Restartable
 }
 
 // JoinsInLeaves returns the IDs of the tables whose leaves contain joins.
@@ -146,8 +149,12 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 		NestedLocking: b.NestedLocking,
 	}
 	if p.HasLeafJoins {
-		q.joins, q.Restartable = joinTables(root), !logical.IsVolatile(b.Query)
+		q.joins, q.Restartable = joinTables(root), !logical.IsVolatile(b.Query) && !b.Uncacheable
 	}
+	if q.Restartable {
+		q.restart = newRestartState(opt.Statistics, q.sizes)
+	}
+	q.settings = bindSettings{strings.Join(opt.SearchPath, "\x00"), ctx.Zone, ctx.Styles, opt.Dialect, opt.DefaultLimit, opt.Pinot}
 	return q, nil
 }
 

@@ -48,8 +48,9 @@ func readsStreamlessTable(root plan.Node) (yes bool) {
 // staleFactor is the factor by which a table can grow or shrink before its plans are stale.
 const staleFactor = 2
 
-// Stale reports whether the query should be re-planned, because a table has grown or shrunk, or a
-// late sample shows skew. A plan that does not depend on statistics is never stale.
+// Stale reports whether the query should be re-planned, because a table has grown or shrunk, a late
+// sample shows skew, or an execution had to restart. A plan that does not depend on statistics is
+// never stale.
 func (q *Query) Stale(of plan.StatisticsOf) bool {
 	for id, was := range q.sizes {
 		now := costmodel.TableRows(of, id)
@@ -57,7 +58,7 @@ func (q *Query) Stale(of plan.StatisticsOf) bool {
 			return true
 		}
 	}
-	return q.missing.ShowSkew(of)
+	return q.missing.ShowSkew(of) || q.restart != nil && q.restart.cause.Load() != 0
 }
 
 // largestTable returns the row count of the largest table of q, or 0 if q reads only one relation

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -36,11 +37,8 @@ func TestReplanAfterLargeBuildSide(t *testing.T) {
 	}
 	defer s.Close()
 	const join = "SELECT sum(d.v) FROM dim d JOIN fact f USING (k) WHERE f.v = 0"
-	for sql, replans := range map[string]bool{
-		join:                          true,
-		join + " HAVING random() < 2": false,
-		"SELECT 1 UNION ALL " + join:  false, // a row has already been returned
-	} {
+	prepare := func(sql string) *stmt.Prepared {
+		t.Helper()
 		stmts, err := s.Parse(sql)
 		if err != nil {
 			t.Fatal(err)
@@ -49,14 +47,27 @@ func TestReplanAfterLargeBuildSide(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		return p
+	}
+	run := func(p *stmt.Prepared, want string, replans bool) {
+		t.Helper()
 		consulted.Store(false)
 		r, err := s.Execute(t.Context(), p, nil, session.ExecuteOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		got, err := readRows(r)
-		if err != nil || !strings.Contains(fmt.Sprint(got.Rows), "240000") || consulted.Load() != replans {
-			t.Errorf("%s: %v, %v, re-planned: %v", sql, got, err, consulted.Load())
+		if err != nil || !strings.Contains(fmt.Sprint(got.Rows), want) || consulted.Load() != replans {
+			t.Errorf("%s: %v, %v, re-planned: %v", p.Text(), got, err, consulted.Load())
 		}
 	}
+	run(prepare(join), "240000", true)
+	run(prepare(join), "240000", false) // the cache has replaced the plan
+	run(prepare(join+" HAVING random() < 2"), "240000", false)
+	run(prepare("SELECT 1 UNION ALL "+join), "240000", false) // a row has already been returned
+
+	// A restart must not reinterpret the text under other settings.
+	p := prepare(join + " HAVING timestamptz '2020-01-01' = '2020-01-01 00:00+00'")
+	run(prepare("SET TimeZone = 'Asia/Tokyo'"), "", false)
+	run(p, "240000", true)
 }

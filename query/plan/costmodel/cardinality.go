@@ -201,7 +201,7 @@ func (e *Estimator) AfterJoins(l *plan.Leaf) *Cardinality {
 	if l.Sample != nil {
 		p.scale(l.Sample.Share)
 	}
-	if !e.distrustsFilter(l) {
+	if !DistrustsFilters(e.stats, l.Table.ID) {
 		p = e.Filter(p, l.Filter)
 	}
 	for i := range l.Joins {

@@ -23,12 +23,12 @@ func (e *Estimator) HasStatistics(l *plan.Leaf) bool {
 	return e.stats != nil && e.stats(l.Table.ID) != nil
 }
 
-// WithMinRows returns statistics under which l's table has at least the given number of rows, and
+// WithMinRows returns statistics under which a table has at least the given number of rows, and
 // its filters are assumed to remove none. It feeds an underestimate that was observed at run time
 // back to the planner.
-func WithMinRows(of plan.StatisticsOf, l *plan.Leaf, rows float64) plan.StatisticsOf {
+func WithMinRows(of plan.StatisticsOf, table uint32, rows float64) plan.StatisticsOf {
 	return func(id uint32) plan.Statistics {
-		if id != l.Table.ID {
+		if id != table {
 			return of(id)
 		}
 		return observedTable{known: of(id), minRows: rows}
@@ -57,12 +57,12 @@ func (t observedTable) Column(id uint32) plan.ColumnStatistics {
 	return t.known.Column(id)
 }
 
-// distrustsFilter reports whether WithMinRows applies to the table of l.
-func (e *Estimator) distrustsFilter(l *plan.Leaf) bool {
-	if e.stats == nil {
+// DistrustsFilters reports whether WithMinRows applies to a table. of may be nil.
+func DistrustsFilters(of plan.StatisticsOf, table uint32) bool {
+	if of == nil {
 		return false
 	}
-	s := e.stats(l.Table.ID)
+	s := of(table)
 	if m, ok := s.(mappedTable); ok {
 		s = m.Statistics
 	}

@@ -313,8 +313,6 @@ func GatherOuter(src *column.Vector, pos []uint32, dst *column.Vector) {
 		dst.AdoptWide(src, 0)
 	case src.Kind() == schema.KindInterval:
 		dst.Intervals = gatherOuter(dst, src.Intervals, pos, dst.Intervals)
-	case src.Kind() == schema.KindBytes:
-		gatherOuterBytes(src, pos, dst)
 	case src.Kind() == schema.KindList:
 		appendLists(dst, src, pos)
 		dst.N = len(pos)
@@ -359,22 +357,4 @@ func gatherEach(src *column.Vector, pos []uint32, dst *column.Vector) {
 			dst.AppendFrom(src, int(p))
 		}
 	}
-}
-
-// gatherOuterBytes is gatherBytes with an empty string for each NoRow.
-func gatherOuterBytes(src *column.Vector, pos []uint32, dst *column.Vector) {
-	offs, size := slices.Grow(dst.Offsets, len(pos)), 0
-	for _, p := range pos {
-		if p != NoRow {
-			size += int(src.Offsets[p+1] - src.Offsets[p])
-		}
-		offs = append(offs, uint32(size))
-	}
-	data := slices.Grow(dst.Data, size)
-	for _, p := range pos {
-		if p != NoRow {
-			data = append(data, src.Data[src.Offsets[p]:src.Offsets[p+1]]...)
-		}
-	}
-	dst.Data, dst.Offsets, dst.N = data, offs, len(pos)
 }

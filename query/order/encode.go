@@ -3,6 +3,7 @@ package order
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"math/bits"
 	"slices"
 
@@ -65,18 +66,31 @@ func floatCode(f float64) uint64 {
 	return b | 1<<63
 }
 
-// codeDecimals encodes numerics that share a scale and fit in 64 bits, and reports success.
+// codeDecimals encodes numerics that fit in 64 bits at their largest scale, and reports success.
 func codeDecimals(dst []uint64, v *column.Vector) bool {
-	scale := -1
+	lowest, highest := uint8(math.MaxUint8), uint8(0)
 	for i := range dst {
 		if v.Nulls.Get(i) {
 			continue
 		}
 		d := &v.Decimals[i]
-		if d.IsSpecial() || d.IsWide() || !d.Coef.IsInt64() || scale >= 0 && scale != int(d.Scale) {
+		if d.IsSpecial() || d.IsWide() || !d.Coef.IsInt64() {
 			return false
 		}
-		scale = int(d.Scale)
+		lowest, highest = min(lowest, d.Scale), max(highest, d.Scale)
+		dst[i] = d.Coef.Lo ^ 1<<63
+	}
+	if lowest >= highest {
+		return true
+	}
+	for i := range dst {
+		if v.Decimals[i].Scale == highest || v.Nulls.Get(i) {
+			continue
+		}
+		d, ok := v.Decimals[i].Round(int(highest), column.RoundHalfAway)
+		if !ok || !d.Coef.IsInt64() {
+			return false
+		}
 		dst[i] = d.Coef.Lo ^ 1<<63
 	}
 	return true

@@ -2,6 +2,7 @@ package order
 
 import (
 	"math/bits"
+
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 

@@ -72,6 +72,9 @@ func (a *decimalSum) Update(groups []uint32, n int, args []*column.Vector) error
 // add adds row i of v, the sum of n values.
 func (a *decimalSum) add(g uint32, v *column.Vector, i int, n int64) error {
 	a.n[g] += n
+	if kernel.AddInPlace(&a.sum[g], &v.Decimals[i]) {
+		return nil
+	}
 	d := v.Decimals[i]
 	if !d.IsWide() && !a.sum[g].IsWide() {
 		sum, err := kernel.AddDecimal(a.sum[g], d)

@@ -47,6 +47,16 @@ func AddDecimal(a, b column.Decimal) (column.Decimal, error) {
 	return fromBig(x.Add(x, ScaledBig(b, scale)), scale)
 }
 
+// AddInPlace adds d to sum if both are finite, have the same scale and are far from overflow, and
+// reports whether it did. It avoids the copies that dominate AddDecimal in a loop.
+func AddInPlace(sum, d *column.Decimal) bool {
+	if sum.Scale != d.Scale || d.Scale > column.MaxDecimalScale || !small(sum.Coef) || !small(d.Coef) {
+		return false
+	}
+	sum.Coef = sum.Coef.Add(d.Coef)
+	return true
+}
+
 // small reports whether |x| < 2^124, so that sums stay below 38 digits.
 func small(x column.Int128) bool {
 	h := x.Hi ^ x.Hi>>63

@@ -30,3 +30,25 @@ func TestDivSmallMatchesNumeric(t *testing.T) {
 		t.Errorf("only %d divisions took the fast path", handled)
 	}
 }
+
+func TestDivByConstant(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	src, dst := make([]column.Decimal, 200), make([]column.Decimal, 200)
+	for range 300 {
+		b := column.DecimalFromInt64(int64(r.Uint64())>>(32+r.IntN(32)), uint8(r.IntN(4)))
+		for i := range src {
+			src[i] = column.DecimalFromInt64(int64(r.Uint64())>>r.IntN(64), uint8(i/50))
+		}
+		if !DivByConstant(dst, src, nil, b) {
+			if b.Coef.Lo != 0 {
+				t.Fatalf("the divisor %v was rejected", b)
+			}
+			continue
+		}
+		for i, a := range src {
+			if want, _ := DivNumeric(column.NumericOf(a), column.NumericOf(b)).Decimal(); dst[i] != want {
+				t.Fatalf("%v / %v = %v, want %v", a, b, dst[i], want)
+			}
+		}
+	}
+}

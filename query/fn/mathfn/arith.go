@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"math/big"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -70,9 +71,27 @@ func (a arith) register(r *fn.Registry) {
 	vectorizeIntDiv[int64](same[schema.Int64])
 	same[schema.Numeric] = r.Row(a.name+"(numeric,numeric) numeric", a.dec.row)
 	if a.name == "/" {
+		vectorizeNumericDiv(same[schema.Numeric])
 		registerFloatDiv(r, same)
 	}
 	registerCrossPairs(r, same)
+}
+
+// vectorizeNumericDiv adds a fast path for a constant divisor.
+func vectorizeNumericDiv(f *fn.Func) {
+	rowwise := f.Eval
+	f.Eval = func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+		x, y := args[0], args[1]
+		dense := sel == nil || sel.Count() > n/2
+		if dense && !x.Const && y.Const && !y.IsNull(0) && x.Kind() == schema.KindDecimal && y.Kind() == schema.KindDecimal {
+			out.Reset(f.Ret)
+			out.Decimals, out.N = slices.Grow(out.Decimals, n)[:n], n
+			if kernel.DivByConstant(out.Decimals, x.Decimals, x.Nulls, y.Decimals[0]) {
+				return nil
+			}
+		}
+		return rowwise(ctx, args, n, sel, out)
+	}
 }
 
 func registerFloatDiv(r *fn.Registry, same map[schema.Type]*fn.Func) {

@@ -46,14 +46,27 @@ func (t *RowTable) Bytes() int64 {
 
 // Growth estimates the bytes allocated by adding rows of the current average length.
 func (t *RowTable) Growth(rows int) int64 {
-	n := AppendGrowth(t.n, cap(t.hashes), rows, 8)
+	room := t.roomFor(rows)
+	n := AppendGrowth(t.n, cap(t.hashes), room, 8)
 	if size := t.sizeFor(t.n + rows); size > len(t.slots) {
 		n += int64(size) * 8
 	}
 	for _, v := range t.keys {
-		n += VectorGrowth(v, rows)
+		n += VectorGrowth(v, room)
 	}
 	return n
+}
+
+// Between these sizes the key arrays double. Go's append grows them by a quarter, which copies each
+// row about five times but wastes less memory.
+const minDoublingRows, maxDoublingRows = 1 << 14, 1 << 19
+
+// roomFor returns the number of rows to allocate before the given number is inserted.
+func (t *RowTable) roomFor(rows int) int {
+	if t.n+rows > cap(t.hashes) && minDoublingRows <= t.n && t.n < maxDoublingRows {
+		return max(rows, t.n)
+	}
+	return rows
 }
 
 // sizeFor returns the size of the table with n rows: at least a third is free.
@@ -114,6 +127,13 @@ func (t *RowTable) after(at uint64) uint64 { return (at + 1) & uint64(len(t.slot
 
 // grow ensures capacity for the given number of additional rows.
 func (t *RowTable) grow(rows int) {
+	if room := t.roomFor(rows); room > rows {
+		t.hashes = growExactly(t.hashes, room)
+		for _, v := range t.keys {
+			v.Int32s, v.Int64s, v.Decimals = growExactly(v.Int32s, room), growExactly(v.Int64s, room), growExactly(v.Decimals, room)
+			v.Offsets, v.Data = growExactly(v.Offsets, room), growExactly(v.Data, perRow(len(v.Data), v.N, room))
+		}
+	}
 	size := t.sizeFor(t.n + rows)
 	if size == len(t.slots) {
 		return
@@ -126,6 +146,16 @@ func (t *RowTable) grow(rows int) {
 		}
 		t.slots[at] = h<<32 | uint64(i+1)
 	}
+}
+
+// growExactly makes room for n more elements in an array that is in use.
+func growExactly[T any](array []T, n int) []T {
+	if len(array) == 0 || len(array)+n <= cap(array) {
+		return array
+	}
+	grown := make([]T, len(array)+n)
+	copy(grown, array)
+	return grown[:len(array)]
 }
 
 // candidates sets ids[i] to ID + 1 of the first entry that matches the low 32 bits of h[i], or to

@@ -1,6 +1,8 @@
 package flow
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -9,8 +11,11 @@ import (
 type Spool struct {
 	q     *Runtime
 	owner string
-	rows  *Buffer
-	file  *RowFile // if not nil, holds all rows
+	// Rows are kept in chunks, because one growing batch would copy each row about five times.
+	chunks []*column.Batch // the rows before those in the buffer
+	held   int64           // bytes reserved for chunks
+	rows   *Buffer
+	file   *RowFile // if not nil, holds all rows
 }
 
 // NewSpool returns an empty spool. owner names the operator in errors.
@@ -20,25 +25,45 @@ func NewSpool(q *Runtime, owner string, types []schema.Type) *Spool {
 
 // Add appends a copy of b.
 func (s *Spool) Add(b *column.Batch) error {
-	if s.file == nil && s.rows.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure(s.rows.Growth(b)/2) {
+	// The margin grows with the spool, to leave memory for the operators that read it.
+	if s.file == nil && s.rows.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure((s.held+s.rows.Growth(b))/2) {
 		f, err := s.q.NewRowFile(s.owner, VectorTypes(s.rows.Batch.Cols))
 		if err != nil {
 			return err
 		}
 		s.file = f
-		if err := f.Add(s.rows.Batch); err != nil {
-			return err
+		s.sealChunk()
+		for _, chunk := range s.chunks {
+			if err := f.Add(chunk); err != nil {
+				return err
+			}
 		}
-		s.rows.Drop()
+		s.dropChunks()
 	}
 	if s.file != nil {
 		return s.file.Add(b)
 	}
+	if s.rows.Batch.N >= BatchRows/2 {
+		s.sealChunk()
+	}
 	return NameOperator(s.rows.Add(b), s.owner)
+}
+
+// sealChunk moves the buffered rows and their reservation to a new chunk.
+func (s *Spool) sealChunk() {
+	s.chunks = append(s.chunks, s.rows.Batch)
+	s.held, s.rows.Held = s.held+s.rows.Held, 0
+	s.rows.Drop()
+}
+
+func (s *Spool) dropChunks() {
+	s.q.Mem.Release(s.held)
+	s.chunks, s.held = nil, 0
 }
 
 // Free discards all rows, which invalidates the readers.
 func (s *Spool) Free() {
+	s.dropChunks()
 	s.rows.Free()
 	s.file.Close()
 	s.file = nil
@@ -47,7 +72,7 @@ func (s *Spool) Free() {
 // Reader returns an independent reader positioned at the first row.
 func (s *Spool) Reader() (*SpoolReader, error) {
 	if s.file == nil {
-		return NewBatchReader(s.rows.Batch), nil
+		return &SpoolReader{rest: append(slices.Clip(s.chunks), s.rows.Batch)}, nil
 	}
 	return &SpoolReader{file: &rowReader{f: s.file}}, s.file.Flush()
 }
@@ -55,7 +80,8 @@ func (s *Spool) Reader() (*SpoolReader, error) {
 // SpoolReader iterates over the rows of a Spool.
 type SpoolReader struct {
 	scan BatchScan
-	file *rowReader // if not nil, used instead of scan
+	rest []*column.Batch // read after scan
+	file *rowReader      // if not nil, used instead of scan
 }
 
 // NewBatchReader returns a reader over rows that are already in memory.
@@ -66,5 +92,10 @@ func (r *SpoolReader) Next() (*column.Batch, error) {
 	if r.file != nil {
 		return r.file.next()
 	}
-	return r.scan.Next(), nil
+	for {
+		if b := r.scan.Next(); b != nil || len(r.rest) == 0 {
+			return b, nil
+		}
+		r.scan, r.rest = BatchScan{Batch: r.rest[0]}, r.rest[1:]
+	}
 }

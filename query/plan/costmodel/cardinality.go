@@ -24,6 +24,7 @@ type columnEstimate struct {
 	nulls    float64 // fraction of the rows
 	ranged   bool    // lo and hi bound the values, on the scale of numberOf
 	lo, hi   float64
+	keys     float64 // distinct values before any filter if the column is unique in its table, or 0
 	mean     float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
 
 	// sampled is plan.ColumnStatistics.Distribution. It is nil outside the scan of the column's table.
@@ -250,6 +251,9 @@ func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
 // merged so far, from the other table of a hybrid table.
 func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
 	half := columnEstimate{Distinct: s.Distinct, nulls: s.Nulls, sampled: s.Distribution}
+	if s.Distinct >= minUniqueShare*rows {
+		half.keys = s.Distinct
+	}
 	if s.HasRange {
 		lo, ok1 := numberOf(s.Min)
 		hi, ok2 := numberOf(s.Max)
@@ -259,7 +263,7 @@ func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
 		*c = half
 		return
 	}
-	c.sampled = nil // it describes only one of the two tables
+	c.sampled, c.keys = nil, 0 // they describe only one of the two tables
 	c.Distinct = max(c.Distinct, half.Distinct)
 	c.nulls = (c.nulls*others + half.nulls*rows) / (others + rows)
 	c.ranged = c.ranged && half.ranged

@@ -6,6 +6,35 @@ import "github.com/alluviumdb/alluvium/query/plan"
 // inputs. It assumes that the smaller key set is contained in the larger (Selinger et al., 1979).
 func JoinSelectivity(left, right float64) float64 { return 1 / max(left, right, 1) }
 
+// minUniqueShare is the ratio of distinct values to rows from which a column counts as unique.
+const minUniqueShare = 0.95
+
+// KeyDomain describes the values from which a join key is drawn. The zero value means unknown.
+type KeyDomain struct {
+	lo, hi float64
+	keys   float64 // see columnEstimate.keys
+}
+
+// KeyDomain returns the domain of column i.
+func (p *Cardinality) KeyDomain(i int) KeyDomain {
+	if c := &p.Cols[i]; c.ranged && c.lo < c.hi && !c.restricted {
+		return KeyDomain{c.lo, c.hi, c.keys}
+	}
+	return KeyDomain{}
+}
+
+// KeysWithin estimates how many values of a unique key lie in the range of a foreign key, before
+// any filter. It returns 0 if that is unknown. A foreign key can reference any of those values, so a
+// filter on their table removes matches even if it leaves more values than the foreign key has.
+func (d KeyDomain) KeysWithin(foreign KeyDomain) float64 {
+	// Halving avoids an overflow of the differences.
+	overlap := min(d.hi, foreign.hi)/2 - max(d.lo, foreign.lo)/2
+	if overlap <= 0 {
+		return 0
+	}
+	return d.keys * (overlap / (d.hi/2 - d.lo/2))
+}
+
 // leafJoin updates the estimate p with the effect of the leaf's join i.
 func (e *Estimator) leafJoin(p *Cardinality, l *plan.Leaf, i int) {
 	j := &l.Joins[i]

@@ -116,6 +116,7 @@ func (j *joiner) keyOf(e plan.Expr, parts []subplan) joinKey {
 			if i := part.layout.find(v); i >= 0 {
 				k.distinct *= j.p.est.Cardinality(part.node).DistinctOf(i)
 				if x == e {
+					k.domain = j.p.est.Cardinality(part.node).KeyDomain(i)
 					k.lookupRows, _ = lookupRows(part.node, i)
 				}
 			}

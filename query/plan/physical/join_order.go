@@ -13,7 +13,7 @@ type itemSet uint64
 
 const (
 	// exhaustive is the largest join that is ordered by dynamic programming. Larger joins are
-	// ordered greedily.
+	// ordered greedily, and their subtrees up to this size are then ordered again.
 	exhaustive = 8
 	// maxOrdered is the largest join that is reordered at all.
 	maxOrdered = 48
@@ -56,6 +56,7 @@ type joinEdge struct {
 type joinKey struct {
 	set        itemSet
 	distinct   float64
+	domain     costmodel.KeyDomain
 	lookupRows float64 // rows per lookup key; 0 if lookups are unsupported
 }
 
@@ -72,19 +73,34 @@ type orderer struct {
 func (o *orderer) order() *joinTree {
 	o.memo = map[itemSet]float64{}
 	if len(o.rows) <= exhaustive {
-		return o.enumerate()
+		return o.enumerate(1<<len(o.rows) - 1)
 	}
-	return o.greedy()
+	return o.refine(o.greedy())
+}
+
+// refine replaces the largest subtrees that dynamic programming can handle with their best order
+// (Neumann and Radke, "Adaptive Optimization of Very Large Join Queries", 2018). The greedy search
+// runs a cheap join first even if it multiplies the rows that all later joins process.
+func (o *orderer) refine(t *joinTree) *joinTree {
+	if bits.OnesCount64(uint64(t.set)) <= exhaustive {
+		return o.enumerate(t.set)
+	}
+	var refined *joinTree
+	o.try(&refined, o.refine(t.probe), o.refine(t.build))
+	if refined.cost < t.cost {
+		return refined
+	}
+	return t
 }
 
 func (o *orderer) single(i int) *joinTree { return &joinTree{set: 1 << i, leaves: o.leaves[i]} }
 
-// enumerate finds the cheapest bushy tree by dynamic programming over subsets.
-func (o *orderer) enumerate() *joinTree {
-	full := itemSet(1)<<len(o.rows) - 1
+// enumerate finds the cheapest bushy tree of the items by dynamic programming over their subsets.
+func (o *orderer) enumerate(items itemSet) *joinTree {
+	full := itemSet(1)<<bits.OnesCount64(uint64(items)) - 1
 	best := make([]*joinTree, full+1)
-	for i := range o.rows {
-		best[1<<i] = o.single(i)
+	for i := 0; items != 0; i, items = i+1, items&(items-1) {
+		best[1<<i] = o.single(bits.TrailingZeros64(uint64(items)))
 	}
 	for set := itemSet(1); set <= full; set++ {
 		if best[set] != nil {
@@ -92,7 +108,9 @@ func (o *orderer) enumerate() *joinTree {
 		}
 		// On a tie, the first item stays on the probe side.
 		for probe := set & -set; probe != set; probe = (probe - set) & set {
-			o.try(&best[set], best[probe], best[set^probe])
+			if p, b := best[probe], best[set^probe]; best[set] == nil || p.cost+b.cost < best[set].cost {
+				o.try(&best[set], p, b)
+			}
 		}
 	}
 	return best[full]
@@ -120,7 +138,7 @@ func (o *orderer) greedy() *joinTree {
 				if i == k {
 					continue
 				}
-				_, _, keyed := o.matches(left[i].set, left[k].set)
+				keyed := o.keyCount(left[i].set, left[k].set) > 0
 				// The cost of the subtrees is sunk.
 				cost, _ := o.cost(left[i], left[k])
 				cost -= left[i].cost + left[k].cost
@@ -141,10 +159,15 @@ func (o *orderer) greedy() *joinTree {
 func (o *orderer) cost(probe, build *joinTree) (cost float64, leaves int) {
 	p, b, out := o.size(probe.set), o.size(build.set), o.size(probe.set|build.set)
 	cost = probe.cost + build.cost + b*costBuild + out*costRow
-	if _, _, keyed := o.matches(probe.set, build.set); !keyed {
+	keys := o.keyCount(probe.set, build.set)
+	if keys == 0 {
 		return cost + (p+b)*costBroker + p*b*costPair, 0
 	}
-	cost += p * probeCost(b) * o.keyCost(probe.set, build.set)
+	keyCost := 1.0
+	if keys > 1 {
+		keyCost = costMoreKeys
+	}
+	cost += p * probeCost(b) * keyCost
 	if build.probe != nil {
 		cost += costStage
 	}
@@ -154,18 +177,17 @@ func (o *orderer) cost(probe, build *joinTree) (cost float64, leaves int) {
 	return cost + float64(probe.leaves-1)*b*costBuild, probe.leaves
 }
 
-// keyCost returns the probe cost factor for the number of key columns.
-func (o *orderer) keyCost(probe, build itemSet) float64 {
+// keyCount returns the number of key columns of a join.
+func (o *orderer) keyCount(probe, build itemSet) int {
 	keys := 0
 	for i := range o.edges {
-		if _, _, ok := o.edges[i].sides(probe, build); ok {
-			keys++
+		if e := &o.edges[i]; e.set&probe != 0 && e.set&build != 0 {
+			if _, _, ok := e.sides(probe, build); ok {
+				keys++
+			}
 		}
 	}
-	if keys > 1 {
-		return costMoreKeys
-	}
-	return 1
+	return keys
 }
 
 // probeCost grows as the hash table outgrows the CPU caches.
@@ -208,7 +230,7 @@ func (o *orderer) size(set itemSet) float64 {
 // matches returns the selectivities of the equi-join keys and of the other predicates between a and
 // b, and whether there is a key.
 func (o *orderer) matches(a, b itemSet) (keys, share float64, keyed bool) {
-	left, right, share := 1.0, 1.0, 1.0
+	left, right, share, domain := 1.0, 1.0, 1.0, 0.0
 	for i := range o.edges {
 		e := &o.edges[i]
 		if e.set&a == 0 || e.set&b == 0 {
@@ -216,11 +238,21 @@ func (o *orderer) matches(a, b itemSet) (keys, share float64, keyed bool) {
 		}
 		if l, r, ok := e.sides(a, b); ok {
 			left, right, keyed = left*l, right*r, true
+			domain = max(domain, e.domain())
 		} else if e.set&^(a|b) == 0 && e.selectivity > 0 {
 			share *= e.selectivity
 		}
 	}
-	return costmodel.JoinSelectivity(min(left, o.size(a)), min(right, o.size(b))), share, keyed
+	return costmodel.JoinSelectivity(max(min(left, o.size(a)), domain), min(right, o.size(b))), share, keyed
+}
+
+// domain returns the number of values from which the keys of a foreign key join are drawn, or 0.
+func (e *joinEdge) domain() float64 {
+	if len(e.keys) != 2 {
+		return 0
+	}
+	a, b := e.keys[0].domain, e.keys[1].domain
+	return max(a.KeysWithin(b), b.KeysWithin(a))
 }
 
 // sides returns the distinct key count on each side of an equi-join edge.

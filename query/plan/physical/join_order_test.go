@@ -43,3 +43,21 @@ func TestStarsAreReadOnce(t *testing.T) {
 		}
 	}
 }
+
+// The greedy search starts with the cheap join of items 1 and 2, which multiplies the rows.
+func TestRefineImprovesGreedyOrder(t *testing.T) {
+	o := &orderer{rows: []float64{1_000_000, 365, 3650, 200_000}, leaves: []int{1, 1, 1, 1}, memo: map[itemSet]float64{}}
+	join := func(a, b int, left, right float64) {
+		o.edges = append(o.edges, joinEdge{set: 1<<a | 1<<b, keys: []joinKey{{set: 1 << a, distinct: left}, {set: 1 << b, distinct: right}}})
+	}
+	join(0, 1, 1800, 365)
+	join(1, 2, 52, 52)
+	join(0, 3, 1_000_000, 200_000)
+	for i := len(o.rows); i <= exhaustive; i++ {
+		o.rows, o.leaves = append(o.rows, 1e9), append(o.leaves, 1)
+		join(2, i, 3650, 1e9)
+	}
+	if greedy, refined := o.greedy(), o.order(); refined.set != greedy.set || refined.cost >= greedy.cost {
+		t.Errorf("greedy: %+v, refined: %+v", greedy, refined)
+	}
+}

@@ -135,7 +135,7 @@ func (g *grammar) pivotReport() *Syntax {
 	}
 	var aggs []*Syntax
 	for range 4 {
-		name, value := oneOf(g.r, "sum", "sum", "count", "min", "max"), oneOf(g.r, "f.v", "f.n", "f.w + 1", "1")
+		name, value := oneOf(g.r, "sum", "sum", "count", "min", "max"), oneOf(g.r, "f.v", "f.n", "f.n + 1", "1")
 		cond := g.keyFilter(oneOf(g.r, "d.v", "d.w", "f.k"))
 		aggs = append(aggs, oneOf(g.r,
 			seq(name, "(CASE WHEN ", cond, " THEN ", value, oneOf(g.r, "", " ELSE 0", " ELSE f.w"), " END)"),

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -172,7 +173,14 @@ func (p *pivot) partial(a *logical.AggExpr, args ...plan.Expr) plan.Expr {
 			}
 			return out
 		}
-		p.failed = p.failed || !p.fact.Covers(arg) || !isCheap(arg) || arg.Type() != a.Call.Args[0].Type()
+		p.failed = p.failed || !p.fact.Covers(arg) || !isCheap(arg) || canOverflow(arg) || arg.Type() != a.Call.Args[0].Type()
 	}
 	return p.column(&logical.AggExpr{Call: plan.AggCall{Spec: a.Call.Spec, Args: args}, Typ: a.Typ, Loc: a.Loc})
+}
+
+// canOverflow reports whether a cheap expression can fail other than at the size limit of numeric.
+// A query may rely on CASE or FILTER to avoid that error, and the fallback to the plan as written is
+// impossible once a row has been returned.
+func canOverflow(e plan.Expr) bool {
+	return plan.Contains(e, func(x plan.Expr) bool { return x.Type() != schema.Numeric && !cannotFail(x) })
 }

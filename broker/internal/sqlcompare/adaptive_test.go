@@ -67,7 +67,7 @@ func TestReplanAfterLargeBuildSide(t *testing.T) {
 	run(prepare("SELECT 1 UNION ALL "+join), "240000", false) // a row has already been returned
 
 	// A restart must not reinterpret the text under other settings.
-	p := prepare(join + " HAVING timestamptz '2020-01-01' = '2020-01-01 00:00+00'")
-	run(prepare("SET TimeZone = 'Asia/Tokyo'"), "", false)
+	p := prepare(join + " HAVING 7 / 2 = 3") // false in Pinot's dialect
+	run(prepare("SET dialect = 'pinot'"), "", false)
 	run(p, "240000", true)
 }

@@ -5,6 +5,7 @@ package compiler
 
 import (
 	"maps"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -23,8 +24,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Query is a planned statement. It is immutable and safe for concurrent use:
-// Bind copies what it changes.
+// Query is a planned statement. It is safe for concurrent use, and immutable except for
+// RecordRestart. Bind copies what it changes.
 type Query struct {
 	// Root may still contain parameters and stable functions. Call Bind to get an executable plan.
 	Root       plan.Node
@@ -61,11 +62,14 @@ type Query struct {
 	// that sessions which share the plan can check them.
 	Unchecked []plan.SideEffect
 
-	ahead   []plan.Expr // constants that Bind evaluates before any row is read; see package rls
-	dynamic bool        // Bind has something to substitute or fold
-	joins   []uint32    // IDs of the tables that have leaf joins
-	sizes   costmodel.TableSizes
-	rules   optrule.Config
+	ahead    []plan.Expr // constants that Bind evaluates before any row is read; see package rls
+	dynamic  bool        // Bind has something to substitute or fold
+	joins    []uint32    // IDs of the tables that have leaf joins
+	sizes    costmodel.TableSizes
+	missing  costmodel.MissingSamples
+	rules    optrule.Config
+	settings bindSettings
+	restart  *restartState // nil unless Restartable
 }
 
 // JoinsInLeaves returns the IDs of the tables whose leaves contain joins.
@@ -108,18 +112,22 @@ func enabledRules(o *plan.Options) optrule.Config {
 // optimize runs the passes that follow binding.
 func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, error) {
 	rules := enabledRules(&opt)
-	if b.Hides { // the join order would reveal which values are common in hidden rows
-		opt.Statistics = costmodel.WithoutDistributions(opt.Statistics)
+	var sampling costmodel.Sampling
+	stats := costmodel.WithoutDistributions(opt.Statistics)
+	if b.Hides { // the plan would reveal which values are common in hidden rows
+		opt.Statistics = stats
+	} else {
+		stats = sampling.Start(opt.Statistics, largestTable(b.Query, opt.Statistics))
 	}
-	trials := &physical.TrialPlanner{Ctx: ctx, Statistics: opt.Statistics, Rules: rules, Sizes: costmodel.TableSizes{}}
+	trials := &physical.TrialPlanner{Ctx: ctx, Statistics: stats, Rules: rules, Sizes: costmodel.TableSizes{}}
 	inlined := rules.Enabled(optrule.InlineSharedCTE) && rewrite.InlineSharedCTEs(b.Query, trials)
 	rewrite.Simplify(ctx, b.Query, rules)
-	unnested := rewrite.Decorrelate(b.Query, opt.Dialect, opt.Statistics, trials, rules)
+	unnested := rewrite.Decorrelate(b.Query, opt.Dialect, stats, trials, rules)
 	if err := ctx.Canceled(); err != nil {
 		return nil, err
 	}
 	rewrite.PushJSONPaths(b.Query, opt.Dialect, rules)
-	p, err := physical.Build(ctx, b.Query, opt.Statistics, rules)
+	p, err := physical.Build(ctx, b.Query, stats, rules)
 	if err != nil {
 		return nil, err
 	}
@@ -136,13 +144,17 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	q := &Query{
 		Root: root, Columns: root.Columns(), ParamTypes: b.ParamTypes,
 		Reads: b.Reads, Hides: b.Hides, PolicyReads: b.PolicyReads, Unchecked: b.Unchecked, ahead: b.Ahead,
-		dynamic: b.Hides || isDynamic(root, map[*plan.CTE]bool{}), sizes: p.Sizes, rules: rules,
+		dynamic: b.Hides || isDynamic(root, map[*plan.CTE]bool{}), sizes: p.Sizes, missing: sampling.Missing, rules: rules,
 		Unnested: inlined || unnested || p.Speculative, Exchanges: exchanges, Repeated: rescannedTables(root), Uncacheable: b.Uncacheable, Written: readsStreamlessTable(root),
 		NestedLocking: b.NestedLocking,
 	}
 	if p.HasLeafJoins {
-		q.joins, q.Restartable = joinTables(root), !logical.IsVolatile(b.Query)
+		q.joins, q.Restartable = joinTables(root), !logical.IsVolatile(b.Query) && !b.Uncacheable
 	}
+	if q.Restartable {
+		q.restart = newRestartState(opt.Statistics, q.sizes)
+	}
+	q.settings = bindSettings{strings.Join(opt.SearchPath, "\x00"), ctx.Zone, ctx.Styles, opt.Dialect, opt.DefaultLimit, opt.Pinot}
 	return q, nil
 }
 

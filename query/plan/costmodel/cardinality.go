@@ -24,12 +24,11 @@ type columnEstimate struct {
 	nulls    float64 // fraction of the rows
 	ranged   bool    // lo and hi bound the values, on the scale of numberOf
 	lo, hi   float64
+	keys     float64 // distinct values before any filter if the column is unique in its table, or 0
 	mean     float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
 
-	// sampled is plan.ColumnStatistics.Distribution, and collect is its argument. sampled is nil
-	// outside the scan of the column's table.
-	sampled    func(collect bool) *plan.Distribution
-	collect    bool
+	// sampled is plan.ColumnStatistics.Distribution. It is nil outside the scan of the column's table.
+	sampled    func() *plan.Distribution
 	restricted bool // a predicate on this column has been applied
 }
 
@@ -203,7 +202,7 @@ func (e *Estimator) AfterJoins(l *plan.Leaf) *Cardinality {
 	if l.Sample != nil {
 		p.scale(l.Sample.Share)
 	}
-	if !e.distrustsFilter(l) {
+	if !DistrustsFilters(e.stats, l.Table.ID) {
 		p = e.Filter(p, l.Filter)
 	}
 	for i := range l.Joins {
@@ -241,7 +240,6 @@ func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
 		for i := range l.Cols {
 			if c := &l.Cols[i]; s != nil && c.ID != 0 {
 				p.Cols[i].merge(s.Column(c.ID), rows, p.Rows)
-				p.Cols[i].collect = e.z != nil // a finalized plan has no choices left that justify sampling
 			}
 		}
 		p.Rows += rows
@@ -253,6 +251,9 @@ func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
 // merged so far, from the other table of a hybrid table.
 func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
 	half := columnEstimate{Distinct: s.Distinct, nulls: s.Nulls, sampled: s.Distribution}
+	if s.Distinct >= minUniqueShare*rows {
+		half.keys = s.Distinct
+	}
 	if s.HasRange {
 		lo, ok1 := numberOf(s.Min)
 		hi, ok2 := numberOf(s.Max)
@@ -262,7 +263,7 @@ func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
 		*c = half
 		return
 	}
-	c.sampled = nil // it describes only one of the two tables
+	c.sampled, c.keys = nil, 0 // they describe only one of the two tables
 	c.Distinct = max(c.Distinct, half.Distinct)
 	c.nulls = (c.nulls*others + half.nulls*rows) / (others + rows)
 	c.ranged = c.ranged && half.ranged
@@ -377,7 +378,7 @@ func numberOf(v column.Value) (x float64, ok bool) {
 	case schema.KindFloat32, schema.KindFloat64:
 		return v.F, !math.IsNaN(v.F) && !math.IsInf(v.F, 0)
 	case schema.KindDecimal:
-		return v.D.Float64(), v.B == nil
+		return v.D.Float64(), v.B == nil && !v.D.IsSpecial()
 	case schema.KindBytes:
 		for i := range 8 {
 			x *= 256

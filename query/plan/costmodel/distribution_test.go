@@ -18,7 +18,7 @@ func sampledTable(values []int64, distinct float64) (*Cardinality, *plan.Distrib
 	s := plan.ColumnStatistics{Distinct: distinct, HasRange: true,
 		Min: column.IntValue(schema.Int64, slices.Min(values)), Max: column.IntValue(schema.Int64, slices.Max(values))}
 	d := b.Build(s)
-	s.Distribution = func(bool) *plan.Distribution { return d }
+	s.Distribution = func() *plan.Distribution { return d }
 	p := &Cardinality{Rows: float64(len(values)), Cols: make([]columnEstimate, 1)}
 	p.Cols[0].merge(s, p.Rows, 0)
 	return p, d
@@ -59,5 +59,18 @@ func TestUniformColumnHasEmptyDistribution(t *testing.T) {
 	}
 	if _, d := sampledTable(values, 100); len(d.Common) > 0 || d.Bounds != nil {
 		t.Errorf("got %+v", d)
+	}
+}
+
+// A NaN or infinite bound would turn estimates and join costs into NaN.
+func TestHistogramOmitsSpecialNumerics(t *testing.T) {
+	nan, err := column.ParseDecimal("NaN")
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := &column.Vector{Type: schema.Numeric, N: 1, Decimals: []column.Decimal{nan}}
+	var b DistributionBuilder
+	if b.Add(v); len(b.numbers) > 0 {
+		t.Errorf("got %v", b.numbers)
 	}
 }

@@ -92,6 +92,8 @@ type Exchanger interface {
 	// Exchanging returns the number of servers that the tables are read from, or 0 if one of them
 	// is too old to support exchanges.
 	Exchanging(tables []uint32) int
+	// ServersRunWindows reports whether every server is new enough to evaluate window functions.
+	ServersRunWindows() bool
 	// Finished reports whether servers can finalize most groups of a leaf without an exchange.
 	Finished(l *plan.Leaf) bool
 	// ExplainGather says where the operators below a Gather run.

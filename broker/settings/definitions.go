@@ -102,7 +102,7 @@ var ownSettings = []setting{
 	{name: "commit_token", doc: "Idempotency token for commits of bitemporal tables. A retry with the same token and rows is committed only once."},
 	{name: "dialect", kind: settingEnum, enum: []string{"postgres", "pinot"}, def: "postgres", doc: "SQL dialect, which determines the available functions and their result types."},
 	{name: "disabled_planner_rules", kind: settingRules, doc: "Comma-separated optimizer rules that the planner must not apply, or all."},
-	{name: "exchange", kind: settingEnum, enum: []string{"auto", "on", "off"}, def: "auto", doc: "Whether servers shuffle rows between each other for joins and aggregations. If set to auto, the planner decides by estimated cost."},
+	{name: "exchange", kind: settingEnum, enum: []string{"auto", "on", "off"}, def: "auto", doc: "Whether servers shuffle rows between each other for joins, aggregations and window functions. If set to auto, the planner decides by estimated cost."},
 	{name: "enforce_constraints", kind: settingBool, def: "on", doc: "Whether constraints that cannot be enforced, such as those on a stream table, are rejected. If off, new tables are created without those constraints and without foreign keys."},
 	{name: "extra_float_digits", kind: settingStyle, def: "1", doc: "Precision of floating-point output. A positive value prints the shortest exact form. Other values are added to the type's standard number of digits."},
 	{name: "float_sum", kind: settingEnum, enum: []string{"fast", "exact"}, def: "fast", doc: "How floating-point values are summed. If set to fast, the last digits can depend on the order of the rows."},

@@ -11,7 +11,7 @@ func (env *Env) mayExchange(p *Prepared) bool {
 	return p.Query.Exchanges || k.Exchange == "on" || !k.LeafJoins && len(p.Query.JoinsInLeaves()) > 0
 }
 
-// addExchanges moves large joins and aggregations from the broker to the servers. With
+// addExchanges moves large joins, aggregations and windows from the broker to the servers. With
 // allow_partial they stay on the broker, which knows what is missing.
 func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 	k := env.Settings.Parsed()
@@ -23,5 +23,6 @@ func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 	if n := e.Exchanging(plan.TablesBelow(root)); n == 0 || n == 1 && !always {
 		return root
 	}
-	return distribute.AddExchanges(root, distribute.Options{Statistics: env.Statistics, Dialect: k.Dialect, Always: always, Finished: e.Finished})
+	return distribute.AddExchanges(root, distribute.Options{Statistics: env.Statistics, Dialect: k.Dialect, Always: always,
+		BrokerWindows: !e.ServersRunWindows(), Finished: e.Finished})
 }

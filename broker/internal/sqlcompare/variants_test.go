@@ -61,3 +61,26 @@ func TestJoinStrategies(t *testing.T) {
 	f("SET memory_limit = '128kB'", 0, true)
 	f("SET exchange = on; SET memory_limit = '128kB'", 2, true)
 }
+
+// TestWindowsOnServers reruns the recorded window queries through an exchange. It uses one server, so
+// that floating-point sums do not depend on the order in which senders finish.
+func TestWindowsOnServers(t *testing.T) {
+	list := readFile(t, "testdata/windows.txt.gz")
+	ours := openWith(t, session.Config{})
+	ours.c.Spread(1, nil)
+	if a := ours.query("SET exchange = on"); a.Error != "" {
+		t.Fatal(a.Text)
+	}
+	for i := 0; i < len(list); i += testutil.Scale(7, 1) {
+		r := &list[i]
+		if r.IsComment() {
+			continue
+		}
+		if got := normalize(r.SQL, ours.query(r.SQL)); !Same(got, &r.Result) {
+			t.Error(Difference(r.SQL, got, &r.Result))
+		}
+	}
+	if n := ours.c.Exchanged(); n < 10 {
+		t.Errorf("only %d statements used exchanges", n)
+	}
+}

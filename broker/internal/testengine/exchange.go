@@ -54,6 +54,9 @@ func (r *runner) Exchanging(tables []uint32) int {
 	return r.c.servers
 }
 
+// ServersRunWindows implements leaf.Exchanger.
+func (r *runner) ServersRunWindows() bool { return true }
+
 // Finished implements leaf.Exchanger. It returns false although local leaves finalize their
 // groups, because otherwise exchanges would never be tested.
 func (r *runner) Finished(*plan.Leaf) bool { return false }

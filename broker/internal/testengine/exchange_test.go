@@ -63,6 +63,14 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 		"SELECT count(*) FROM a JOIN b ON a.k = b.n::bigint JOIN numbers ON numbers.n = a.k",
 		"SELECT a.k FROM a JOIN b ON a.k = b.k WHERE a.n > 100",
 		"WITH g AS (SELECT k, sum(d) t FROM a GROUP BY k) SELECT count(*) FROM g x JOIN g y ON x.t = y.t",
+		"SELECT s, k, lag(d, 2, 0) OVER (PARTITION BY s ORDER BY k, d), count(*) OVER (PARTITION BY n, s) FROM a",
+		"SELECT k, sum(d) FILTER (WHERE n > 2) OVER (PARTITION BY k % 50 ORDER BY d RANGE 9.5 PRECEDING EXCLUDE TIES) FROM a",
+		"SELECT * FROM (SELECT s, d, rank() OVER (PARTITION BY s ORDER BY d DESC) r FROM a) x WHERE r <= 2",
+		"SELECT s, max(t) FROM (SELECT s, sum(r) OVER (PARTITION BY s ORDER BY k) t FROM (SELECT s, k, rank() OVER (PARTITION BY s ORDER BY d) r FROM a) x) y GROUP BY s",
+		"SELECT k, sum(r) OVER (PARTITION BY k) FROM (SELECT k, rank() OVER (PARTITION BY s ORDER BY d) r FROM a) x",
+		"SELECT s, n, rank() OVER (PARTITION BY s ORDER BY sum(d)) FROM a GROUP BY s, n",
+		"SELECT b.k, count(*) OVER (PARTITION BY b.k) FROM a LEFT JOIN b ON a.k = b.k",
+		"SELECT count(*), max(c) FROM (SELECT count(*) OVER (PARTITION BY k) c FROM a WHERE n % 20 > 15) x",
 	}
 	want := make([][]string, len(statements))
 	for i, sql := range statements {

@@ -1,5 +1,5 @@
-// Package distribute decides where the joins and aggregations of a bound plan run. It adds
-// exchanges between servers, and hoists joins out of leaves if their build sides cannot be
+// Package distribute decides where the joins, aggregations and windows of a bound plan run. It
+// adds exchanges between servers, and hoists joins out of leaves if their build sides cannot be
 // broadcast.
 package distribute
 
@@ -18,12 +18,14 @@ type Options struct {
 	Dialect    fn.Dialect
 	// Always adds every possible exchange, regardless of cost.
 	Always bool
+	// BrokerWindows keeps window functions on the broker, for servers that cannot run them.
+	BrokerWindows bool
 	// Finished reports whether partition-wise aggregation can finalize most groups of a leaf
 	// without an exchange. Nil means that it cannot.
 	Finished func(l *plan.Leaf) bool
 }
 
-// The number of join input rows, and of groups, from which an exchange is cheaper than sending
+// The number of join or window input rows, and of groups, from which an exchange is cheaper than sending
 // everything to the broker.
 const (
 	exchangeRows   = 250_000
@@ -37,7 +39,7 @@ const (
 	mergedBytes  = 6 << 20
 )
 
-// AddExchanges returns an equivalent plan in which servers run large joins and aggregations,
+// AddExchanges returns an equivalent plan in which servers run large joins, aggregations and windows,
 // partitioned by their keys between Redistribute and Gather nodes. root must be bound, and is not
 // modified.
 func AddExchanges(root plan.Node, opt Options) plan.Node { return newDistributor(opt).node(root) }
@@ -157,6 +159,8 @@ func (d *distributor) partition(n plan.Node, keys []plan.Expr) *partitioned {
 		return d.over(n, n.Input, keys)
 	case *plan.Project:
 		return d.project(n)
+	case *plan.Window:
+		return d.window(n)
 	case *plan.Distinct:
 		return d.distinct(n)
 	case *plan.Sort:

@@ -69,4 +69,18 @@ func TestDistributeByCost(t *testing.T) {
 	f("select l_orderkey, sum(l_quantity) from lineitem group by 1 having sum(l_quantity) > 300", 1, 1)
 	f("select a.k, a.n, b.n from (select l_orderkey k, count(*) n from lineitem group by 1) a full join (select l_orderkey k, sum(l_tax) n from lineitem group by 1) b on a.k = b.k", 1, 2)
 	f("select c_name from customer where c_custkey = 5", 0, 0)
+
+	const lagged = "select l_partkey, l_suppkey, lag(l_tax) over (partition by l_partkey order by l_shipdate) x from lineitem"
+	f(lagged, 1, 1)
+	f(lagged+" where l_orderkey = 5", 0, 0)
+	f("select l_partkey, max(x) from ("+lagged+") s group by 1", 1, 1)
+	f("select sum(x) over (partition by l_suppkey, l_partkey) from ("+lagged+") s", 1, 1)
+	f("select sum(x) over (partition by l_suppkey) from ("+lagged+") s", 1, 2)
+	f("select rank() over (order by l_tax) from lineitem", 0, 0)
+	f("select rank() over (partition by l_returnflag order by l_tax) from lineitem", 0, 0)
+	f("select count(*) over (partition by l_partkey), count(*) over (partition by l_suppkey) from lineitem", 0, 0)
+	f("select count(*) over (partition by l_partkey rows -1 preceding) from lineitem", 0, 0)
+	f("select row_number() over (partition by l_partkey) from (select * from lineitem order by l_tax) s", 0, 0)
+	f("select * from (select row_number() over (partition by l_suppkey order by l_tax) n from lineitem) s where n = 1", 0, 0)
+	f("select * from (select row_number() over (partition by l_orderkey order by l_tax) n from lineitem) s where n = 1", 1, 1)
 }

@@ -2,6 +2,7 @@ package fragcodec
 
 import (
 	"bytes"
+	"errors"
 	"reflect"
 	"strconv"
 	"strings"
@@ -49,6 +50,42 @@ var exchangedSQL = []string{
 	"select distinct c_name, p_name from customer join orders on c_custkey = o_custkey join lineitem on o_orderkey = l_orderkey join part on p_partkey = l_partkey",
 	"select a.k, b.n from (select l_suppkey k, count(*) n from lineitem group by 1) a full join (select ps_suppkey k, count(*) n from partsupp group by 1) b on a.k = b.k",
 	"select count(*) from orders where exists (select 1 from lineitem where l_orderkey = o_orderkey and l_commitdate < l_receiptdate)",
+	"select * from (select o_custkey, rank() over (partition by o_custkey order by o_totalprice desc) r from orders) s where r <= 2",
+	windowSQL,
+}
+
+const windowSQL = `select lag(o_totalprice, 2, 0) over w, count(*) filter (where o_totalprice > 5) over (w range interval '2 days' preceding exclude ties)
+	from orders window w as (partition by o_custkey order by o_orderdate)`
+
+func TestWindowStageRequiresItsVersion(t *testing.T) {
+	f := stagesOf(plantest.Distributed(t, windowSQL, true))[0]
+	f.Version = WindowFragment - 1
+	if _, err := Encode(f); !errors.Is(err, ErrFragment) {
+		t.Errorf("got %v, want %v", err, ErrFragment)
+	}
+}
+
+func TestWindowStageIsValidated(t *testing.T) {
+	f := func(what string, change func(*plan.Window)) {
+		t.Helper()
+		stage := stagesOf(plantest.Distributed(t, windowSQL, true))[0]
+		plantest.EachNode(stage.Stage.Root, func(n plan.Node) {
+			if w, ok := n.(*plan.Window); ok {
+				change(w)
+			}
+		})
+		raw, err := Encode(stage)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Decode(raw); !errors.Is(err, ErrFragment) {
+			t.Errorf("%s: got %v, want %v", what, err, ErrFragment)
+		}
+	}
+	f("unknown function", func(w *plan.Window) { w.Calls[0].Func = "unknown" })
+	f("missing argument", func(w *plan.Window) { w.Calls[0].Args = nil })
+	f("missing offset", func(w *plan.Window) { w.Calls[1].Frame.Start.Offset = nil })
+	f("top-N of a missing call", func(w *plan.Window) { w.Top = &plan.WindowTop{Call: 2} })
 }
 
 func TestStagesRoundTrip(t *testing.T) {

@@ -32,7 +32,7 @@ func Encode(f *plan.Fragment) ([]byte, error) {
 			return nil, err
 		}
 	}
-	w := encoder{dst: make([]byte, 0, len(leaf)+64+24*len(f.Segments))}
+	w := encoder{dst: make([]byte, 0, len(leaf)+64+24*len(f.Segments)), version: version}
 	w.byte(byte(version))
 	w.byte(byte(f.Dialect))
 	w.uvarint(uint64(len(leaf)))

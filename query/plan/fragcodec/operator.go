@@ -18,6 +18,7 @@ const (
 	tagSort
 	tagDistinct
 	tagJoin
+	tagWindow
 )
 
 // maxNodeDepth bounds the nesting of decoded operators.
@@ -67,6 +68,8 @@ func (w *encoder) node(n plan.Node) {
 		w.node(n.Input)
 	case *plan.Join:
 		w.join(n)
+	case *plan.Window:
+		w.window(n)
 	default:
 		w.err = fmt.Errorf("plan: cannot encode operator %T in a stage", n)
 	}
@@ -135,6 +138,8 @@ func (d *decoder) node() plan.Node {
 		return &plan.Distinct{Input: d.input()}
 	case tagJoin:
 		return d.joinNode()
+	case tagWindow:
+		return d.window()
 	default:
 		d.fail("unknown operator tag %d", tag)
 		return invalidNode

@@ -14,7 +14,7 @@ import (
 // once no supported release writes it.
 const (
 	oldestFragment = 8
-	newestFragment = 9
+	newestFragment = 10
 )
 
 // perCommitFragment is the first version that supports TimeSpan.PerCommit.
@@ -23,6 +23,9 @@ const perCommitFragment = 9
 // structuredKeyFragment is the first version in which servers hash jsonb values and records by their
 // contents. An older server would send such a key to a different receiver.
 const structuredKeyFragment = 9
+
+// WindowFragment is the first version in which a stage can contain window functions.
+const WindowFragment = 10
 
 // knownCap lowers FragmentVersion, so that tests can build an older release:
 // -ldflags "-X github.com/alluviumdb/alluvium/query/plan/fragcodec.knownCap=1".

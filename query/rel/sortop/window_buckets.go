@@ -72,12 +72,14 @@ func newWindowBuckets(w *windows) (*windowBuckets, error) {
 	return b, nil
 }
 
-// restoreScanOrder sorts the batches of a scan, which arrive in no particular order, by their first
-// ORDER BY value. If the table is stored in that order, as a time series usually is, then the
-// partitions need no sorting.
+// restoreScanOrder sorts the batches of a scan or an exchange, which arrive in no particular order,
+// by their first ORDER BY value. If the table is stored in that order, as a time series usually is,
+// then the partitions need no sorting.
 func (b *windowBuckets) restoreScanOrder() {
 	keys := b.w.sorts[0].node.OrderBy
-	if _, isScan := b.w.node.Input.(*plan.Leaf); !isScan || len(keys) == 0 {
+	_, isScan := b.w.node.Input.(*plan.Leaf)
+	_, isExchange := b.w.node.Input.(*plan.Redistribute)
+	if !isScan && !isExchange || len(keys) == 0 {
 		return
 	}
 	ref, ok := keys[0].Expr.(*plan.ColRef)

@@ -1,0 +1,75 @@
+package distribute
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/window"
+)
+
+// minWindowPartitions is the number of partitions from which hashing spreads them well enough to
+// justify a shuffle.
+const minWindowPartitions = 16
+
+// window partitions a Window by the PARTITION BY keys that all its calls share.
+func (d *distributor) window(n *plan.Window) *partitioned {
+	keys := sharedPartitionKeys(n)
+	if d.opt.BrokerWindows || len(keys) == 0 || slices.ContainsFunc(n.Calls, mayFailWithoutRows) {
+		return nil
+	}
+	s := d.windowInput(n.Input, keys)
+	if s == nil {
+		return nil
+	}
+	in := d.est.Cardinality(n.Input)
+	rows, partitions := in.Rows, costmodel.GroupCount(in, keys)
+	if l, ok := s.node.(*plan.Leaf); ok && l.First != nil {
+		rows = min(rows, partitions*float64(l.First.Rows))
+	}
+	shuffles := s.keyPositions(keys) == nil
+	// Returning nil also keeps a join above a small window from pulling it into an exchange.
+	if !d.opt.Always && (!s.worthwhile && rows < exchangeRows || shuffles && partitions < minWindowPartitions) {
+		return nil
+	}
+	out, by := *n, s.by
+	out.Input = s.node
+	if shuffles {
+		out.Input, by = newRedistribute(s.node, keys), nil
+		if cols := columnsOf(keys); cols != nil {
+			by = [][]int{cols}
+		}
+	}
+	return &partitioned{node: &out, by: by, worthwhile: true}
+}
+
+// windowInput is like joinInput, but also accepts a leaf with a top-N per partition.
+func (d *distributor) windowInput(n plan.Node, keys []plan.Expr) *partitioned {
+	if l, ok := n.(*plan.Leaf); ok && l.First != nil && plan.IsPlainScan(l) && !plan.IsCorrelated(l) {
+		return &partitioned{node: l}
+	}
+	return d.joinInput(n, keys)
+}
+
+// sharedPartitionKeys returns the expressions that are in the PARTITION BY of every call.
+func sharedPartitionKeys(n *plan.Window) []plan.Expr {
+	keys := slices.Clone(n.Calls[0].PartitionBy)
+	for _, c := range n.Calls[1:] {
+		keys = slices.DeleteFunc(keys, func(k plan.Expr) bool {
+			return !slices.ContainsFunc(c.PartitionBy, func(e plan.Expr) bool { return plan.SameExpr(e, k) })
+		})
+	}
+	return keys
+}
+
+// mayFailWithoutRows reports whether a frame offset of c may be invalid even for an empty input.
+// Only the broker can raise that error, because no stage runs if all segments are pruned.
+func mayFailWithoutRows(c plan.WindowCall) bool {
+	return slices.ContainsFunc([]plan.Expr{c.Frame.Start.Offset, c.Frame.End.Offset}, func(e plan.Expr) bool {
+		if k, ok := e.(*plan.Const); ok {
+			return k.Value.Null || c.Frame.Mode != window.Range && k.Value.I < 0
+		}
+		// NeedsExchanges sees unbound parameters. They are constants by the time of AddExchanges.
+		return e != nil && !plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*plan.Param); return ok })
+	})
+}

@@ -1,9 +1,14 @@
 package exec
 
 import (
+	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -32,5 +37,28 @@ func TestBandJoin(t *testing.T) {
 		if got := slices.Sorted(slices.Values(texts(batchRowsOf(batches)))); err != nil || !slices.Equal(got, want) {
 			t.Fatalf("seed %d: got %d rows, want %d; error %v", seed, len(got), len(want), err)
 		}
+	}
+}
+
+// A residual predicate that rejects every pair produces no output at which to notice a cancellation.
+func TestJoinWithoutMatchesIsCanceled(t *testing.T) {
+	g, ctx := newGen(7000), testContext()
+	var cancel context.CancelFunc
+	ctx.Context, cancel = context.WithCancel(t.Context())
+	defer cancel()
+	table := slices.Repeat(g.table(1), 2000)
+	table[0][colInt] = column.IntValue(schema.Int32, 1)
+	var pairs atomic.Int64
+	reject := testFunc("reject", schema.Bool, []schema.Type{schema.Int32, schema.Int32}, func([]column.Value) (column.Value, error) {
+		pairs.Add(1)
+		cancel()
+		return column.BoolValue(false), nil
+	})
+	x := &joinFixture{leaf: &plan.Leaf{Cols: leafCols(), Limit: -1, Output: []plan.Expr{ref(colInt)}}}
+	x.join(t, plan.LeafJoin{Kind: plan.JoinInner, Keys: []plan.Expr{ref(colInt)}, BuildKeys: []int{colInt},
+		Residual: call(reject, ref(colInt), sideRef(1, colInt))}, table)
+	_, err := New(Config{Workers: -1}).RunLeaf(ctx, x.leaf, g.segments(table, 1), Options{}, func(*column.Batch) error { return nil })
+	if sqlerr.Code(err) != sqlerr.QueryCanceled || pairs.Load() > 200_000 {
+		t.Errorf("got %v after %d pairs", err, pairs.Load())
 	}
 }

@@ -69,7 +69,7 @@ func newWorker(q *query) (*worker, error) {
 		w.step = firstStep
 	}
 	if q.joins != nil {
-		w.joins = q.joins.NewRun(w.reader, w.takeJoined)
+		w.joins = q.joins.NewRun(w.reader, w.takeJoined, w.checkpoint)
 	}
 	s, err := q.op.NewSink(w.reader)
 	w.sink = s
@@ -261,14 +261,19 @@ func (w *worker) forward() error {
 	return w.consume()
 }
 
+// checkpoint lets other queries run, and returns an error if this one was canceled.
+func (w *worker) checkpoint() error {
+	w.turn.MaybeYield()
+	return pool.Canceled(w.q.Ctx)
+}
+
 // takeJoined passes join output to the sink. Joins can multiply rows, so it has its own
 // cancellation and memory checks.
 func (w *worker) takeJoined(c *scan.Chunk) error {
 	w.chunk = *c
 	if w.joined += c.N; w.joined >= segment.BlockRows {
 		w.joined = 0
-		w.turn.MaybeYield()
-		if err := pool.Canceled(w.q.Ctx); err != nil {
+		if err := w.checkpoint(); err != nil {
 			return err
 		}
 		if err := w.mem.Set(w.sink.Bytes()); err != nil {

@@ -5,8 +5,8 @@ package order
 
 import (
 	"math/bits"
+
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -40,26 +40,38 @@ const BytesPerRow = 48
 
 // Sort puts n rows in order.
 func Sort(n int, keys []Key) *Order {
+	o, _ := SortChecked(n, keys, nil) // only a check can fail
+	return o
+}
+
+// SortChecked is Sort with cancellation. A long sort calls check regularly, possibly from several
+// goroutines, and stops with its error. check may be nil.
+func SortChecked(n int, keys []Key, check func() error) (*Order, error) {
+	s := radixSorter{check: check}
 	p := packer{o: Order{n: n}}
 	for _, k := range keys {
-		if p.key(k); n >= yieldAfterItems {
-			resource.Yield()
+		p.key(k)
+		if s.yield(n); s.err != nil {
+			return nil, s.err
 		}
 	}
 	if o := &p.o; !o.ascends() {
-		o.Rows = sortWords(o.words, n)
+		o.Rows = s.sortWords(o.words, n)
 	}
-	return &p.o
+	if s.err != nil {
+		return nil, s.err
+	}
+	return &p.o, nil
 }
 
 // SortWithinGroups makes the rows with equal entries in groups contiguous, and sorts each group by
-// v, ascending with NULLs last.
-func SortWithinGroups(groups []uint32, v *column.Vector) *Order {
+// v, ascending with NULLs last. check is as for SortChecked.
+func SortWithinGroups(groups []uint32, v *column.Vector, check func() error) (*Order, error) {
 	ids := &column.Vector{Type: schema.Int32, N: len(groups), Int32s: make([]int32, len(groups))}
 	for i, g := range groups {
 		ids.Int32s[i] = int32(g)
 	}
-	return Sort(len(groups), []Key{{Vec: ids}, {Vec: v}})
+	return SortChecked(len(groups), []Key{{Vec: ids}, {Vec: v}}, check)
 }
 
 // Numbers returns a perfect hash of the keys: IDs below count that are equal exactly when the keys

@@ -1,6 +1,7 @@
 package order
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -12,28 +13,30 @@ const minParallelRows = 1 << 18
 
 // sortInParallel is sortRows on up to the given number of goroutines. It distributes the items by
 // leading digits until no bucket dominates, and then sorts the buckets independently.
-func sortInParallel(items []item, words []word, workers int) {
+func (s *radixSorter) sortInParallel(items []item, words []word, workers int) {
 	loadWord(items, words[0])
-	var s radixSorter
 	tasks := s.split(nil, sortTask{items, words}, len(items)/workers)
 	slices.SortFunc(tasks, func(a, b sortTask) int { return len(b.items) - len(a.items) })
 	var next atomic.Int64
-	drain := func(s *radixSorter) error {
-		for i := next.Add(1); i <= int64(len(tasks)); i = next.Add(1) {
-			s.sortLoaded(tasks[i-1].items, tasks[i-1].words)
+	// No task exceeds a worker's share of the scratch space.
+	share, errs := len(s.spare)/workers, make([]error, workers)
+	drain := func(worker int) error {
+		w := radixSorter{spare: s.spare[worker*share:][:share], work: s.work, check: s.check, err: s.err}
+		for i := next.Add(1); i <= int64(len(tasks)) && w.err == nil; i = next.Add(1) {
+			w.sortLoaded(tasks[i-1].items, tasks[i-1].words)
 		}
+		errs[worker] = w.err
 		return nil
 	}
-	// No task exceeds a worker's share of the scratch space.
-	share := len(s.spare) / workers
 	var g safego.Group
 	for i := 1; i < workers; i++ {
-		g.Start(func() error { return drain(&radixSorter{spare: s.spare[i*share:][:share]}) })
+		g.Start(func() error { return drain(i) })
 	}
-	g.Run(func() error { return drain(&radixSorter{spare: s.spare[:share]}) })
+	g.Run(func() error { return drain(0) })
 	if err := g.Wait(); err != nil {
 		panic(err) // a worker has panicked; the query's goroutine recovers as for a serial sort
 	}
+	s.err = cmp.Or(errs...)
 }
 
 // sortTask is a range of items that hold their values of words[0].
@@ -44,7 +47,7 @@ type sortTask struct {
 
 // split appends tasks of at most limit items that together sort t.
 func (s *radixSorter) split(tasks []sortTask, t sortTask, limit int) []sortTask {
-	if len(t.items) <= limit {
+	if len(t.items) <= limit || s.err != nil {
 		return append(tasks, t)
 	}
 	varying, sorted := varyingBits(t.items)

@@ -1,9 +1,15 @@
 package order
 
 import (
+	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 func TestSortInParallel(t *testing.T) {
@@ -20,9 +26,30 @@ func TestSortInParallel(t *testing.T) {
 		}
 		got := slices.Clone(want)
 		new(radixSorter).sortRows(want, words)
-		sortInParallel(got, words, 2+r.IntN(7))
+		new(radixSorter).sortInParallel(got, words, 2+r.IntN(7))
 		if !slices.EqualFunc(got, want, func(a, b item) bool { return a.row == b.row }) {
 			t.Fatalf("seed %d: the parallel order differs from the serial one", seed)
+		}
+	}
+}
+
+func TestSortStopsAtFailedCheck(t *testing.T) {
+	const n = minParallelRows
+	v := &column.Vector{Type: schema.Int64, N: n}
+	for r := rand.New(rand.NewPCG(1, 2)); len(v.Int64s) < n; {
+		v.Int64s = append(v.Int64s, r.Int64())
+	}
+	// The first check precedes the distribution of the rows, and the 50th follows it.
+	for _, failAt := range []int64{1, 50} {
+		var calls atomic.Int64
+		_, err := SortChecked(n, []Key{{Vec: v}}, func() error {
+			if calls.Add(1) >= failAt {
+				return context.Canceled
+			}
+			return nil
+		})
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("failure at check %d: got %v after %d checks", failAt, err, calls.Load())
 		}
 	}
 }

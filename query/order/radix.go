@@ -2,6 +2,7 @@ package order
 
 import (
 	"math/bits"
+
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
@@ -25,21 +26,22 @@ type item struct {
 // a bucket that is already sorted, such as one key's rows of a time series, costs a single pass.
 type radixSorter struct {
 	spare  []item
-	counts []uint32 // a stack with one histogram per recursion level
-	work   int      // items processed
+	counts []uint32     // a stack with one histogram per recursion level
+	work   int          // items processed
+	check  func() error // may be nil
+	err    error        // set by a failed check, after which the order is undefined
 }
 
 // sortWords returns the sort permutation of n rows. words[0] is the most significant.
-func sortWords(words []word, n int) []uint32 {
+func (s *radixSorter) sortWords(words []word, n int) []uint32 {
 	items := make([]item, n)
-	var s radixSorter
 	for i := range items {
 		if items[i].row = uint32(i); (i+1)%yieldEveryItems == 0 {
 			s.yield(yieldEveryItems) // page faults make this loop slow
 		}
 	}
 	if n >= minParallelRows && resource.Cores() > 1 {
-		sortInParallel(items, words, resource.Cores())
+		s.sortInParallel(items, words, resource.Cores())
 	} else {
 		s.sortRows(items, words)
 	}
@@ -65,7 +67,7 @@ func loadWord(items []item, w word) {
 // sortLoaded is sortRows for items that already hold their values of the first word.
 func (s *radixSorter) sortLoaded(items []item, words []word) {
 	s.sortValues(items)
-	for len(words) > 1 && len(items) > 1 {
+	for len(words) > 1 && len(items) > 1 && s.err == nil {
 		n := 1
 		for n < len(items) && items[n].val == items[0].val {
 			n++
@@ -79,11 +81,13 @@ func (s *radixSorter) sortLoaded(items []item, words []word) {
 
 // sortValues sorts items by val.
 func (s *radixSorter) sortValues(items []item) {
+	if s.yield(len(items)); s.err != nil {
+		return
+	}
 	if len(items) <= insertionThreshold {
 		insertionSort(items)
 		return
 	}
-	s.yield(len(items))
 	varying, sorted := varyingBits(items)
 	if sorted {
 		return
@@ -133,11 +137,19 @@ func (s *radixSorter) distribute(items []item, shift uint, ends []uint32) {
 	}
 }
 
-// yield counts n processed items, and lets short queries run once the sort has become long.
+// yield counts n processed items, and calls checkpoint regularly once the sort has become long.
 func (s *radixSorter) yield(n int) {
 	if s.work += n; s.work >= yieldAfterItems {
-		resource.Yield()
-		s.work = yieldAfterItems - yieldEveryItems
+		s.checkpoint()
+	}
+}
+
+// checkpoint lets short queries run and checks for cancellation.
+func (s *radixSorter) checkpoint() {
+	resource.Yield()
+	s.work = yieldAfterItems - yieldEveryItems
+	if s.check != nil && s.err == nil {
+		s.err = s.check()
 	}
 }
 

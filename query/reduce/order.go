@@ -8,6 +8,12 @@ import (
 
 // Order returns the positions of the first limit rows (all if negative) of a stable sort of b.
 func Order(b *column.Batch, keys []SortKey, limit int64) []uint32 {
+	rows, _ := OrderChecked(b, keys, limit, nil) // only a check can fail
+	return rows
+}
+
+// OrderChecked is Order with a cancellation check, as in order.SortChecked.
+func OrderChecked(b *column.Batch, keys []SortKey, limit int64, check func() error) ([]uint32, error) {
 	cols := make([]order.Key, len(keys))
 	for i, k := range keys {
 		cols[i] = order.Key{Vec: b.Cols[k.Col], Desc: k.Desc, NullsFirst: k.NullsFirst}
@@ -21,7 +27,11 @@ func Order(b *column.Batch, keys []SortKey, limit int64) []uint32 {
 			kernel.Gather(k.Vec, some, cols[i].Vec)
 		}
 	}
-	rows := order.Sort(n, cols).Rows
+	o, err := order.SortChecked(n, cols, check)
+	if err != nil {
+		return nil, err
+	}
+	rows := o.Rows
 	if rows == nil {
 		rows = allRows(n)
 	}
@@ -33,7 +43,7 @@ func Order(b *column.Batch, keys []SortKey, limit int64) []uint32 {
 			rows[i] = some[r]
 		}
 	}
-	return rows
+	return rows, nil
 }
 
 func allRows(n int) []uint32 {

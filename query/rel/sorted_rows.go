@@ -34,7 +34,10 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	if s.table != nil {
 		s.table.First(s.keysOf(s.rows), groups)
 	}
-	o := order.SortWithinGroups(groups, value)
+	o, err := order.SortWithinGroups(groups, value, s.j.q.Check)
+	if err != nil {
+		return nil, err
+	}
 	out := &sortedRows{value: value, rows: make([]uint32, 0, n)}
 	if s.table != nil {
 		out.from, out.to = make([]uint32, n), make([]uint32, n)

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
@@ -24,8 +25,8 @@ const (
 	// bandPairsPerRow is the number of pairs per build row that a worker evaluates before it builds
 	// the index, which costs about as much.
 	bandPairsPerRow = 4
-	// bandRowBytes is the memory per build row of the index and of building it.
-	bandRowBytes = 48 + order.BytesPerRow
+	// bandRowBytes is the memory per build row of the index, and bandScratchBytes that of building it.
+	bandRowBytes, bandScratchBytes = 28, 24 + order.BytesPerRow
 )
 
 // band describes inequalities in a residual predicate that bound the matching build rows of a key,
@@ -141,9 +142,10 @@ func (b *bandBound) buildValues(ctx *fn.Context, rows *column.Batch, null int64)
 	}
 	out := make([]int64, 0, rows.N)
 	for from := 0; from < rows.N; from += scan.ChunkRows {
+		resource.Yield()
 		part := rows.Slice(from, min(from+scan.ChunkRows, rows.N))
 		v, err := prog.Eval(ctx, part, nil)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		if err = cmp.Or(err, ctx.Canceled()); err != nil {
 			return nil, err
 		}
 		out = appendIntegers(out, v, part.N, null)
@@ -151,14 +153,20 @@ func (b *bandBound) buildValues(ctx *fn.Context, rows *column.Batch, null int64)
 	return out, nil
 }
 
-// buildIndex returns nil if memory is short or a bound fails. The failing row may match no probe
-// row, so only the residual predicate may report the error.
-func (b *band) buildIndex(t *scan.Task, table *join.Table) *bandIndex {
+// buildIndex returns nil if memory is short, the query is canceled or a bound fails. The failing row
+// may match no probe row, so only the residual predicate may report the error.
+func (b *band) buildIndex(t *scan.Task, table *join.Table) (index *bandIndex) {
 	rows := table.Rows()
-	size := int64(rows.N) * bandRowBytes
+	size := int64(rows.N) * (bandRowBytes + bandScratchBytes)
 	if t.Mem.UnderPressure() || t.Mem.Limit > 0 && size > t.Mem.Limit/4 || t.Mem.Reserve(size) != nil {
 		return nil
 	}
+	defer func() {
+		if index != nil {
+			size -= int64(rows.N) * bandRowBytes
+		}
+		_ = t.Mem.Reserve(-size) // releasing never fails
+	}()
 	lower, lowerErr := b.lower.buildValues(t.Ctx, rows, math.MinInt64)
 	upper, upperErr := b.upper.buildValues(t.Ctx, rows, math.MaxInt64)
 	if lowerErr != nil || upperErr != nil {
@@ -170,17 +178,21 @@ func (b *band) buildIndex(t *scan.Task, table *join.Table) *bandIndex {
 	}
 	groups := make([]uint32, rows.N)
 	table.First(keys, groups)
-	return newBandIndex(groups, lower, upper)
+	return newBandIndex(t.Ctx, groups, lower, upper)
 }
 
 // newBandIndex takes, per build row, the first row with the same key and the values of the bounds.
-func newBandIndex(groups []uint32, lower, upper []int64) *bandIndex {
+// It returns nil if the query is canceled.
+func newBandIndex(ctx *fn.Context, groups []uint32, lower, upper []int64) *bandIndex {
 	n := len(groups)
 	by := &column.Vector{Type: schema.Int64, N: n, Int64s: upper}
 	if upper == nil {
 		by.Int64s = lower
 	}
-	o := order.SortWithinGroups(groups, by)
+	o, err := order.SortWithinGroups(groups, by, ctx.Canceled)
+	if err != nil {
+		return nil
+	}
 	x := &bandIndex{rows: make([]uint32, n), spans: make([][2]uint32, n), upper: make([]int64, len(upper)), reach: make([]int64, len(lower))}
 	var reach int64
 	for i := range uint32(n) {

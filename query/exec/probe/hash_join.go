@@ -10,10 +10,11 @@ import (
 // Run is one worker's join pipeline. Each stage buffers a full chunk of output, so that a selective
 // join does not pass tiny chunks downstream. It is not safe for concurrent use.
 type Run struct {
-	joins  *Joins
-	r      *scan.Reader
-	stages []stage
-	emit   func(*scan.Chunk) error
+	joins      *Joins
+	r          *scan.Reader
+	stages     []stage
+	emit       func(*scan.Chunk) error
+	checkpoint func() error
 }
 
 // stage is the per-worker state of a step.
@@ -32,9 +33,10 @@ type stage struct {
 }
 
 // NewRun returns the pipeline for a worker that reads through r. emit receives the joined rows and
-// may use r.
-func (j *Joins) NewRun(r *scan.Reader, emit func(*scan.Chunk) error) *Run {
-	p := &Run{joins: j, r: r, emit: emit, stages: make([]stage, len(j.steps)+1)}
+// may use r. checkpoint yields the CPU and reports cancellation while a residual predicate rejects
+// many pairs.
+func (j *Joins) NewRun(r *scan.Reader, emit func(*scan.Chunk) error, checkpoint func() error) *Run {
+	p := &Run{joins: j, r: r, emit: emit, checkpoint: checkpoint, stages: make([]stage, len(j.steps)+1)}
 	for i := range p.stages {
 		st := &p.stages[i]
 		st.index, st.pos = i, r.Buf.Uint32s(scan.ChunkRows)

@@ -63,6 +63,9 @@ func (p *Run) finishChunk(st *stage, c *scan.Chunk) error {
 	return p.emitUnmatched(st, c, uint32(c.N))
 }
 
+// checkpointPairs is the number of evaluated pairs between two calls of Run.checkpoint.
+const checkpointPairs = 1 << 16
+
 // evalResidual evaluates the buffered pairs and outputs the matches.
 func (p *Run) evalResidual(st *stage, c *scan.Chunk) error {
 	x := &st.pairs
@@ -70,7 +73,11 @@ func (p *Run) evalResidual(st *stage, c *scan.Chunk) error {
 	if n == 0 {
 		return nil
 	}
-	x.evaluated += n
+	if x.evaluated += n; x.evaluated%checkpointPairs < n {
+		if err := p.checkpoint(); err != nil {
+			return err
+		}
+	}
 	x.n, x.rows.N = 0, 0
 	x.rows.Add(c, x.pos[:n])
 	copy(x.rows.Side(st.index), x.with[:n])

@@ -151,8 +151,9 @@ func (s *sorter) finishInput() error {
 	if err := s.q.Mem.Reserve(s.held); err != nil {
 		return err
 	}
-	s.rows = reduce.Order(s.buf.Batch, s.order, s.limit)
-	return nil
+	var err error
+	s.rows, err = reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.q.Check)
+	return err
 }
 
 func (s *sorter) addKeyed(b *column.Batch) error {
@@ -189,7 +190,10 @@ func (s *sorter) writeRun() error {
 		return err
 	}
 	s.runs = append(s.runs, f)
-	order := reduce.Order(s.buf.Batch, s.order, s.limit)
+	order, err := reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.q.Check)
+	if err != nil {
+		return err
+	}
 	for from := 0; from < len(order); from += flow.BatchRows {
 		if err := s.q.Check(); err != nil {
 			return err

@@ -308,7 +308,10 @@ func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned,
 	if w.reusesBuffers(in) && (split == len(w.spill.keys) || s == &w.sorts[len(w.sorts)-1]) {
 		return w.partitioner.Sort(in.N, keys[:split], keys[split:]), nil
 	}
-	o := order.Sort(in.N, keys)
+	o, err := order.SortChecked(in.N, keys, w.q.Check)
+	if err != nil {
+		return order.Partitioned{}, err
+	}
 	return order.Partitioned{Rows: o.Rows, Partitions: o.Starts(split), Peers: o.Starts(len(keys))}, nil
 }
 

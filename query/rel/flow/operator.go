@@ -48,15 +48,22 @@ type Runtime struct {
 	Mem   Budget
 	spill *resource.Spill       // nil if spilling is disabled
 	files map[*RowFile]struct{} // open spill files
-	pacer resource.Pacer
+	pacer *resource.Pacer       // shared with forks
 }
 
 // NewRuntime returns a runtime that charges memory to ctx.Memory. If spill is nil, operators fail
 // at the memory limit instead of spilling.
 func NewRuntime(ctx *fn.Context, spill *resource.Spill) *Runtime {
-	q := &Runtime{Ctx: ctx, spill: spill, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
+	q := &Runtime{Ctx: ctx, spill: spill, pacer: &resource.Pacer{}, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
 	q.pacer.Start(ctx.NowMicros)
 	return q
+}
+
+// Fork returns a runtime for a worker goroutine, which cannot spill. It shares the pacer of q, so
+// that the workers of a long query do not count as new short queries.
+func (q *Runtime) Fork() *Runtime {
+	ctx := *q.Ctx
+	return &Runtime{Ctx: &ctx, pacer: q.pacer, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
 }
 
 // CloseFiles removes the spill files that no operator has closed.

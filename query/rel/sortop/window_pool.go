@@ -54,8 +54,7 @@ func (w *windows) parallelSafe() bool {
 
 // fork returns a copy of w without input for use on another goroutine.
 func (w *windows) fork() (*windows, error) {
-	ctx := *w.q.Ctx
-	f, err := newWindows(workerBuilder{flow.NewRuntime(&ctx, nil)}, w.node)
+	f, err := newWindows(workerBuilder{w.q.Fork()}, w.node)
 	if err != nil {
 		return nil, err
 	}

@@ -1,20 +1,19 @@
 package order
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math/bits"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // code encodes v as order-preserving integers. Entries for NULL rows are undefined.
-func code(dst []uint64, v *column.Vector) {
+func (s *radixSorter) code(dst []uint64, v *column.Vector) {
 	if !codeDirectly(dst, v) {
-		rank(dst, v)
+		s.rank(dst, v, workersFor(len(dst)))
 	}
 }
 
@@ -117,6 +116,7 @@ func intern(dst []uint64, v *column.Vector) *kernel.KeyTable {
 	}
 	var key []byte
 	for i := range dst {
+		yieldAtRow(i)
 		if !v.Nulls.Get(i) {
 			key = kernel.AppendOrderKey(key[:0], v, i, false, false)
 			id, _ := table.Find(key)
@@ -126,13 +126,25 @@ func intern(dst []uint64, v *column.Vector) *kernel.KeyTable {
 	return table
 }
 
+// yieldAtRow lets short queries run during a long loop that hashes rows.
+func yieldAtRow(i int) {
+	if i%yieldEveryItems == 0 && i >= yieldAfterItems/4 {
+		resource.Yield()
+	}
+}
+
+// maxCacheBits keeps the cache of internStrings within the L2 cache.
+const maxCacheBits = 13
+
 // internStrings looks up strings of up to 16 bytes in a direct-mapped cache before the table.
 func internStrings(dst []uint64, v *column.Vector, table *kernel.KeyTable) {
-	var cache [256]struct {
+	cacheBits := min(bits.Len(uint(len(dst)/16)), maxCacheBits)
+	cache := make([]struct {
 		head, tail uint64
 		size, id   uint32 // size is the length plus 1, or 0 for an empty entry
-	}
+	}, 1<<cacheBits)
 	for i := range dst {
+		yieldAtRow(i)
 		data, n := v.Data[v.Offsets[i]:], v.Offsets[i+1]-v.Offsets[i]
 		if n > 16 {
 			id, _ := table.Find(data[:n])
@@ -143,30 +155,11 @@ func internStrings(dst []uint64, v *column.Vector, table *kernel.KeyTable) {
 		if n > 8 {
 			tail = binary.LittleEndian.Uint64(data[n-8:])
 		}
-		e := &cache[kernel.HashWord(head+3*tail)>>56]
+		e := &cache[kernel.HashWord(head+3*tail)>>(64-cacheBits)]
 		if e.head != head || e.tail != tail || e.size != n+1 {
 			e.head, e.tail, e.size = head, tail, n+1
 			e.id, _ = table.Find(data[:n])
 		}
 		dst[i] = uint64(e.id)
-	}
-}
-
-// rank encodes each value as its dense rank.
-func rank(dst []uint64, v *column.Vector) {
-	table := intern(dst, v)
-	sorted := make([]uint32, table.Len())
-	for i := range sorted {
-		sorted[i] = uint32(i)
-	}
-	slices.SortFunc(sorted, func(a, b uint32) int { return bytes.Compare(table.Key(int(a)), table.Key(int(b))) })
-	places := make([]uint64, len(sorted))
-	for i, id := range sorted {
-		places[id] = uint64(i)
-	}
-	for i, id := range dst {
-		if !v.Nulls.Get(i) {
-			dst[i] = places[id]
-		}
 	}
 }

@@ -47,8 +47,8 @@ func Sort(n int, keys []Key) *Order {
 // SortChecked is Sort with cancellation. A long sort calls check regularly, possibly from several
 // goroutines, and stops with its error. check may be nil.
 func SortChecked(n int, keys []Key, check func() error) (*Order, error) {
-	s := radixSorter{check: check}
-	p := packer{o: Order{n: n}}
+	p := packer{o: Order{n: n}, sorter: radixSorter{check: check}}
+	s := &p.sorter
 	for _, k := range keys {
 		p.key(k)
 		if s.yield(n); s.err != nil {
@@ -61,10 +61,11 @@ func SortChecked(n int, keys []Key, check func() error) (*Order, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	return &p.o, nil
+	o := p.o // a pointer into p would keep the scratch space alive
+	return &o, nil
 }
 
-// SortWithinGroups makes the rows with equal entries in groups contiguous, and sorts each group by
+// SortWithinGroups sorts rows by their entries in groups, as signed integers, and each group by
 // v, ascending with NULLs last. check is as for SortChecked.
 func SortWithinGroups(groups []uint32, v *column.Vector, check func() error) (*Order, error) {
 	ids := &column.Vector{Type: schema.Int32, N: len(groups), Int32s: make([]int32, len(groups))}
@@ -174,8 +175,9 @@ func (o *Order) mark(starts []bool, vals []uint64, shift int) {
 
 // packer packs encoded keys into words.
 type packer struct {
-	o     Order
-	codes []uint64 // scratch for one key
+	o      Order
+	sorter radixSorter
+	codes  []uint64 // scratch for one key
 }
 
 // key packs a NULL bit, if the column has NULLs, and then the value.
@@ -200,7 +202,7 @@ func (p *packer) key(k Key) {
 	} else {
 		nulls = nil
 	}
-	code(codes, k.Vec)
+	p.sorter.code(codes, k.Vec)
 	p.append(codes, narrow(codes, nulls, k.Desc))
 }
 

@@ -5,11 +5,20 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // minParallelRows is the input size from which sorting on several cores pays.
 const minParallelRows = 1 << 18
+
+// workersFor returns the number of goroutines that should sort n rows.
+func workersFor(n int) int {
+	if n < minParallelRows {
+		return 1
+	}
+	return resource.Cores()
+}
 
 // sortInParallel is sortRows on up to the given number of goroutines. It distributes the items by
 // leading digits until no bucket dominates, and then sorts the buckets independently.
@@ -20,22 +29,13 @@ func (s *radixSorter) sortInParallel(items []item, words []word, workers int) {
 	var next atomic.Int64
 	// No task exceeds a worker's share of the scratch space.
 	share, errs := len(s.spare)/workers, make([]error, workers)
-	drain := func(worker int) error {
+	runWorkers(workers, func(worker int) {
 		w := radixSorter{spare: s.spare[worker*share:][:share], work: s.work, check: s.check, err: s.err}
 		for i := next.Add(1); i <= int64(len(tasks)) && w.err == nil; i = next.Add(1) {
 			w.sortLoaded(tasks[i-1].items, tasks[i-1].words)
 		}
 		errs[worker] = w.err
-		return nil
-	}
-	var g safego.Group
-	for i := 1; i < workers; i++ {
-		g.Start(func() error { return drain(i) })
-	}
-	g.Run(func() error { return drain(0) })
-	if err := g.Wait(); err != nil {
-		panic(err) // a worker has panicked; the query's goroutine recovers as for a serial sort
-	}
+	})
 	s.err = cmp.Or(errs...)
 }
 
@@ -68,4 +68,16 @@ func (s *radixSorter) split(tasks []sortTask, t sortTask, limit int) []sortTask 
 		from = to
 	}
 	return tasks
+}
+
+// runWorkers calls f for each worker concurrently.
+func runWorkers(workers int, f func(worker int)) {
+	var g safego.Group
+	for i := 1; i < workers; i++ {
+		g.Start(func() error { f(i); return nil })
+	}
+	g.Run(func() error { f(0); return nil })
+	if err := g.Wait(); err != nil {
+		panic(err) // a worker has panicked; the query's goroutine recovers as for a serial sort
+	}
 }

@@ -118,7 +118,7 @@ func (p *Partitioner) sortPeers(k Key) {
 	}
 	kernel.Gather(k.Vec, p.collectTies(), &p.key)
 	codes := p.codes
-	code(codes, &p.key)
+	p.radix.code(codes, &p.key)
 	if k.Desc {
 		for i, c := range codes {
 			codes[i] = ^c

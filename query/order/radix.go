@@ -40,8 +40,8 @@ func (s *radixSorter) sortWords(words []word, n int) []uint32 {
 			s.yield(yieldEveryItems) // page faults make this loop slow
 		}
 	}
-	if n >= minParallelRows && resource.Cores() > 1 {
-		s.sortInParallel(items, words, resource.Cores())
+	if workers := workersFor(n); workers > 1 {
+		s.sortInParallel(items, words, workers)
 	} else {
 		s.sortRows(items, words)
 	}

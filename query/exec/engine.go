@@ -113,7 +113,8 @@ func (e *Engine) CacheStats() []cache.Stats { return e.cache.Stats() }
 // the requested groups. Without group keys, a row is emitted even if segs is empty.
 //
 // Otherwise batches hold Leaf.Output. With OrderBy and Limit >= 0 they are the top Limit rows in
-// order; in all other cases they are unordered, up to Limit rows. OrderBy without a limit is
+// order, except that a large Limit can yield an unordered superset, which the caller must sort.
+// In all other cases they are unordered, up to Limit rows. OrderBy without a limit is
 // ignored.
 //
 // ctx is checked once per block. Cancellation and timeouts fail with SQLSTATE 57014.

@@ -310,7 +310,7 @@ func TestTopNMetamorphic(t *testing.T) {
 		for range queriesOf(table, 4) {
 			leaf := &plan.Leaf{Cols: leafCols(), Filter: g.filter(), Limit: int64(g.r.IntN(50))}
 			if g.chance(0.1) {
-				leaf.Limit = largeTopN - 1
+				leaf.Limit = bufferedTopN - 1
 			}
 			for range 1 + g.r.IntN(3) {
 				k := plan.SortKey{Expr: g.key(), Desc: g.chance(0.5), NullsFirst: g.chance(0.5)}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -17,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// topN implements ORDER BY with LIMIT using one heap per worker. The scan reads only the sort keys;
-// once a heap is full, a threshold on the first key rejects most rows. Output columns are
+// topN implements ORDER BY with LIMIT using one heap or topBuffer per worker. The scan reads only the
+// sort keys; once a heap is full, a threshold on the first key rejects most rows. Output columns are
 // materialized at the end.
 type topN struct {
 	q     *query
@@ -45,11 +46,14 @@ const (
 	// heapRowCost is the cost of a row of a large top-N, relative to that of sending one value to
 	// the broker's sort.
 	heapRowCost = 32
+	// bufferRowBytes estimates the peak size of a topBuffer per unit of its limit.
+	bufferRowBytes = 160
 )
 
 // dropUnselectiveTopN returns leaf without its top-N if that would retain a large share of the rows,
 // as with a deep OFFSET. The Sort above the leaf is faster than large heaps, and it can spill.
-func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment) *plan.Leaf {
+// memoryLimit is in bytes, or 0 if it is unknown.
+func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment, memoryLimit int64) *plan.Leaf {
 	// The segment sizes do not bound the output of a join.
 	if leaf.Aggregate || len(leaf.OrderBy) == 0 || leaf.Limit < largeTopN || len(leaf.Joins) > 0 {
 		return leaf
@@ -69,6 +73,9 @@ func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment) *plan.Leaf {
 	if min(docs/2, docs*int64(len(leaf.Output))/heapRowCost) > leaf.Limit {
 		return leaf
 	}
+	if usesTopBuffer(leaf) && leaf.Limit < docs/4 && leaf.Limit*bufferRowBytes*int64(resource.Cores()) < memoryLimit/2 {
+		return leaf
+	}
 	all := *leaf
 	all.OrderBy, all.Limit = nil, -1
 	return &all
@@ -78,7 +85,11 @@ func (op *topN) Prepare([]*filter.Filter) error { return nil }
 func (op *topN) Method() string                 { return "top-n" }
 
 func (op *topN) NewSink(r *scan.Reader) (scan.Sink, error) {
-	return &topSink{op: op, r: r}, nil
+	s := &topSink{op: op, r: r}
+	if usesTopBuffer(op.q.Leaf) {
+		s.buffer = newTopBuffer(op)
+	}
+	return s, nil
 }
 
 // orderMorsels uses zone maps to scan the most promising morsels first, so that later ones can be
@@ -207,9 +218,9 @@ func abbreviateKeys(dst []uint64, v *column.Vector, k *plan.SortKey) (abbrevs []
 	return dst, exact
 }
 
-// abbreviates reports whether abbreviating the first sort key is cheaper than encoding it.
-func (op *topN) abbreviates() bool {
-	k := op.order[0].Expr.Type().Kind()
+// isAbbreviated reports whether abbreviating a sort key is cheaper than encoding it.
+func isAbbreviated(key plan.SortKey) bool {
+	k := key.Expr.Type().Kind()
 	return isInteger(k) || k == schema.KindFloat32 || k == schema.KindFloat64
 }
 
@@ -226,6 +237,7 @@ type topSink struct {
 	op      *topN
 	r       *scan.Reader
 	rows    []topRow
+	buffer  *topBuffer // if set, it replaces rows
 	mem     int64
 	key     []byte
 	pos     []uint32
@@ -253,8 +265,14 @@ func (s *topSink) Open(sp *scan.Segment) error {
 	s.text.open(s, sp)
 	return nil
 }
-func (s *topSink) Done() bool   { return s.op.limit == 0 }
-func (s *topSink) Bytes() int64 { return s.mem + int64(cap(s.rows))*topRowBytes }
+func (s *topSink) Done() bool { return s.op.limit == 0 }
+
+func (s *topSink) Bytes() int64 {
+	if s.buffer != nil {
+		return s.buffer.bytes()
+	}
+	return s.mem + int64(cap(s.rows))*topRowBytes
+}
 
 func (s *topSink) full() bool { return len(s.rows) >= s.op.limit }
 
@@ -287,7 +305,23 @@ func (s *topSink) beats(best int64) bool {
 	return best > s.worst
 }
 
+// consumeBuffered is Consume for a sink with a topBuffer.
+func (s *topSink) consumeBuffered(c *scan.Chunk) (err error) {
+	if s.vecs, err = appendVectors(s.vecs[:0], s.r, s.op.keys, c); err != nil {
+		return err
+	}
+	s.abbrevs, _ = abbreviateKeys(s.abbrevs, s.vecs[0], &s.op.order[0])
+	if err := s.buffer.add(s.r.Segment, c, s.vecs, s.abbrevs); err != nil {
+		return err
+	}
+	s.worst, s.worstKnown = s.buffer.worst()
+	return s.r.Mem.Set(s.Bytes())
+}
+
 func (s *topSink) Consume(c *scan.Chunk) error {
+	if s.buffer != nil {
+		return s.consumeBuffered(c)
+	}
 	if err := s.reserve(c.N); err != nil {
 		return err
 	}
@@ -317,7 +351,7 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 	if len(s.pos) == 0 {
 		return nil
 	}
-	if s.op.abbreviates() {
+	if isAbbreviated(s.op.order[0]) {
 		s.abbrevs, _ = abbreviateKeys(s.abbrevs, first, &s.op.order[0])
 	} else {
 		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
@@ -435,6 +469,9 @@ func orderedWord(key []byte, k schema.Kind, desc bool) (x int64, ok bool) {
 
 // Finish merges the heaps and materializes the top N rows.
 func (op *topN) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error {
+	if usesTopBuffer(op.q.Leaf) {
+		return op.finishBuffers(sinks, emit)
+	}
 	total := 0
 	for _, s := range sinks {
 		total += len(s.(*topSink).rows)

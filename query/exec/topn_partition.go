@@ -107,6 +107,9 @@ func (s *partitionTopSink) Open(sp *scan.Segment) error {
 
 func (s *partitionTopSink) Done() bool { return s.op.limit <= 0 }
 
+// PrefersReverse implements reverser, under the same assumption as orderMorsels.
+func (s *partitionTopSink) PrefersReverse() bool { return len(s.op.order) > 0 && s.op.order[0].Desc }
+
 func (s *partitionTopSink) Bytes() int64 {
 	n := s.mem + int64(cap(s.parts))*partitionBytes + s.ids.bytes() + s.rest.Bytes()
 	if s.filter != nil {

@@ -21,8 +21,11 @@ type partitionIDs struct {
 	table *kernel.RowTable
 	// byCode caches the partition ID of each code of the open segment, or kernel.NoRow. A code
 	// combines the keys' dictionary IDs with strides. byCode is empty if there are no codes.
-	byCode     []uint32
-	strides    []uint32
+	byCode  []uint32
+	strides []uint32
+	// If byValue is set, the key is one raw integer column, and a code is its value minus base.
+	byValue    bool
+	base       int64
 	codes, ids []uint32
 	vecs       []*column.Vector
 	// The rows of a chunk that byCode lacks, their keys and their IDs.
@@ -44,16 +47,9 @@ func (p *partitionIDs) bytes() int64 { return p.table.Bytes() + 4*int64(cap(p.by
 // open resets the cache for the dictionaries of sp.
 func (p *partitionIDs) open(sp *scan.Segment) {
 	p.byCode, p.strides = p.byCode[:0], p.strides[:0]
-	size := 1
-	for _, e := range p.exprs {
-		values := sp.DictValues(e)
-		if values == nil {
-			return
-		}
-		p.strides = append(p.strides, uint32(size))
-		if size *= values.N + 1; size > min(maxPartitionCodes, int(sp.Docs)) {
-			return
-		}
+	size := p.dictionaryCodes(sp)
+	if p.byValue = size == 0; p.byValue {
+		size = p.valueCodes(sp)
 	}
 	p.byCode = slices.Grow(p.byCode, size)[:size]
 	for i := range p.byCode {
@@ -61,10 +57,66 @@ func (p *partitionIDs) open(sp *scan.Segment) {
 	}
 }
 
+// dictionaryCodes sets the strides and returns the number of codes, or 0 if the keys have no small
+// dictionaries.
+func (p *partitionIDs) dictionaryCodes(sp *scan.Segment) int {
+	size := 1
+	for _, e := range p.exprs {
+		values := sp.DictValues(e)
+		if values == nil {
+			return 0
+		}
+		p.strides = append(p.strides, uint32(size))
+		if size *= values.N + 1; size > min(maxPartitionCodes, int(sp.Docs)) {
+			return 0
+		}
+	}
+	return size
+}
+
+// valueCodes sets the base and returns the number of codes, or 0 unless the key is one integer
+// column with a small range.
+func (p *partitionIDs) valueCodes(sp *scan.Segment) int {
+	if len(p.exprs) != 1 || sp.Exprs[p.exprs[0]].Mode != scan.ModeColumn {
+		return 0
+	}
+	c := sp.Cols[sp.Exprs[p.exprs[0]].Col]
+	if c.Meta == nil || !c.Meta.HasRange || !isInteger(c.Type.Kind()) {
+		return 0
+	}
+	p.base = c.Meta.Min.I
+	if span := uint64(c.Meta.Max.I - p.base); span < uint64(min(maxPartitionCodes, sp.Docs)) {
+		return int(span) + 1
+	}
+	return 0
+}
+
+// codeValues sets the codes of v. It returns false if a value is NULL or outside the cached range.
+func (p *partitionIDs) codeValues(codes []uint32, v *column.Vector) bool {
+	if v.Const || v.HasNulls() {
+		return false
+	}
+	if v.Kind() == schema.KindInt32 {
+		return rebase(codes, v.Int32s, p.base, len(p.byCode))
+	}
+	return v.Kind() == schema.KindInt64 && rebase(codes, v.Int64s, p.base, len(p.byCode))
+}
+
+func rebase[T int32 | int64](codes []uint32, values []T, base int64, size int) bool {
+	for i, x := range values[:len(codes)] {
+		code := uint64(int64(x) - base)
+		if code >= uint64(size) {
+			return false
+		}
+		codes[i] = uint32(code)
+	}
+	return true
+}
+
 // assign returns the partition ID of each row of c. The result is valid until the next call.
 func (p *partitionIDs) assign(c *scan.Chunk) ([]uint32, error) {
 	ids, codes := p.ids[:c.N], p.codes[:0]
-	if len(p.byCode) > 0 {
+	if len(p.byCode) > 0 && !p.byValue {
 		codes = codes[:c.N]
 		clear(codes)
 		for k, e := range p.exprs {
@@ -77,6 +129,10 @@ func (p *partitionIDs) assign(c *scan.Chunk) ([]uint32, error) {
 	var err error
 	if p.vecs, err = appendVectors(p.vecs[:0], p.r, p.exprs, c); err != nil {
 		return nil, err
+	}
+	if len(p.byCode) > 0 && p.byValue && p.codeValues(codes[:c.N], p.vecs[0]) {
+		codes = codes[:c.N]
+		kernel.SetTable(ids, codes, p.byCode)
 	}
 	if len(codes) == 0 {
 		p.table.Number(p.vecs, ids)
@@ -93,6 +149,9 @@ func (p *partitionIDs) assignUncached(ids, codes []uint32) {
 		if id == kernel.NoRow {
 			p.missed = append(p.missed, uint32(i))
 		}
+	}
+	if len(p.missed) == 0 {
+		return
 	}
 	for k, v := range p.vecs {
 		kernel.Gather(v, p.missed, &p.missedKeys[k])

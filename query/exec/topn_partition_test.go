@@ -230,3 +230,28 @@ func firstValues[T cmp.Ordered](vals []T, f *plan.PartitionTopN) []T {
 	}
 	return vals[:end]
 }
+
+// TestLatestRowsAreScannedFirst uses a raw integer key whose rows recur in several chunks of a block.
+// A scan in document order would emit each key once per chunk.
+func TestLatestRowsAreScannedFirst(t *testing.T) {
+	const n, partitions = segment.BlockRows - 100, 10_000
+	keys, times := column.New(schema.Int32, n), column.New(schema.Timestamp, n)
+	for i := range int64(n) {
+		keys.Append(column.IntValue(schema.Int32, i%partitions-500))
+		times.Append(column.IntValue(schema.Timestamp, i))
+	}
+	cols := leafCols()
+	seg := testseg.New("s", n, testseg.Col{ID: cols[colInt].ID, Name: "key", Vec: keys}, testseg.Col{ID: cols[colTime].ID, Name: "at", Vec: times})
+	for want, filter := range map[int]plan.Expr{
+		partitions:       nil,
+		partitions - 500: call(compareFunc(">=", schema.Int32), ref(colInt), konst(column.IntValue(schema.Int32, 0))),
+	} {
+		leaf := &plan.Leaf{Cols: cols, Limit: -1, Filter: filter, Output: []plan.Expr{ref(colTime)},
+			First: &plan.PartitionTopN{Rows: 1, PartitionBy: []plan.Expr{ref(colInt)}, OrderBy: []plan.SortKey{{Expr: ref(colTime), Desc: true}}}}
+		batches, _, err := runLeaf(t, New(Config{Workers: -1}), leaf, []segment.Segment{seg}, Options{})
+		rows := batchRowsOf(batches)
+		if err != nil || len(rows) != want || slices.ContainsFunc(rows, func(row []column.Value) bool { return row[0].I < n-partitions }) {
+			t.Errorf("got %d rows, want the latest %d; error %v", len(rows), want, err)
+		}
+	}
+}

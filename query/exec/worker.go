@@ -20,6 +20,11 @@ type skipper interface {
 	SkipBlock(sp *scan.Segment, b scan.Block) bool
 }
 
+// reverser is a sink that may eliminate more rows if it sees the chunks of a block last to first.
+type reverser interface {
+	PrefersReverse() bool
+}
+
 // morsel is the unit of parallel work: some blocks of one segment.
 type morsel struct {
 	sp     *segPlan
@@ -158,6 +163,11 @@ func (w *worker) block(b scan.Block) error {
 		if w.tryCountBlock(b, nil) {
 			return nil
 		}
+		if w.reverses() {
+			sel := w.sel[:column.Words(b.N)]
+			sel.SetAll(b.N)
+			return w.selectedInReverse(b, sel)
+		}
 		return w.wholeRange(b.From, b.N)
 	}
 	if docs, ok := w.sp.Listed(b); ok {
@@ -184,8 +194,35 @@ func (w *worker) selected(b scan.Block, sel column.Bitmap) error {
 	if w.tryCountBlock(b, sel) {
 		return nil
 	}
+	if w.reverses() && sel[:column.Words(b.N)].Count() >= b.N/minReversedDensity {
+		return w.selectedInReverse(b, sel)
+	}
 	for from := 0; from < b.N; from += scan.ChunkRows {
 		if err := w.part(b, sel, from, min(from+scan.ChunkRows, b.N)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A block is reversed only if one in minReversedDensity rows matches, because the rows of reversed
+// chunks cannot be coalesced.
+const minReversedDensity = 8
+
+// reverses reports whether to forward the chunks of a block last to first. Joins buffer documents,
+// which must ascend, and remote rows are fetched per chunk.
+func (w *worker) reverses() bool {
+	s, ok := w.sink.(reverser)
+	return ok && w.joins == nil && w.sp.late == nil && s.PrefersReverse()
+}
+
+// selectedInReverse forwards the rows of sel, starting with the last chunk.
+func (w *worker) selectedInReverse(b scan.Block, sel column.Bitmap) error {
+	for from := (b.N - 1) / scan.ChunkRows * scan.ChunkRows; from >= 0; from -= scan.ChunkRows {
+		if err := w.part(b, sel, from, min(from+scan.ChunkRows, b.N)); err != nil {
+			return err
+		}
+		if err := w.flush(); err != nil {
 			return err
 		}
 	}

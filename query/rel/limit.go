@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel/flow"
+	"github.com/alluviumdb/alluvium/query/rel/sortop"
 )
 
 // limiter implements OFFSET and LIMIT.
@@ -39,7 +40,13 @@ func (l *limiter) Open() error {
 		return err
 	}
 	l.ended = false
-	return l.input.Open()
+	if err := l.input.Open(); err != nil {
+		return err
+	}
+	if sortop.SkipRows(l.input, l.skip) {
+		l.skip = 0
+	}
+	return nil
 }
 
 // number evaluates LIMIT or OFFSET. It returns missing if the clause is absent or NULL.

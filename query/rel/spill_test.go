@@ -122,3 +122,19 @@ func TestSpillErrors(t *testing.T) {
 	f("select count(*) from generate_series(1, 400000) g join generate_series(1, 400000) h on g * 0 = h * 0 and g + h < 0",
 		newSpill(t, 1<<30), sqlerr.OutOfMemory, "join")
 }
+
+func TestSortSkipsOffset(t *testing.T) {
+	const sorted = "select g, 'text ' || g % 1000 from generate_series(1, 60000) g order by 2 desc, g"
+	all, err := queryLines(testContext(), sorted, Env{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for clause, want := range map[string][]string{" offset 59990": all[59990:], " offset 50001 limit 3": all[50001:50004], " offset 70000": nil} {
+		for _, ctx := range []*fn.Context{testContext(), limited(3 << 20)} {
+			got, err := queryLines(ctx, sorted+clause, Env{Spill: newSpill(t, 1<<30)})
+			if err != nil || !slices.Equal(got, want) {
+				t.Errorf("%s: got %d rows, want %v; error %v", clause, len(got), want, err)
+			}
+		}
+	}
+}

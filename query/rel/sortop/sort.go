@@ -21,6 +21,7 @@ type sorter struct {
 	keys  []*eval.Program
 	order []reduce.SortKey
 	limit int64
+	skip  int64 // leading rows that are still to be omitted
 	types []schema.Type
 	buf   *flow.Buffer
 	runs  []*flow.RowFile
@@ -69,7 +70,18 @@ func compileSortKeys(b flow.Builder, keys []plan.SortKey, types []schema.Type) (
 
 func (s *sorter) Open() error {
 	s.release()
+	s.skip = 0
 	return s.input.Open()
+}
+
+// SkipRows makes a sort that has just been opened omit its first n rows, without copying them if
+// they are in memory. It returns false for other operators.
+func SkipRows(op flow.Operator, n int64) bool {
+	s, ok := op.(*sorter)
+	if ok {
+		s.skip = n
+	}
+	return ok
 }
 
 func (s *sorter) Close() {
@@ -95,8 +107,16 @@ func (s *sorter) Next() (*column.Batch, error) {
 		}
 	}
 	if s.merged != nil {
-		return s.nextMerged()
+		for s.skip > 0 {
+			b, err := s.nextMerged(min(s.skip, flow.BatchRows))
+			if b == nil {
+				return nil, err
+			}
+			s.skip -= int64(b.N)
+		}
+		return s.nextMerged(flow.BatchRows)
 	}
+	s.at, s.skip = s.at+int(min(s.skip, int64(len(s.rows)))), 0
 	if s.at == len(s.rows) {
 		return nil, nil
 	}
@@ -106,8 +126,8 @@ func (s *sorter) Next() (*column.Batch, error) {
 	return s.g.Take(&column.Batch{N: s.buf.Batch.N, Cols: s.buf.Batch.Cols[:s.width]}, rows), nil
 }
 
-func (s *sorter) nextMerged() (*column.Batch, error) {
-	n := int64(flow.BatchRows)
+// nextMerged returns up to n rows of the spilled runs.
+func (s *sorter) nextMerged(n int64) (*column.Batch, error) {
 	if s.limit >= 0 {
 		n = min(n, s.limit-s.given)
 	}

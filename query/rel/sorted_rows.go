@@ -4,6 +4,8 @@ import (
 	"sort"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -30,31 +32,27 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	if err := s.hold(s.held + int64(n)*sortedRowBytes); err != nil {
 		return nil, err
 	}
-	groups := make([]uint32, n)
-	if s.table != nil {
-		s.table.First(s.keysOf(s.rows), groups)
+	groups, err := s.keyGroups()
+	if err != nil {
+		return nil, err
+	}
+	out, excluded := &sortedRows{value: value}, 0
+	for row, g := range groups {
+		if g == join.None || value.IsNull(row) {
+			groups[row] = join.None
+			excluded++
+		}
 	}
 	o, err := order.SortWithinGroups(groups, value, s.j.q.Check)
 	if err != nil {
 		return nil, err
 	}
-	out := &sortedRows{value: value, rows: make([]uint32, 0, n)}
-	if s.table != nil {
-		out.from, out.to = make([]uint32, n), make([]uint32, n)
+	out.rows = make([]uint32, n-excluded)
+	for i := range out.rows {
+		out.rows[i] = o.Row(uint32(excluded + i)) // join.None sorts first
 	}
-	for i := range uint32(n) {
-		row := o.Row(i)
-		g := groups[row]
-		if g == join.None || value.IsNull(int(row)) {
-			continue
-		}
-		if at := uint32(len(out.rows)); s.table != nil {
-			if out.to[g] == 0 {
-				out.from[g] = at
-			}
-			out.to[g] = at + 1
-		}
-		out.rows = append(out.rows, row)
+	if s.table != nil {
+		out.from, out.to = groupRanges(groups)
 	}
 	out.words, _ = kernel.OrderWords(nil, value, out.rows)
 	return out, nil
@@ -91,4 +89,49 @@ func (s *sortedRows) search(from, to int, v *column.Vector, i int, orEqual bool)
 		}
 	}
 	return from
+}
+
+// keyGroups returns, for each build row, the first row with the same key. It uses all cores for a
+// large build side.
+func (s *buildSide) keyGroups() ([]uint32, error) {
+	const step = 1 << 15
+	groups := make([]uint32, s.rows.N)
+	if s.table == nil {
+		return groups, nil
+	}
+	workers := min(resource.Cores(), len(groups)/step+1)
+	lookUp := func(worker int) error {
+		for from := worker * step; from < len(groups); from += workers * step {
+			if err := s.j.q.Check(); err != nil {
+				return err
+			}
+			to := min(from+step, len(groups))
+			s.table.First(s.keysOf(s.rows.Slice(from, to)), groups[from:to])
+		}
+		return nil
+	}
+	var g safego.Group
+	for worker := 1; worker < workers; worker++ {
+		g.Start(func() error { return lookUp(worker) })
+	}
+	g.Run(func() error { return lookUp(0) })
+	return groups, g.Wait()
+}
+
+// groupRanges returns the range of each group other than join.None in a list that is sorted by group.
+func groupRanges(groups []uint32) (from, to []uint32) {
+	from, to = make([]uint32, len(groups)), make([]uint32, len(groups))
+	for _, g := range groups {
+		if g != join.None {
+			to[g]++
+		}
+	}
+	at := uint32(0)
+	for g, n := range to {
+		if n > 0 {
+			from[g], to[g] = at, at+n
+			at += n
+		}
+	}
+	return from, to
 }

@@ -3,6 +3,7 @@ package scan
 import (
 	"sync"
 	"sync/atomic"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/pool"

@@ -12,7 +12,7 @@ func (env *Env) mayExchange(p *Prepared) bool {
 	return p.Query.Exchanges || k.Exchange == "on" || !k.LeafJoins && len(p.Query.JoinsInLeaves()) > 0
 }
 
-// addExchanges moves large joins and aggregations from the broker to the servers. With
+// addExchanges moves large joins, aggregations and windows from the broker to the servers. With
 // allow_partial they stay on the broker, which knows what is missing.
 func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 	k := env.Settings.Parsed()
@@ -28,5 +28,6 @@ func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 	if r.Hides { // the exchanges in EXPLAIN would reveal which values are common in hidden rows
 		stats = costmodel.WithoutDistributions(stats)
 	}
-	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: k.Dialect, Always: always, Finished: e.Finished})
+	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: k.Dialect, Always: always,
+		BrokerWindows: !e.ServersRunWindows(), Finished: e.Finished})
 }

@@ -7,7 +7,6 @@ import (
 	"math/bits"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -41,26 +40,39 @@ const BytesPerRow = 48
 
 // Sort puts n rows in order.
 func Sort(n int, keys []Key) *Order {
-	p := packer{o: Order{n: n}}
+	o, _ := SortChecked(n, keys, nil) // only a check can fail
+	return o
+}
+
+// SortChecked is Sort with cancellation. A long sort calls check regularly, possibly from several
+// goroutines, and stops with its error. check may be nil.
+func SortChecked(n int, keys []Key, check func() error) (*Order, error) {
+	p := packer{o: Order{n: n}, sorter: radixSorter{check: check}}
+	s := &p.sorter
 	for _, k := range keys {
-		if p.key(k); n >= yieldAfterItems {
-			resource.Yield()
+		p.key(k)
+		if s.yield(n); s.err != nil {
+			return nil, s.err
 		}
 	}
 	if o := &p.o; !o.ascends() {
-		o.Rows = sortWords(o.words, n)
+		o.Rows = s.sortWords(o.words, n)
 	}
-	return &p.o
+	if s.err != nil {
+		return nil, s.err
+	}
+	o := p.o // a pointer into p would keep the scratch space alive
+	return &o, nil
 }
 
-// SortWithinGroups makes the rows with equal entries in groups contiguous, and sorts each group by
-// v, ascending with NULLs last.
-func SortWithinGroups(groups []uint32, v *column.Vector) *Order {
+// SortWithinGroups sorts rows by their entries in groups, as signed integers, and each group by
+// v, ascending with NULLs last. check is as for SortChecked.
+func SortWithinGroups(groups []uint32, v *column.Vector, check func() error) (*Order, error) {
 	ids := &column.Vector{Type: schema.Int32, N: len(groups), Int32s: make([]int32, len(groups))}
 	for i, g := range groups {
 		ids.Int32s[i] = int32(g)
 	}
-	return Sort(len(groups), []Key{{Vec: ids}, {Vec: v}})
+	return SortChecked(len(groups), []Key{{Vec: ids}, {Vec: v}}, check)
 }
 
 // Numbers returns a perfect hash of the keys: IDs below count that are equal exactly when the keys
@@ -163,8 +175,9 @@ func (o *Order) mark(starts []bool, vals []uint64, shift int) {
 
 // packer packs encoded keys into words.
 type packer struct {
-	o     Order
-	codes []uint64 // scratch for one key
+	o      Order
+	sorter radixSorter
+	codes  []uint64 // scratch for one key
 }
 
 // key packs a NULL bit, if the column has NULLs, and then the value.
@@ -189,7 +202,7 @@ func (p *packer) key(k Key) {
 	} else {
 		nulls = nil
 	}
-	code(codes, k.Vec)
+	p.sorter.code(codes, k.Vec)
 	p.append(codes, narrow(codes, nulls, k.Desc))
 }
 

@@ -20,7 +20,7 @@ func TestCodeOfMixedScales(t *testing.T) {
 			b = same
 		}
 		codes := make([]uint64, 2)
-		code(codes, &column.Vector{Type: schema.Numeric, N: 2, Decimals: []column.Decimal{a, b}})
+		new(radixSorter).code(codes, &column.Vector{Type: schema.Numeric, N: 2, Decimals: []column.Decimal{a, b}})
 		if cmp.Compare(codes[0], codes[1]) != a.Cmp(b) {
 			t.Fatalf("%v and %v have the codes %v", a, b, codes)
 		}

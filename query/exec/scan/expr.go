@@ -1,6 +1,9 @@
 package scan
 
 import (
+	"sync"
+	"sync/atomic"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -8,8 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
-	"sync"
-	"sync/atomic"
 )
 
 // Expr is a leaf expression with its segment-independent properties.

@@ -5,6 +5,7 @@ package optrule
 
 import (
 	"strings"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 

@@ -4,12 +4,11 @@ import (
 	"sort"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/rel/sortop"
 )
 
 // sortedRows orders a build side by join key, if any, and then by a value. Rows with a NULL key or
@@ -32,7 +31,7 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	if err := s.hold(s.held + int64(n)*sortedRowBytes); err != nil {
 		return nil, err
 	}
-	groups, err := s.keyGroups()
+	groups, err := sortop.KeyGroups(s.j.q, s.table, n)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +51,7 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 		out.rows[i] = o.Row(uint32(excluded + i)) // join.None sorts first
 	}
 	if s.table != nil {
-		out.from, out.to = groupRanges(groups)
+		out.from, out.to = sortop.GroupRanges(groups)
 	}
 	out.words, _ = kernel.OrderWords(nil, value, out.rows)
 	return out, nil
@@ -89,49 +88,4 @@ func (s *sortedRows) search(from, to int, v *column.Vector, i int, orEqual bool)
 		}
 	}
 	return from
-}
-
-// keyGroups returns, for each build row, the first row with the same key. It uses all cores for a
-// large build side.
-func (s *buildSide) keyGroups() ([]uint32, error) {
-	const step = 1 << 15
-	groups := make([]uint32, s.rows.N)
-	if s.table == nil {
-		return groups, nil
-	}
-	workers := min(resource.Cores(), len(groups)/step+1)
-	lookUp := func(worker int) error {
-		for from := worker * step; from < len(groups); from += workers * step {
-			if err := s.j.q.Check(); err != nil {
-				return err
-			}
-			to := min(from+step, len(groups))
-			s.table.First(s.keysOf(s.rows.Slice(from, to)), groups[from:to])
-		}
-		return nil
-	}
-	var g safego.Group
-	for worker := 1; worker < workers; worker++ {
-		g.Start(func() error { return lookUp(worker) })
-	}
-	g.Run(func() error { return lookUp(0) })
-	return groups, g.Wait()
-}
-
-// groupRanges returns the range of each group other than join.None in a list that is sorted by group.
-func groupRanges(groups []uint32) (from, to []uint32) {
-	from, to = make([]uint32, len(groups)), make([]uint32, len(groups))
-	for _, g := range groups {
-		if g != join.None {
-			to[g]++
-		}
-	}
-	at := uint32(0)
-	for g, n := range to {
-		if n > 0 {
-			from[g], to[g] = at, at+n
-			at += n
-		}
-	}
-	return from, to
 }

@@ -1,6 +1,9 @@
 package scan
 
 import (
+	"runtime"
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/segment"
@@ -13,14 +16,46 @@ func Gather(vals *segment.Values, ids []uint32, dst *column.Vector) {
 		return
 	}
 	dst.Reset(vals.Type)
-	var part *column.Vector
-	first, end := 0, 0
-	for _, id := range ids {
+	for batch := range slices.Chunk(ids, gatherBatch) {
+		appendPacked(vals, batch, dst)
+	}
+}
+
+// gatherBatch is the number of packed values whose cache misses are overlapped.
+const gatherBatch = 128
+
+// appendPacked appends at most gatherBatch values of a packed dictionary to dst. Each value costs
+// dependent cache misses on its offset and its bytes. A short loop per step lets the CPU overlap the
+// misses of different values (group prefetching; Chen et al., "Improving Hash Join Performance
+// through Prefetching", ICDE 2004).
+func appendPacked(vals *segment.Values, ids []uint32, dst *column.Vector) {
+	var (
+		parts      [gatherBatch]*column.Vector
+		rows       [gatherBatch]int
+		values     [gatherBatch][]byte
+		part       *column.Vector
+		first, end int
+	)
+	for i, id := range ids {
 		at := int(id)
 		if at < first || at >= end {
 			part, first = vals.Part(at)
 			end = first + part.N
 		}
-		dst.AppendBytes(part.Bytes(at - first))
+		parts[i], rows[i] = part, at-first
+	}
+	for i, p := range parts[:len(ids)] {
+		values[i] = p.Bytes(rows[i])
+	}
+	// Go has no prefetch intrinsic, so load both ends of each value.
+	var loaded byte
+	for _, b := range values[:len(ids)] {
+		if len(b) > 0 {
+			loaded += b[0] + b[len(b)-1]
+		}
+	}
+	runtime.KeepAlive(loaded)
+	for _, b := range values[:len(ids)] {
+		dst.AppendBytes(b)
 	}
 }

@@ -78,6 +78,7 @@ func (sp *Segment) PlanExprs(rows float64) {
 	sp.Exprs = make([]*ExprPlan, 0, len(sp.Task.Exprs))
 	plans := make([]ExprPlan, len(sp.Task.Exprs))
 	for i, x := range sp.Task.Exprs {
+		rows := rowsEvaluated(sp.Task.Leaf, x, rows)
 		if plans[i].chooseRewritten(sp, i, rows) {
 			sp.Exprs = append(sp.Exprs, &plans[i])
 			continue
@@ -85,6 +86,17 @@ func (sp *Segment) PlanExprs(rows float64) {
 		plans[i].choose(sp, x, rows)
 		sp.Exprs = append(sp.Exprs, x.sidePlan(sp, &plans[i]))
 	}
+}
+
+// rowsEvaluated estimates for how many of the matching rows x is computed. Under a LIMIT, an output
+// is computed only for the returned rows, unless the sort or a join may also read it.
+func rowsEvaluated(leaf *plan.Leaf, x *Expr, matching float64) float64 {
+	if leaf.Aggregate || leaf.Limit < 0 || len(leaf.Joins) > 0 ||
+		slices.ContainsFunc(leaf.OrderBy, func(k plan.SortKey) bool { return k.Expr == x.Expr }) {
+		return matching
+	}
+	const minRows = 1024 // small dictionaries are always cheap to evaluate
+	return min(matching, float64(max(leaf.Limit, minRows)))
 }
 
 // Computed returns expression i as rewritten for this segment.

@@ -1,9 +1,7 @@
 package filter
 
 import (
-	"cmp"
 	"math"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -117,13 +115,10 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 	if sp.SubColumns == nil { // see buildAnd
 		args = cheapFirst(args)
 	}
-	for _, a := range args {
+	for i, a := range args {
 		p, err := sp.predicates(ctx, a, neg)
 		if err != nil {
 			return nil, err
-		}
-		if and {
-			sp.rowsHint *= sp.selectivity(p)
 		}
 		if c, ok := p.(predConst); ok {
 			if bool(c) != and {
@@ -131,7 +126,15 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 			}
 			continue
 		}
+		before := len(out)
 		out = addPredicate(out, p, and)
+		switch {
+		case !and || i == len(args)-1:
+		case len(out) > before:
+			sp.rowsHint *= sp.selectivity(p)
+		default: // Merged predicates, such as the two bounds of BETWEEN, are not independent.
+			sp.rowsHint = hint * sp.selectivity(And(out))
+		}
 	}
 	return connect(out, and), nil
 }
@@ -149,25 +152,48 @@ func connect(args []predicate, and bool) predicate {
 	return predOr(args)
 }
 
-// cheapFirst orders dictionary lookups before predicates that may scan a whole dictionary.
+// cheapFirst orders lookups before predicates that may scan a whole dictionary, so that the latter
+// are planned for the rows that remain. Conditions of the same class keep their order.
 func cheapFirst(args []plan.Expr) []plan.Expr {
-	out := slices.Clone(args)
-	slices.SortStableFunc(out, func(a, b plan.Expr) int { return cmp.Compare(evalCost(a), evalCost(b)) })
-	return out
+	out := make([]plan.Expr, 0, len(args))
+	var comparisons, others []plan.Expr
+	for _, e := range args {
+		switch isComparison, isLookup := classify(e); {
+		case isLookup:
+			out = append(out, e)
+		// A pattern match often guards a later cast, as in s ~ '^[0-9]+$' AND s::int > 5.
+		case isComparison && (others == nil || !plan.Contains(e, isCastFromText)):
+			comparisons = append(comparisons, e)
+		default:
+			others = append(others, e)
+		}
+	}
+	return append(append(out, comparisons...), others...)
 }
 
-func evalCost(e plan.Expr) int {
+// classify reports whether e is a comparison, IN or IS NULL, and whether it also has only a bare
+// column and constants as operands.
+func classify(e plan.Expr) (isComparison, isLookup bool) {
 	switch e := e.(type) {
-	case *plan.IsNull, *plan.In:
-		return 0
+	case *plan.IsNull:
+		_, isColumn := e.Arg.(*plan.ColRef)
+		return true, isColumn
+	case *plan.In:
+		_, isColumn := e.Arg.(*plan.ColRef)
+		return true, isColumn
 	case *plan.Call:
 		if mirrored[e.Fn.Name] != "" {
-			return 0
+			return true, comparedColumn(e) >= 0
 		}
 	case *plan.Not:
-		return evalCost(e.Arg)
+		return classify(e.Arg)
 	}
-	return 1
+	return false, false
+}
+
+func isCastFromText(e plan.Expr) bool {
+	c, ok := e.(*plan.Cast)
+	return ok && c.Arg.Type().IsText() && !c.Typ.IsText()
 }
 
 // simplifyAnd returns the conjunction of args, or FALSE if one of them is FALSE.

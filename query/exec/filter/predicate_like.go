@@ -98,6 +98,11 @@ func (sp *Filter) matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Ex
 	if lo >= hi {
 		return rangeSet(size, 0, 0), t.neg, 0, true
 	}
+	// A substring search reads a packed dictionary much faster than rows can be gathered from it.
+	// Under a LIMIT, however, the scan may read only a few of the rows.
+	if len(t.needle) > 0 && c.Values.Packed() && sp.Task.Leaf.Limit < 0 {
+		limit *= 2
+	}
 	if float64(hi-lo) > limit {
 		return set, false, 0, false
 	}

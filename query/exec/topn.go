@@ -322,13 +322,27 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 	} else {
 		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
 	}
+	bound := s.chunkBound()
 	for _, i := range s.pos {
-		if !s.full() || s.abbrevs[i] <= s.rows[0].abbrev {
+		if s.abbrevs[i] <= bound && (!s.full() || s.abbrevs[i] <= s.rows[0].abbrev) {
 			s.offer(c, int(i))
 		}
 	}
 	s.noteWorst()
 	return nil
+}
+
+// chunkBound returns an abbreviated key above which no row of the chunk is in the top N: the worst of
+// the last N candidates. Without it, every row would enter the heap if the rows arrive in reverse
+// order, as they do for ORDER BY ts DESC.
+func (s *topSink) chunkBound() (bound uint64) {
+	if len(s.pos)/2 < s.op.limit {
+		return math.MaxUint64
+	}
+	for _, i := range s.pos[len(s.pos)-s.op.limit:] {
+		bound = max(bound, s.abbrevs[i])
+	}
+	return bound
 }
 
 // reserve reserves memory for the current heap plus n more rows.

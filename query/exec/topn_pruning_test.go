@@ -121,3 +121,25 @@ func TestTopNSkipsBlocksOfSortedRuns(t *testing.T) {
 		compareTexts(t, fmt.Sprint("limit ", limit), texts(batchRowsOf(batches)), texts(want))
 	}
 }
+
+// Nearly sorted rows make topSink.chunkBound reject most of a chunk, with ties at the bound.
+func TestTopNOfNearlySortedRows(t *testing.T) {
+	g := newGen(5)
+	rows := g.table(300)
+	for i, row := range rows {
+		row[colTime] = column.IntValue(schema.Timestamp, int64(i/7+i%3))
+		row[colTime].Null = i%97 == 0
+	}
+	seg := store(t, g.storedTable(), "s", rows)[0]
+	for k := range int64(60) {
+		leaf := &plan.Leaf{Cols: leafCols(), Limit: 1 + k, Output: []plan.Expr{ref(colTime), ref(colInt)}}
+		leaf.OrderBy = []plan.SortKey{{Expr: ref(colTime), Desc: k&1 == 0, NullsFirst: k&2 == 0}, {Expr: ref(colInt)}}
+		want := naiveOutput(t, leaf.Output, rows)
+		slices.SortStableFunc(want, func(a, b []column.Value) int { return naiveOrder(leaf.OrderBy, a, b) })
+		batches, _, err := runLeaf(t, New(Config{Workers: -1}), leaf, []segment.Segment{seg}, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		compareTexts(t, fmt.Sprint("limit ", leaf.Limit), texts(batchRowsOf(batches)), texts(want[:leaf.Limit]))
+	}
+}

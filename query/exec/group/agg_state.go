@@ -252,6 +252,8 @@ func (a *aggState) fold(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	read := (*scan.Reader).Vector
 	if a.scaled {
 		read = (*scan.Reader).Number
+	} else if spec := a.call.Call.Spec; spec.Name == "count" && !spec.Distinct {
+		read = (*scan.Reader).Nulls
 	}
 	for k, i := range a.call.Args {
 		v, err := read(r, i, c)

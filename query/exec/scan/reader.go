@@ -158,6 +158,24 @@ func (r *Reader) Vector(i int, c *Chunk) (*column.Vector, error) {
 	return v, nil
 }
 
+// emptyOffsets holds the offsets of a chunk of empty strings. It is read-only.
+var emptyOffsets [ChunkRows + 1]uint32
+
+// Nulls is like Vector for a caller that only tests for NULL. It returns empty strings instead of
+// decoding a string column's dictionary.
+func (r *Reader) Nulls(i int, c *Chunk) (*column.Vector, error) {
+	x := &r.exprs[i]
+	if x.s.Mode != ModeColumn {
+		return r.Vector(i, c)
+	}
+	col := &r.Cols[x.s.Col]
+	if col.c.Dict == nil || col.c.Values.N == 0 || col.c.Type.Kind() != schema.KindBytes {
+		return r.Vector(i, c)
+	}
+	x.buf.konst = column.Vector{Type: col.c.Type, N: c.N, Nulls: col.ReadNulls(c), Offsets: emptyOffsets[:c.N+1]}
+	return &x.buf.konst, nil
+}
+
 // Number is like Vector but may return numerics as scaled integers (schema.ScaledNumeric).
 func (r *Reader) Number(i int, c *Chunk) (*column.Vector, error) {
 	x := &r.exprs[i]

@@ -234,3 +234,28 @@ func TestIntSet(t *testing.T) {
 		t.Error("Equal or Hash disagrees with the members")
 	}
 }
+
+func TestNullsDoesNotDecodeStrings(t *testing.T) {
+	v := column.New(schema.Text, 0)
+	v.AppendString("a")
+	v.AppendString("")
+	v.AppendNull()
+	for _, dict := range []bool{false, true} {
+		r := openReader(t, leafOf(v.Type), testseg.New("s", v.N, testseg.Col{ID: 1, Vec: v, Dict: dict}), &plan.ColRef{Typ: v.Type})
+		for _, c := range []Chunk{{N: 3}, docs(0, 2, 2), {N: 2}} {
+			r.Next(&c)
+			got, err := r.Nulls(0, &c)
+			if err != nil || got.N != c.N || (len(got.Data) == 0) != dict {
+				t.Fatalf("dictionary %v: got %v, %v", dict, got, err)
+			}
+			for i := range c.N {
+				if got.IsNull(i) != (c.Doc(i) == 2) {
+					t.Errorf("dictionary %v: wrong NULL bit for document %d", dict, c.Doc(i))
+				}
+			}
+			if got, err = r.Vector(0, &c); err != nil || string(got.Bytes(0)) != "a" {
+				t.Errorf("dictionary %v: Vector after Nulls returns %v, %v", dict, got, err)
+			}
+		}
+	}
+}

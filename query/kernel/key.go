@@ -32,7 +32,7 @@ func WordKey(v *column.Vector, i int) (int64, bool) {
 // FloatKey returns the bits of f after normalizing -0 to 0 and all NaNs to one NaN.
 func FloatKey(f float64) int64 {
 	switch {
-	case f == 0:
+	case math.Float64bits(f) == 1<<63: // unlike f == 0, predictable if zeros are common
 		f = 0
 	case f != f:
 		f = math.NaN()

@@ -84,10 +84,18 @@ func (t *groupTable) findPacked(rows []uint64) {
 	}
 }
 
+// cachedGroups is the number of groups up to which a table stays in the CPU cache, so that probing in
+// several passes has no misses to overlap.
+const cachedGroups = 1024
+
 // findWide is findPacked for multi-word keys.
 func (t *groupTable) findWide(rows []uint64) {
 	width := t.p.width
 	gids := t.gids[:len(rows)/width]
+	if width == 2 && t.n <= cachedGroups {
+		n := t.wide.findPairs(rows, t.words, gids)
+		rows, gids = rows[2*n:], gids[n:]
+	}
 	hashes := t.hashes[:len(gids)]
 	hashWords(rows, width, hashes)
 	t.wide.probe(hashes, gids)

@@ -114,7 +114,7 @@ func hashWords(rows []uint64, width int, hashes []uint64) {
 		}
 	case 2:
 		for i := range hashes {
-			hashes[i] = kernel.HashWord(kernel.HashWord(rows[2*i]) ^ rows[2*i+1])
+			hashes[i] = hashPair(rows[2*i], rows[2*i+1])
 		}
 	default:
 		for i := range hashes {
@@ -151,6 +151,28 @@ func (t *wideTable) find(row []uint64, h uint64, keys []uint64) (group uint32, a
 		}
 	}
 	return 0, at
+}
+
+func hashPair(a, b uint64) uint64 { return kernel.HashWord(kernel.HashWord(a) ^ b) }
+
+// findPairs sets gids to the groups of two-word rows, such as a computed float and its NULL bit. It
+// stops at the first row without a group and returns the number of rows done.
+func (t *wideTable) findPairs(rows, keys []uint64, gids []uint32) int {
+	slots, mask := t.slots, t.mask
+	for i := range gids {
+		a, b := rows[2*i], rows[2*i+1]
+		for at := hashPair(a, b) >> 32; ; at++ {
+			g := int(uint32(slots[at&mask])) - 1
+			if g < 0 {
+				return i
+			}
+			if keys[2*g] == a && keys[2*g+1] == b {
+				gids[i] = uint32(g)
+				break
+			}
+		}
+	}
+	return len(gids)
 }
 
 // sameWords reports whether row is a prefix of keys.

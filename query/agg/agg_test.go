@@ -147,6 +147,8 @@ func TestPostgresResults(t *testing.T) {
 	f("sum", vec(schema.Int64, int64(math.MaxInt64), int64(math.MaxInt64)), "numeric", "18446744073709551614")
 	f("sum", vec(schema.Int64, int64(math.MinInt64), int64(math.MinInt64), 1), "numeric", "-18446744073709551615")
 	f("sum", vec(schema.Int32, nil), "bigint", "NULL")
+	f("sum", vec(schema.Numeric, "1.5", "0", "0.000", "0.0"), "numeric", "1.500")
+	f("avg", vec(schema.Numeric, "1.0", "0", nil, "0", "0"), "numeric", "0.25000000000000000000")
 	f("sum", vec(money, 150, 25), "numeric", "1.75")
 	f("sum", vec(schema.Numeric, "1.5", "0.125", nil), "numeric", "1.625")
 	f("sum", vec(schema.Numeric, "1.5", "NaN"), "numeric", "NaN")

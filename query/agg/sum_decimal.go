@@ -62,7 +62,13 @@ func (a *decimalSum) Update(groups []uint32, n int, args []*column.Vector) error
 		if hasNulls && v.Nulls.Get(i) {
 			continue
 		}
-		if err := a.add(accum.Group(groups, i), v, i, 1); err != nil {
+		g, d := accum.Group(groups, i), &v.Decimals[i]
+		// The zero of CASE ... ELSE 0 usually has a smaller scale than the sum, and rescaling is slow.
+		if scale := a.sum[g].Scale; d.Scale < scale && scale <= column.MaxDecimalScale && d.Coef == (column.Int128{}) {
+			a.n[g]++
+			continue
+		}
+		if err := a.add(g, v, i, 1); err != nil {
 			return err
 		}
 	}

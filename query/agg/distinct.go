@@ -159,8 +159,9 @@ func (a *distinct) updateWide(groups []uint32, n int, args []*column.Vector) {
 		a.updateDecimals(groups, n, args)
 		return
 	}
+	first, skipsNull := args[0], !a.keepsNull()
 	for i := range n {
-		if args[0].IsNull(i) && !a.keepsNull() {
+		if skipsNull && first.IsNull(i) {
 			continue
 		}
 		a.add(accum.Group(groups, i), uint64(a.internRow(args, i)))

@@ -202,17 +202,35 @@ func (x *caseWhen) appendRows(n int) {
 			x.branch[i] = uint16(k + 1)
 		}
 	}
-	isBytes := x.typ.Kind() == schema.KindBytes
+	if x.typ.Kind() == schema.KindBytes {
+		x.pickBytes(n)
+		return
+	}
 	for i := range n {
 		b := x.branch[i]
 		switch {
 		case b == 0 || x.results[b-1].IsNull(i):
 			x.out.AppendNull()
-		case isBytes:
-			x.out.AppendBytes(x.results[b-1].Bytes(i))
 		default:
 			x.out.AppendFrom(x.results[b-1], i)
 		}
+	}
+}
+
+// pickBytes assembles a string result from x.branch.
+func (x *caseWhen) pickBytes(n int) {
+	offsets, data := slices.Grow(x.out.Offsets, n)[:n+1], x.out.Data
+	x.null.SetAll(n)
+	for i, b := range x.branch {
+		if b != 0 && !x.results[b-1].IsNull(i) {
+			data = append(data, x.results[b-1].Bytes(i)...)
+			x.null.Clear(i)
+		}
+		offsets[i+1] = uint32(len(data))
+	}
+	x.out.N, x.out.Offsets, x.out.Data = n, offsets, data
+	if x.null.Any() {
+		x.out.Nulls = append(x.out.Nulls[:0], x.null...)
 	}
 }
 

@@ -18,6 +18,8 @@ type dfa struct {
 	start []uint32
 	// next is indexed by state + class. An entry is the next state combined with flags.
 	next []uint32
+	// skip marks the bytes at which no match can start, whatever precedes them.
+	skip [256]bool
 }
 
 // The byte classes that every DFA has.
@@ -91,6 +93,9 @@ func (b *dfaBuilder) build(re *Regexp) *dfa {
 			d.next = append(d.next, b.transition(b.queue[i], sample))
 		}
 		d.next[i*len(b.samples)+classNonASCII] = flagFallback
+	}
+	for c, class := range d.class[:utf8.RuneSelf] {
+		d.skip[c] = !slices.ContainsFunc(d.start, func(s uint32) bool { return s != flagFallback && d.next[s+uint32(class)] != flagDead })
 	}
 	return d
 }
@@ -202,6 +207,10 @@ func (d *dfa) span(r *run, from int) (start, end int, ok bool) {
 	const maxPasses = 16
 	src, steps := r.src, 0
 	for start = from; start <= len(src); start++ {
+		for start < len(src) && d.skip[src[start]] {
+			start++
+			steps++
+		}
 		end = -1
 		s := d.start[d.classAt(src, start-1)]
 		for at := start; s < flagDead; at++ {

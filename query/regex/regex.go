@@ -150,7 +150,17 @@ func (re *Regexp) Find(src []byte, from int, m []int, stop func() error) (bool, 
 	if re.linear != nil && from == 0 && utf8.Valid(src) {
 		return re.linear.find(src, m), nil
 	}
-	r := run{re: re, src: src, m: m, stop: stop, useDFA: re.useDFA(len(src))}
+	useDFA := re.useDFA(len(src))
+	if useDFA && re.groups == 0 {
+		// Unlike the general search below, this one does not allocate its state.
+		r := run{re: re, src: src, stop: stop}
+		var ok bool
+		if m[0], m[1], ok = re.root.forward(re).determinize(re).span(&r, from); ok {
+			return m[0] >= 0 && r.err == nil, r.err
+		}
+		useDFA = false
+	}
+	r := run{re: re, src: src, m: m, stop: stop, useDFA: useDFA}
 	start, end := r.span(from)
 	if start < 0 || r.err != nil {
 		return false, r.err

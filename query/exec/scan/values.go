@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"runtime"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -15,27 +16,46 @@ func Gather(vals *segment.Values, ids []uint32, dst *column.Vector) {
 		return
 	}
 	dst.Reset(vals.Type)
-	var part *column.Vector
-	first, end := 0, 0
-	data, offsets := dst.Data, slices.Grow(dst.Offsets, len(ids))
-	for _, id := range ids {
+	for batch := range slices.Chunk(ids, gatherBatch) {
+		appendPacked(vals, batch, dst)
+	}
+}
+
+// gatherBatch is the number of packed values whose cache misses are overlapped.
+const gatherBatch = 128
+
+// appendPacked appends at most gatherBatch values of a packed dictionary to dst. Each value costs
+// dependent cache misses on its offset and its bytes. A short loop per step lets the CPU overlap the
+// misses of different values (group prefetching; Chen et al., "Improving Hash Join Performance
+// through Prefetching", ICDE 2004).
+func appendPacked(vals *segment.Values, ids []uint32, dst *column.Vector) {
+	var (
+		parts      [gatherBatch]*column.Vector
+		rows       [gatherBatch]int
+		values     [gatherBatch][]byte
+		part       *column.Vector
+		first, end int
+	)
+	for i, id := range ids {
 		at := int(id)
 		if at < first || at >= end {
 			part, first = vals.Part(at)
 			end = first + part.N
 		}
-		from, to := int(part.Offsets[at-first]), int(part.Offsets[at-first+1])
-		if n := len(data); to-from <= shortCopy && from+shortCopy <= len(part.Data) && n+shortCopy <= cap(data) {
-			// Later values overwrite the excess.
-			*(*[shortCopy]byte)(data[n : n+shortCopy]) = [shortCopy]byte(part.Data[from:])
-			data = data[:n+to-from]
-		} else {
-			data = append(data, part.Data[from:to]...)
-		}
-		offsets = append(offsets, uint32(len(data)))
+		parts[i], rows[i] = part, at-first
 	}
-	dst.Data, dst.Offsets, dst.N = data, offsets, len(ids)
+	for i, p := range parts[:len(ids)] {
+		values[i] = p.Bytes(rows[i])
+	}
+	// Go has no prefetch intrinsic, so load both ends of each value.
+	var loaded byte
+	for _, b := range values[:len(ids)] {
+		if len(b) > 0 {
+			loaded += b[0] + b[len(b)-1]
+		}
+	}
+	runtime.KeepAlive(loaded)
+	for _, b := range values[:len(ids)] {
+		dst.AppendBytes(b)
+	}
 }
-
-// shortCopy is the length up to which a copy of fixed size is faster than a call of memmove.
-const shortCopy = 16

@@ -3,11 +3,35 @@ package tasks
 import (
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
+
+func TestBorrowedKey(t *testing.T) {
+	f := func(fileOf, sse, key string, want bool) {
+		t.Helper()
+		seg := &pb.Segment{FileOf: fileOf, Encryption: "aws:kms", KmsKey: "arn:aws:kms:eu-west-1:111122223333:key/one"}
+		if got := borrowedKey(seg, schema.Encryption{SSE: sse, KMSKey: key}); got != want {
+			t.Errorf("file of %q, wanted %s %s: %v", fileOf, sse, key, got)
+		}
+	}
+	f("s", "aws:kms", "two", true)
+	f("s", "AES256", "", true)
+	f("s", "aws:kms", "one", false)
+	f("s", "", "", false)
+	f("", "aws:kms", "alias/one", false) // the table's own file
+}
+
+// The state machine rejects a swap that mixes batch segments with stream or SQL segments.
+func TestRewriteKeepsSourcesApart(t *testing.T) {
+	units := Rewrite(1, []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: clusterstate.WritePartition}, {Partition: clusterstate.LoadPartition}, {Partition: clusterstate.LoadPartition}}, nil)
+	if len(units) != 3 || len(units[0].Replaces) != 2 || len(units[2].Replaces) != 2 {
+		t.Errorf("units %+v", units)
+	}
+}
 
 func TestPredatesSubColumns(t *testing.T) {
 	f := func(id uint32, typ schema.Type, hasRange, want bool) {

@@ -29,6 +29,8 @@ func newIngestionFeature(t *schema.Table) string {
 	switch s := t.Config.Stream; {
 	case t.Schema.UnknownFieldsColumn() >= 0:
 		return "a column for unknown fields"
+	case len(t.Config.Indexing.JSONPaths) > 0: // replicas would disagree on the layout of segments
+		return "indexes on JSON paths"
 	case t.Config.Ingestion.Avro != schema.AvroResolution{}:
 		return "Avro aliases and defaults"
 	case s == nil:

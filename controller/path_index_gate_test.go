@@ -1,0 +1,23 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+func TestPathIndexesWaitForUpgrade(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const table = `{"tableName":"t","offline":{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"jsonPathIndexes":{"doc":["$.a"]}}},
+			"schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"doc","dataType":"JSONB"}]}}`
+		n, server := one(t, nil), serverInstance("Server_a_1", 1)
+		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
+		register(t, n, server)
+		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})
+		server.Build, server.CommandVersion = "new", cmdversion.Newest
+		register(t, n, server)
+		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 200, ""}})
+	})
+}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/format"
+	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
 // An encrypted file has a sparse mapping. Each buffer is decrypted into it before its first
@@ -35,6 +36,12 @@ func (s *Segment) MissingBytes(id uint32) (bytes int64) {
 	i, ok := s.byID[id]
 	if !ok || !s.Sparse() {
 		return 0
+	}
+	// The paths that a query reads are not known yet, so all sub-columns count.
+	if dir, ok := s.footer.Columns[i].Meta.JSON.(*shred.Directory); ok {
+		for _, sub := range dir.SubColumns() {
+			bytes += s.MissingBytes(sub)
+		}
 	}
 	for c := &s.footer.Columns[i]; c != nil; c = c.Child {
 		for _, role := range [...]format.Role{format.RoleForward, format.RoleDictionary, format.RoleTexts, format.RoleNulls} {

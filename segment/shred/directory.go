@@ -107,6 +107,15 @@ func (d *Directory) Inputs(keys []string) (ids []uint32) {
 	return append(ids, d.Shapes)
 }
 
+// SubColumns returns the ids of all hidden columns of the directory.
+func (d *Directory) SubColumns() []uint32 {
+	ids := []uint32{d.Shapes, d.Remainder}
+	for i := range d.Paths {
+		ids = append(ids, d.Paths[i].Columns[:]...)
+	}
+	return slices.DeleteFunc(ids, func(id uint32) bool { return id == 0 })
+}
+
 // Open implements segment.JSONPaths.
 func (d *Directory) Open(seg segment.Segment, keys []string) segment.JSONReader {
 	at, rest := d.descend(keys)

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/shred"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/peer"
 	"github.com/alluviumdb/alluvium/server/segstore"
@@ -186,7 +187,7 @@ func (s *Service) warm(ctx context.Context, seg *pb.Segment, h *segstore.Handle)
 	}
 	defer held.Release()
 	end := time.Now().Add(warmTime)
-	for _, id := range s.Hot.Of(h.TableID) {
+	for _, id := range withSubColumns(held.Metadata(), s.Hot.Of(h.TableID)) {
 		if ctx.Err() != nil || time.Now().After(end) {
 			return
 		}
@@ -195,6 +196,19 @@ func (s *Service) warm(ctx context.Context, seg *pb.Segment, h *segstore.Handle)
 			return
 		}
 	}
+}
+
+// withSubColumns appends the sub-columns of the JSON columns among ids. Opening a JSON column does
+// not read them.
+func withSubColumns(m *segment.Metadata, ids []uint32) []uint32 {
+	for _, id := range ids {
+		if c := m.Column(id); c != nil {
+			if dir, ok := c.JSON.(*shred.Directory); ok {
+				ids = append(ids, dir.SubColumns()...)
+			}
+		}
+	}
+	return ids
 }
 
 // touch opens a column with its indexes.

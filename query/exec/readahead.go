@@ -207,11 +207,22 @@ func (sp *segPlan) addReads(s *fetchGroup, blocks []scan.Block) (bytes int64) {
 		for _, i := range slices.Compact(cols) {
 			c := sp.Cols[i]
 			if s.add(c, docs); c.Meta != nil && !c.IsBuildSide() {
-				bytes += int64(c.Meta.Bytes) * int64(b.N) / int64(sp.Docs)
+				bytes += storedBytes(sp.Meta, c.Meta) * int64(b.N) / int64(sp.Docs)
 			}
 		}
 	}
 	return bytes
+}
+
+// storedBytes returns the size of the data that reading all rows of column c fetches.
+func storedBytes(m *segment.Metadata, c *segment.ColumnMeta) int64 {
+	bytes := c.Bytes
+	if c.Encoding == segment.EncodingShredded {
+		for _, id := range c.JSON.Inputs(nil) {
+			bytes += m.Column(id).Bytes
+		}
+	}
+	return int64(bytes)
 }
 
 // doRemote waits for the data of a remote morsel and runs it.

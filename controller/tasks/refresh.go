@@ -28,7 +28,8 @@ const (
 
 func planRefresh(s *Scope) ([]Subtask, error) {
 	layouts := layoutsOf(s)
-	shreds := hasJSONB(s.Def) && clusterstate.SegmentFormat(s.State.Instances()) >= segment.FormatShredded
+	shreds := slices.ContainsFunc(s.Def.Schema.Fields, func(f schema.Field) bool { return isJSON(f.Type) }) &&
+		clusterstate.SegmentFormat(s.State.Instances()) >= segment.FormatShredded
 	var old []*pb.Segment
 	for seg := range s.State.TableSegments(s.Table.Id) {
 		if !clusterstate.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
@@ -43,15 +44,17 @@ func planRefresh(s *Scope) ([]Subtask, error) {
 	return units[:min(len(units), s.Settings.Int(schema.TaskMaxUnits, maxSubtasks))], nil
 }
 
+func isJSON(t schema.Type) bool { return t == schema.JSON || t == schema.JSONB }
+
 func hasJSONB(def *schema.Table) bool {
 	return slices.ContainsFunc(def.Schema.Fields, func(f schema.Field) bool { return f.Type == schema.JSONB })
 }
 
-// predatesSubColumns reports whether seg has jsonb values in a format before segment.FormatShredded.
-// Later formats store no bounds for jsonb, with or without sub-columns, so a segment is rewritten once.
+// predatesSubColumns reports whether seg has JSON values in a format before segment.FormatShredded.
+// Later formats store no bounds for JSON, with or without sub-columns, so a segment is rewritten once.
 func predatesSubColumns(seg *pb.Segment) bool {
 	stats, err := segment.DecodeStats(seg.ColumnStats)
-	return err == nil && slices.ContainsFunc(stats.Columns, func(c segment.ColumnStats) bool { return c.Type == schema.JSONB && c.HasRange })
+	return err == nil && slices.ContainsFunc(stats.Columns, func(c segment.ColumnStats) bool { return isJSON(c.Type) && c.HasRange })
 }
 
 // borrowedKey reports whether seg shares another table's file whose S3 encryption may differ from

@@ -44,6 +44,7 @@ func TestPredatesSubColumns(t *testing.T) {
 	}
 	f(1, schema.JSONB, true, true)
 	f(1, schema.JSONB, false, false)
-	f(1, schema.JSON, true, false)
+	f(1, schema.JSON, true, true)
+	f(1, schema.Text, true, false)
 	f(segment.FirstSubColumnID, schema.JSONB, true, false)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/format"
+	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
 // Config configures a segment build.
@@ -258,8 +259,8 @@ func (b *builder) store(e *encodedColumn, d *data, p *plan) error {
 	if b.cfg.supports(segment.FormatStripes) {
 		addStripes(&c, e, d.n)
 	}
-	if d.typ == schema.JSONB && !segment.Hidden(p.field.ID) && b.cfg.supports(segment.FormatShredded) {
-		// Bytewise bounds do not follow the order of jsonb. The refresh task recognizes older files by them.
+	if shred.Supports(d.typ) && !segment.Hidden(p.field.ID) && b.cfg.supports(segment.FormatShredded) {
+		// Bytewise bounds are useless for JSON. The refresh task recognizes older files by them.
 		c.Meta.HasRange, c.Meta.Truncated, c.Meta.Min, c.Meta.Max = false, false, column.Value{}, column.Value{}
 	}
 	c.Meta.ID, c.Meta.Name = p.field.ID, p.field.Name

@@ -36,7 +36,7 @@ type data struct {
 	chunks   []byte // cached compressed encoding of chunksOf
 	chunksOf *column.Vector
 
-	paths *shred.Directory // set if sub-columns store the values
+	paths *shred.Directory // set if the column has sub-columns
 }
 
 func rawInt64s(v []int64) *data {

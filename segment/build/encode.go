@@ -57,8 +57,10 @@ func encode(d *data, p *plan) (*encodedColumn, error) {
 		e.buffer(format.RoleNulls, b)
 	}
 	if d.paths != nil {
-		e.entry.Meta.Encoding, e.entry.Meta.JSON = segment.EncodingShredded, d.paths
-		return e, e.indexes(d, p)
+		if e.entry.Meta.JSON = d.paths; d.paths.Verbatim == 0 {
+			e.entry.Meta.Encoding = segment.EncodingShredded
+			return e, e.indexes(d, p)
+		}
 	}
 	dict, err := useDictionary(d, p)
 	if err != nil {

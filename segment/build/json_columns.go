@@ -16,10 +16,10 @@ import (
 // minShreddedRows is the number of documents below which sub-columns would be mostly metadata.
 const minShreddedRows = 32
 
-// shreds reports whether a column should be stored as sub-columns. A config that needs a dictionary
+// shreds reports whether a column should get sub-columns. A config that needs a dictionary
 // of whole documents, or the PASS_THROUGH codec, keeps the documents as text.
 func (b *builder) shreds(d *data, p *plan) bool {
-	return d.typ == schema.JSONB && b.cfg.supports(segment.FormatShredded) && d.n-d.nullCount() >= minShreddedRows &&
+	return shred.Supports(d.typ) && b.cfg.supports(segment.FormatShredded) && d.n-d.nullCount() >= minShreddedRows &&
 		!p.dict && !p.sorted && p.codec != encoding.CodecNone && !d.needsDictionary()
 }
 
@@ -57,12 +57,17 @@ func (d *data) needsDictionary() bool {
 	return len(seen) <= limit
 }
 
-// addShredded writes a jsonb column, which keeps only its NULLs and indexes, and then its sub-columns.
+// addShredded writes a column and then its sub-columns. A jsonb column keeps only its NULLs and
+// indexes, whereas a json column also keeps its text.
 func (b *builder) addShredded(d *data, p *plan) error {
 	d.materialise()
 	firstID := segment.FirstSubColumnID + uint32(len(b.footer.Columns))
-	dir, subs := shred.Split(d.values, d.nullBits(), p.indexedPaths, firstID, p.yield)
-	d.paths = dir
+	var subs []*shred.SubColumn
+	if d.typ == schema.JSON {
+		d.paths, subs = shred.Copy(d.values, d.nullBits(), p.field.ID, firstID, p.yield)
+	} else {
+		d.paths, subs = shred.Split(d.values, d.nullBits(), p.indexedPaths, firstID, p.yield)
+	}
 	if err := b.add(d, p); err != nil {
 		return err
 	}

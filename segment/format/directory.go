@@ -260,7 +260,7 @@ func (c *Column) readExtension(r *reader, limit uint64) {
 	case extDecimalScale:
 		c.DecimalScale, c.HasDecimalScale = e.byte(), true
 	case extJSONPaths:
-		c.Meta.JSON = readJSONPaths(e)
+		c.Meta.JSON = readJSONPaths(e, c.Meta)
 	case extChild:
 		c.readChild(e, limit)
 	default:

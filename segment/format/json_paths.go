@@ -25,8 +25,11 @@ func appendJSONPaths(d *shred.Directory) []byte {
 	return w.b
 }
 
-func readJSONPaths(r *reader) *shred.Directory {
+func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 	d := &shred.Directory{Shapes: r.uint32v(), Remainder: r.uint32v()}
+	if c.Type == schema.JSON {
+		d.Verbatim = c.ID
+	}
 	n := r.count(2 + uint64(segment.NumJSONTypes))
 	if n == 0 || n > shred.MaxPaths {
 		r.fail("invalid number of JSON paths")
@@ -46,7 +49,7 @@ func readJSONPaths(r *reader) *shred.Directory {
 	return d
 }
 
-// validSubColumns reports whether c has a path directory exactly if it is shredded, and whether its
+// validSubColumns reports whether c has a path directory that suits its encoding, and whether its
 // sub-columns have the expected types. Sub-columns are not shredded, which rules out cycles.
 func validSubColumns(c *segment.ColumnMeta, byID map[uint32]*segment.ColumnMeta) bool {
 	d, ok := c.JSON.(*shred.Directory)
@@ -59,10 +62,14 @@ func validSubColumns(c *segment.ColumnMeta, byID map[uint32]*segment.ColumnMeta)
 	}
 	for i := range d.Paths {
 		for t := range segment.JSONObject {
-			if p := &d.Paths[i]; p.Counts[t] > 0 && !valid(p.Columns[t], t.ColumnType()) {
+			if p := &d.Paths[i]; p.Counts[t] > 0 && !valid(p.Columns[t], t.ColumnType()) &&
+				(i > 0 || d.Verbatim == 0 || p.Columns[t] != 0) {
 				return false
 			}
 		}
+	}
+	if d.Verbatim != 0 {
+		return c.Encoding != segment.EncodingShredded && d.Shapes == 0 && d.Remainder == 0
 	}
 	return c.Encoding == segment.EncodingShredded && c.Type == schema.JSONB &&
 		valid(d.Shapes, schema.Bytea) && (d.Remainder == 0 || valid(d.Remainder, schema.Bytea))

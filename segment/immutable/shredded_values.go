@@ -30,8 +30,8 @@ func (shreddedValues) match(uint32, int, segment.ValueRange, column.Bitmap) bool
 // subColumns returns the hidden columns that store the listed columns.
 func (v *View) subColumns(ids ...uint32) (out []uint32) {
 	v.each(ids, func(p *columnPieces) {
-		if paths := p.entry.Meta.JSON; paths != nil {
-			out = append(out, paths.Inputs(nil)...)
+		if m := p.entry.Meta; m.Encoding == segment.EncodingShredded && m.JSON != nil {
+			out = append(out, m.JSON.Inputs(nil)...)
 		}
 	})
 	return out

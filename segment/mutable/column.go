@@ -17,7 +17,7 @@ type Column struct {
 	rows    uint32
 	dict    *dictView         // nil unless all blocks are dictionary-encoded
 	vectors *growingVectors   // nil without a vector index
-	paths   segment.JSONPaths // nil unless the column is jsonb
+	paths   segment.JSONPaths // nil unless the column is json or jsonb
 
 	onceMeta, onceNulls, onceZones sync.Once
 

@@ -22,7 +22,7 @@ const (
 	missing = segment.NumJSONTypes
 )
 
-// pathCache holds the sub-columns of the jsonb paths that queries have used. Readers derive it from
+// pathCache holds the sub-columns of the JSON paths that queries have used. Readers derive it from
 // the documents, so the writer, the journal and the sealed file do not depend on it.
 type pathCache struct {
 	mu    sync.Mutex
@@ -161,7 +161,7 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 			return err
 		}
 		p.broken = true // stays set after a panic
-		ok := p.extract(&batch, &values)
+		ok := p.extract(docs.st.typ, &batch, &values)
 		for t := range segment.JSONObject {
 			ok = ok && (p.counts[t] == 0 || p.append(t, &values[t], from) == nil)
 		}
@@ -179,14 +179,18 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 }
 
 // extract distributes the path's values over one vector per type. The vectors lack trailing NULLs.
-func (p *cachedPath) extract(docs *column.Vector, values *[segment.JSONObject]column.Vector) bool {
+func (p *cachedPath) extract(typ schema.Type, docs *column.Vector, values *[segment.JSONObject]column.Vector) bool {
 	for t := range segment.JSONObject {
 		values[t].Reset(t.ColumnType())
 	}
+	find, parse := shred.Find, shred.ParseValue
+	if typ == schema.JSON {
+		find, parse = shred.FindVerbatim, func(text []byte) (shred.Value, bool) { return shred.ParseVerbatim(text), true }
+	}
 	for i := range docs.N {
 		t := missing
-		if text := shred.Find(docs.Bytes(i), p.keys); text != nil && !docs.IsNull(i) {
-			v, ok := shred.ParseValue(text)
+		if text := find(docs.Bytes(i), p.keys); text != nil && !docs.IsNull(i) {
+			v, ok := parse(text)
 			if !ok {
 				return false
 			}

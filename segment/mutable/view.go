@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/invariants"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
 // state is the snapshot published by one commit and shared by its views. It is immutable except for
@@ -35,7 +36,7 @@ func (st *state) column(i int) *Column {
 	}
 	c := newColumn(&st.cols[i], st.rows)
 	c.vectors = st.seg.vectors[i]
-	if c.st.typ == schema.JSONB {
+	if shred.Supports(c.st.typ) {
 		c.paths = viewPaths{st, i}
 	}
 	st.views[i].CompareAndSwap(nil, c)

@@ -10,16 +10,23 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
 // MaxDepth is the greatest number of keys in the path of a sub-column.
 const MaxDepth = 16
 
+// Supports reports whether a column of type t can have sub-columns.
+func Supports(t schema.Type) bool { return t == schema.JSON || t == schema.JSONB }
+
 // Directory lists the paths and hidden columns of one shredded column. It is immutable once built.
 type Directory struct {
 	// Shapes and Remainder are column ids. Remainder is 0 if every member has a path in Paths.
 	Shapes, Remainder uint32
+	// Verbatim is the id of the column if it has the type json, and otherwise 0. Such a column keeps
+	// its text, so it has no shapes, no remainder and no sub-columns for the root.
+	Verbatim uint32
 	// Paths is a tree in preorder, with the root first.
 	Paths []Path
 }
@@ -74,9 +81,9 @@ func (d *Directory) descend(keys []string) (at int, rest []string) {
 	return at, keys
 }
 
-// hasRemainder reports whether the remainder may have members below a path.
+// hasRemainder reports whether a path may have members that are not listed.
 func (d *Directory) hasRemainder(at int) bool {
-	return d.Remainder != 0 && d.Paths[at].Counts[segment.JSONObject] > 0
+	return (d.Remainder != 0 || d.Verbatim != 0) && d.Paths[at].Counts[segment.JSONObject] > 0
 }
 
 // Lookup implements segment.JSONPaths.
@@ -90,6 +97,9 @@ func (d *Directory) Lookup(_ context.Context, keys []string) (segment.JSONPath, 
 
 // Inputs implements segment.JSONPaths.
 func (d *Directory) Inputs(keys []string) (ids []uint32) {
+	if d.Verbatim != 0 {
+		return []uint32{d.Verbatim}
+	}
 	at, rest := d.descend(keys)
 	if d.hasRemainder(at) {
 		ids = append(ids, d.Remainder)
@@ -120,6 +130,8 @@ func (d *Directory) SubColumns() []uint32 {
 func (d *Directory) Open(seg segment.Segment, keys []string) segment.JSONReader {
 	at, rest := d.descend(keys)
 	switch {
+	case d.Verbatim != 0:
+		return OpenText(seg, d.Verbatim, keys)
 	case len(rest) == 0:
 		return &assembler{dir: d, seg: seg, root: at}
 	case !d.hasRemainder(at):

@@ -13,7 +13,11 @@ const batchRows = 2048
 
 // OpenText is segment.JSONPaths.Open for column id, which stores whole documents.
 func OpenText(seg segment.Segment, id uint32, keys []string) segment.JSONReader {
-	return &extractor{seg: seg, id: id, find: func(doc []byte) ([]byte, error) { return Find(doc, keys), nil }}
+	find := Find
+	if seg.Metadata().Column(id).Type == schema.JSON {
+		find = FindVerbatim
+	}
+	return &extractor{seg: seg, id: id, find: func(doc []byte) ([]byte, error) { return find(doc, keys), nil }}
 }
 
 // extractor reads a path by searching each row of one column. The zero value reads only NULLs.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -24,6 +25,8 @@ type pathNode struct {
 	depth  int
 	byKey  map[string]*pathNode
 	counts [segment.NumJSONTypes]uint32
+	// pending is the value of the path in the object that a verbatimWalker is visiting.
+	pending []byte
 
 	// Split sets these fields for the paths that it selects.
 	selected bool
@@ -57,6 +60,16 @@ func (c *pathCounter) path(keys []string) *pathNode {
 		n = c.child(n, []byte(keys[i]))
 	}
 	return n
+}
+
+// countDocument counts the values in a document of type json or jsonb.
+func (c *pathCounter) countDocument(t schema.Type, doc []byte) {
+	if t == schema.JSONB {
+		c.count(c.nodes[0], doc, 0)
+		return
+	}
+	w := verbatimWalker{child: c.child, visit: func(n *pathNode, v Value) { n.counts[v.Type]++ }}
+	w.document(c.nodes[0], doc)
 }
 
 // count counts the value that starts at s[i] and returns its end. n may be nil.
@@ -102,6 +115,9 @@ func (c *pathCounter) stats() (out []segment.JSONPath) {
 
 // Stats implements segment.JSONPaths.
 func (d *Directory) Stats(ctx context.Context, seg segment.Segment, limit int) ([]segment.JSONPath, error) {
+	if d.Verbatim != 0 {
+		return TextStats(ctx, seg, d.Verbatim, limit)
+	}
 	c, nodes := newPathCounter(limit), make([]*pathNode, len(d.Paths))
 	for i := range d.Paths {
 		if nodes[i] = c.path(d.Paths[i].Keys); nodes[i] != nil {
@@ -126,9 +142,9 @@ func (d *Directory) Stats(ctx context.Context, seg segment.Segment, limit int) (
 
 // TextStats is segment.JSONPaths.Stats for column id, which stores whole documents.
 func TextStats(ctx context.Context, seg segment.Segment, id uint32, limit int) ([]segment.JSONPath, error) {
-	c := newPathCounter(limit)
+	c, t := newPathCounter(limit), seg.Metadata().Column(id).Type
 	err := eachRow(ctx, seg, id, func(doc []byte) error {
-		c.count(c.nodes[0], doc, 0)
+		c.countDocument(t, doc)
 		return nil
 	})
 	return c.stats(), err

@@ -48,7 +48,7 @@ func Split(docs *column.Vector, nulls column.Bitmap, forced [][]string, firstID 
 		shapes:    &SubColumn{Name: "$shape", Values: column.New(schema.Bytea, docs.N)},
 		remainder: &SubColumn{Name: "$remainder", Values: column.New(schema.Bytea, 0)},
 	}
-	s.addPaths(selectPaths(docs, nulls, forced))
+	s.addPaths(selectPaths(schema.JSONB, docs, nulls, forced))
 	for row := range docs.N {
 		if row%batchRows == 0 {
 			yield()
@@ -68,7 +68,7 @@ func Split(docs *column.Vector, nulls column.Bitmap, forced [][]string, firstID 
 }
 
 // selectPaths returns the tree of the forced paths and the most frequent paths of a sample.
-func selectPaths(docs *column.Vector, nulls column.Bitmap, forced [][]string) *pathNode {
+func selectPaths(t schema.Type, docs *column.Vector, nulls column.Bitmap, forced [][]string) *pathNode {
 	c := newPathCounter(initialCandidates)
 	root := c.nodes[0]
 	for _, keys := range forced {
@@ -78,7 +78,7 @@ func selectPaths(docs *column.Vector, nulls column.Bitmap, forced [][]string) *p
 	for from := 0; from+stride <= docs.N; from += stride {
 		// The pseudo-random offset keeps periodic data from biasing the sample.
 		if row := from + int(uint64(from)*0x9e3779b97f4a7c15>>33)%stride; !nulls.Get(row) {
-			c.count(root, docs.Bytes(row), 0)
+			c.countDocument(t, docs.Bytes(row))
 			c.limit += candidatesPerRow
 		}
 	}
@@ -98,11 +98,11 @@ func (n *pathNode) markSelected() {
 	}
 }
 
-// splitter is the state of Split.
+// splitter is the state of Split and Copy.
 type splitter struct {
 	dir               *Directory
 	nodes             []*pathNode // parallel to dir.Paths
-	shapes, remainder *SubColumn
+	shapes, remainder *SubColumn  // nil for Copy
 	row               uint32
 	doc               []byte
 }
@@ -159,6 +159,13 @@ func (s *splitter) value(n *pathNode, i int) int {
 		return s.object(n, i)
 	}
 	v, end := scanValue(s.doc, i)
+	s.store(n, &v)
+	s.emit(valueOp(n.index, v.Type))
+	return end
+}
+
+// store appends a value of the current row to its sub-column.
+func (s *splitter) store(n *pathNode, v *Value) {
 	c := n.columns[v.Type]
 	if c == nil {
 		c = &SubColumn{Values: column.New(v.Type.ColumnType(), 0)}
@@ -166,8 +173,6 @@ func (s *splitter) value(n *pathNode, i int) int {
 	}
 	c.Rows = append(c.Rows, s.row)
 	v.AppendTo(c.Values)
-	s.emit(valueOp(n.index, v.Type))
-	return end
 }
 
 func (s *splitter) object(n *pathNode, i int) int {
@@ -209,8 +214,10 @@ func (s *splitter) finish(firstID uint32) (columns []*SubColumn) {
 		columns = append(columns, c)
 		return c.ID
 	}
-	s.dir.Shapes = add(s.shapes)
-	if len(s.remainder.Rows) > 0 {
+	if s.shapes != nil {
+		s.dir.Shapes = add(s.shapes)
+	}
+	if s.remainder != nil && len(s.remainder.Rows) > 0 {
 		s.dir.Remainder = add(s.remainder)
 	}
 	for i, n := range s.nodes {

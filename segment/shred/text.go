@@ -199,11 +199,16 @@ func scanValue(s []byte, i int) (v Value, end int) {
 	if end = skipValue(s, i); end < 0 {
 		return v, end
 	}
-	v.text = s[i:end]
+	return unquotedValue(s[i:end]), end
+}
+
+// unquotedValue classifies the text of a value that is not a string.
+func unquotedValue(text []byte) Value {
+	v := Value{text: text}
 	switch {
-	case s[i] == '{':
+	case text[0] == '{':
 		v.Type = segment.JSONObject
-	case s[i] == '[':
+	case text[0] == '[':
 		v.Type = segment.JSONArray
 	case string(v.text) == "null":
 		v.Type = segment.JSONNull
@@ -215,7 +220,7 @@ func scanValue(s []byte, i int) (v Value, end int) {
 			v.Type, v.integer = segment.JSONInt, x
 		}
 	}
-	return v, end
+	return v
 }
 
 // parseInt accepts exactly the output of strconv.AppendInt.

@@ -1,4 +1,4 @@
-// Package pathstats counts the paths in the jsonb columns of a server's segments, for
+// Package pathstats counts the paths in the JSON columns of a server's segments, for
 // system.json_paths.
 package pathstats
 
@@ -27,6 +27,9 @@ const (
 	maxPerSegment = 1000
 	maxPerTable   = 5000
 )
+
+// maxParsedRows is the size of the largest sealed segment whose json columns are parsed.
+const maxParsedRows = 4096
 
 // typeNames are the results of jsonb_typeof.
 var typeNames = [segment.NumJSONTypes]string{
@@ -99,7 +102,7 @@ func (c *Collector) Rows(ctx context.Context, st *clusterview.State, self string
 			continue
 		}
 		for _, f := range t.Def.Schema.Fields {
-			if f.Type != schema.JSONB {
+			if !shred.Supports(f.Type) {
 				continue
 			}
 			counts, err := c.countColumn(ctx, t, f.ID, self, segments)
@@ -172,16 +175,23 @@ func (c *Collector) countSegment(ctx context.Context, h *segstore.Handle, id uin
 func (c *segmentCounts) catchUp(ctx context.Context, seg segment.Segment, id uint32) error {
 	m := seg.Metadata().Column(id)
 	_, remote := seg.(*immutable.Remote)
-	for m != nil && m.Type == schema.JSONB && c.rows < seg.NumDocs() {
+	if m == nil || !shred.Supports(m.Type) {
+		return nil
+	}
+	// The rare paths of a json column can only be found by parsing all of its text.
+	costly := remote || m.Type == schema.JSON && !seg.Metadata().Consuming && seg.NumDocs() > maxParsedRows
+	for c.rows < seg.NumDocs() {
 		var paths []segment.JSONPath
 		var err error
 		n := seg.NumDocs() - c.rows
 		switch dir, shredded := m.JSON.(*shred.Directory); {
-		case shredded && remote: // only the directory is in memory
+		case shredded && costly: // the directory is in memory
+			c.pathCounts = pathCounts{}
 			for _, p := range dir.Paths {
 				paths = append(paths, p.JSONPath)
 			}
-		case remote:
+		case costly:
+			return nil // a rewrite may add sub-columns and keep the cache key
 		case shredded:
 			c.pathCounts = pathCounts{} // the file may have replaced one that was partly counted
 			paths, err = dir.Stats(ctx, seg, maxPerSegment)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,13 +18,13 @@ var (
 	documentKeys = []string{"a", "b", "c", "0", "x y"}
 	// documentValues groups values that a segment is likely to store in the same sub-column.
 	documentValues = [][]string{
-		{`"a"`, `"b"`, `""`, `"null"`, `"q\"\\\n"`, `"é"`, `"true"`},
+		{`"a"`, `"b"`, `""`, `"null"`, `"q\"\\\n"`, `"é"`, `"\u0061"`, `"true"`},
 		{`"1"`, `"2"`, `" 3"`},
 		{"0", "1", "2", "-7", "10"},
 		{"1", "3000000000", "9223372036854775807", "-9223372036854775808", "9007199254740993"},
-		{"1.0", "1.50", "2.5", "1e2", "1", "92233720368547758070"},
+		{"1.0", "1.50", "2.5", "1e2", "-0", "1", "92233720368547758070"},
 		{"true", "false"},
-		{"[]", `["a", "b"]`, `["b"]`, `[["b"]]`, "[1, 2]", "[1.0, 2]", `[{"a": 1}, {"a": "b", "b": [1]}]`, `[[1], null]`},
+		{"[]", `["a", "b"]`, `["b"]`, `[["b"]]`, "[1, 2]", "[ 1,2]", "[1.0, 2]", `[{"a": 1}, {"a": "b", "b": [1]}]`, `[[1], null]`},
 		{"null", "{}"},
 	}
 )
@@ -69,7 +70,10 @@ func (s *documentShape) generate(r *rand.Rand) string {
 			members = append(members, fmt.Sprintf("%q: %s", documentKeys[i], m.generate(r)))
 		}
 	}
-	return "{" + strings.Join(members, ", ") + "}"
+	if r.IntN(10) == 0 { // A json column keeps the escape and the duplicate key.
+		members = slices.Insert(members, 0, `"\u0061" :`+oneOf(r, s.members[0].values...))
+	}
+	return oneOf(r, "{", " {\n") + strings.Join(members, ", ") + "}"
 }
 
 // path returns a path that usually ends at a scalar, and a value that is likely to occur there.
@@ -156,9 +160,20 @@ func (s *documentShape) expand(r *rand.Rand, symbol string) string {
 	return pathSymbol.ReplaceAllStringFunc(text, func(inner string) string { return s.expand(r, inner) })
 }
 
-// randomDocuments returns a table with each document as jsonb and as text, and its rows by segment.
+var jsonbOnly = regexp.MustCompile(`[@?]|jsonb_path|(DOC|\))\[`)
+
+// verbatimQuery returns a query for a json column.
+func (s *documentShape) verbatimQuery(r *rand.Rand) string {
+	for {
+		if query := s.expand(r, "<query>"); !jsonbOnly.MatchString(query) {
+			return strings.ReplaceAll(query, "jsonb_", "json_")
+		}
+	}
+}
+
+// randomDocuments returns a table with each document as jsonb, text and json, and its rows by segment.
 func randomDocuments(r *rand.Rand, shape *documentShape) (table Table, parts [][][]string) {
-	table = Table{Name: "docs", Cols: []Column{{"id", schema.Int32}, {"doc", schema.JSONB}, {"raw", schema.Text}}}
+	table = Table{Name: "docs", Cols: []Column{{"id", schema.Int32}, {"doc", schema.JSONB}, {"raw", schema.Text}, {"verbatim", schema.JSON}}}
 	for range 3 {
 		shape.drift(r)
 		var part [][]string
@@ -166,9 +181,9 @@ func randomDocuments(r *rand.Rand, shape *documentShape) (table Table, parts [][
 		for range oneOf(r, 3, 40, 150) {
 			id, doc := fmt.Sprint(len(table.Rows)), shape.generate(r)
 			if r.Float64() < nulls {
-				table.Rows, part = append(table.Rows, []string{id, Null, Null}), append(part, []string{id, testengine.Null, testengine.Null})
+				table.Rows, part = append(table.Rows, []string{id, Null, Null, Null}), append(part, []string{id, testengine.Null, testengine.Null, testengine.Null})
 			} else {
-				table.Rows, part = append(table.Rows, []string{id, doc, doc}), append(part, []string{id, doc, doc})
+				table.Rows, part = append(table.Rows, []string{id, doc, doc, doc}), append(part, []string{id, doc, doc, doc})
 			}
 		}
 		parts = append(parts, part)
@@ -197,9 +212,10 @@ func TestJSONPaths(t *testing.T) {
 				if i == 80 {
 					ours.c.MergeSealed(t, table.Name)
 				}
-				if queries++; comparePaths(t, ours, theirs, shape.expand(r, "<query>")).Error != "" {
+				if queries++; comparePaths(t, ours, theirs, shape.expand(r, "<query>"), "doc", "jsonb").Error != "" {
 					failed++
 				}
+				comparePaths(t, ours, theirs, shape.verbatimQuery(r), "verbatim", "json")
 			}
 		})
 	}
@@ -223,14 +239,14 @@ func openDocuments(t *testing.T, table Table, parts [][][]string) localEngine {
 	return localEngine{s, c}
 }
 
-// comparePaths checks one query and returns its result. theirs may be nil.
-func comparePaths(t *testing.T, ours, theirs engine, query string) *Result {
+// comparePaths checks one query on a column of type typ and returns its result. theirs may be nil.
+func comparePaths(t *testing.T, ours, theirs engine, query, column, typ string) *Result {
 	run := func(e engine, doc string) *Result {
 		a := e.query(strings.ReplaceAll(query, "DOC", doc))
 		a.Sort()
 		return a
 	}
-	got := run(ours, "doc")
+	got := run(ours, column)
 	check := func(name string, want *Result) {
 		if Same(got, want) {
 			return
@@ -241,11 +257,14 @@ func comparePaths(t *testing.T, ours, theirs engine, query string) *Result {
 		}
 		t.Errorf("%s\nfrom the first difference: %.100q %s\n%s: %.100q %s", query, &a, a.Text, name, &b, b.Text)
 	}
-	check("parsed from text", run(ours, "(raw::jsonb)"))
-	check("second run, which fills caches", run(ours, "doc"))
+	check("parsed from text", run(ours, "(raw::"+typ+")"))
+	check("second run, which fills caches", run(ours, column))
 	if theirs != nil && !pinotFunction.MatchString(query) {
 		// With LIMIT, PostgreSQL also evaluates the outputs of rows that it does not return.
-		if want := run(theirs, "doc"); want.Error == "" || !strings.Contains(query, "LIMIT") {
+		// It also lacks comparisons and casts of json.
+		want := run(theirs, column)
+		undefined := typ == "json" && strings.HasPrefix(want.Error, "42")
+		if want.Error == "" || !undefined && !strings.Contains(query, "LIMIT") {
 			check(postgresName, want)
 		}
 	}

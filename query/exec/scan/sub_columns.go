@@ -15,7 +15,7 @@ import (
 // PlanSubColumns rewrites the leaf for each segment that has JSON sub-columns. It must be called
 // after FindTruncs, when all expressions are registered, and before any segment is opened.
 func (t *Task) PlanSubColumns(segs []segment.Segment) error {
-	if !slices.ContainsFunc(t.Leaf.Cols, func(c plan.LeafCol) bool { return c.Type == schema.JSONB }) {
+	if !slices.ContainsFunc(t.Leaf.Cols, func(c plan.LeafCol) bool { return c.Type == schema.JSON || c.Type == schema.JSONB }) {
 		return nil
 	}
 	planner := subcolumn.Planner{Ctx: t.Ctx, Leaf: t.Leaf, FirstInput: len(t.Leaf.Cols) + len(t.Truncs)}

@@ -20,18 +20,9 @@ import (
 
 var (
 	// asJSONB converts a value of a sub-column to jsonb.
-	asJSONB = newFunc("as_jsonb", schema.JSONB, func(c *fn.Call, i int) error {
-		var buf [64]byte
-		switch c.Args[0].Type {
-		case schema.Text:
-			return c.PutBytes(jsonb.AppendString(buf[:0], c.Str(0, i)))
-		case schema.Int64:
-			return c.PutBytes(strconv.AppendInt(buf[:0], c.Int64(0, i), 10))
-		case schema.Bool:
-			return c.PutBytes(strconv.AppendBool(buf[:0], c.Bool(0, i)))
-		}
-		return c.PutBytes(c.Bytes(0, i))
-	})
+	asJSONB = newFunc("as_jsonb", schema.JSONB, putJSON)
+	// asJSON converts a value other than a string to json.
+	asJSON = newFunc("as_json", schema.JSON, putJSON)
 	// hasElements is @> for a pattern that satisfies isStringArray. Equal strings have the same
 	// canonical text, so it decodes nothing.
 	hasElements = newFunc("has_elements", schema.Bool, func(c *fn.Call, i int) error {
@@ -49,7 +40,7 @@ var (
 	// asText converts jsonb to text as ->> does.
 	asText = newFunc("as_text", schema.Text, func(c *fn.Call, i int) error {
 		switch b := c.Bytes(0, i); {
-		case len(b) == 0 || b[0] == 'n':
+		case len(b) == 0 || string(b) == "null":
 			return c.PutNull()
 		case b[0] == '"':
 			return c.PutBytes(jsontext.Unquote(b))
@@ -58,6 +49,19 @@ var (
 		}
 	})
 )
+
+func putJSON(c *fn.Call, i int) error {
+	var buf [64]byte
+	switch c.Args[0].Type {
+	case schema.Text:
+		return c.PutBytes(jsonb.AppendString(buf[:0], c.Str(0, i)))
+	case schema.Int64:
+		return c.PutBytes(strconv.AppendInt(buf[:0], c.Int64(0, i), 10))
+	case schema.Bool:
+		return c.PutBytes(strconv.AppendBool(buf[:0], c.Bool(0, i)))
+	}
+	return c.PutBytes(c.Bytes(0, i))
+}
 
 func newFunc(name string, result schema.Type, row fn.RowFunc) *fn.Func {
 	f := &fn.Func{Name: name, Ret: result, Volatility: fn.Immutable}

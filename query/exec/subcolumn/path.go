@@ -31,7 +31,7 @@ const (
 	allTypes    typeSet = 1<<segment.NumJSONTypes - 1
 )
 
-// path is a list of object keys in a jsonb column.
+// path is a list of object keys in a json or jsonb column.
 type path struct {
 	doc    *plan.ColRef
 	column *segment.ColumnMeta // of doc
@@ -104,20 +104,23 @@ func (r *rewriter) extraction(e plan.Expr) (_ *path, asText bool) {
 	if len(rest) > 0 {
 		return nil, false
 	}
-	return p, call.Typ != schema.JSONB
+	return p, call.Typ == schema.Text
 }
+
+// pathFunctions take a list of keys and array indexes.
+var pathFunctions = []string{"#>", "#>>", "json_extract_path", "json_extract_path_text", "jsonb_extract_path", "jsonb_extract_path_text"}
 
 // extractedPrefix is like extraction, but also returns the steps that may enter arrays.
 func (r *rewriter) extractedPrefix(call *plan.Call) (p *path, rest []string) {
 	member := call.Fn.Name == "->" || call.Fn.Name == "->>"
-	if !member && !slices.Contains([]string{"#>", "#>>", "jsonb_extract_path", "jsonb_extract_path_text"}, call.Fn.Name) {
+	if !member && !slices.Contains(pathFunctions, call.Fn.Name) {
 		return nil, nil
 	}
 	steps := constantStrings(call.Args[1:]...)
 	if len(steps) == 0 {
 		return nil, nil
 	}
-	if p = r.parentOf(call.Args[0]); p == nil || len(p.keys) >= maxKeys {
+	if p = r.parentOf(call.Args[0]); p == nil || len(p.keys) >= maxKeys || call.Typ != schema.Text && call.Typ != p.column.Type {
 		return nil, nil
 	}
 	if member {
@@ -258,7 +261,7 @@ func (r *rewriter) exists(p *path) plan.Expr {
 func (r *rewriter) nullTest(e *plan.IsNull) plan.Expr {
 	p, asText := r.extraction(e.Arg)
 	switch {
-	case p == nil:
+	case p == nil, p.isVerbatim() && r.types(p)&objectType != 0:
 		return nil
 	case asText && r.types(p)&nullType != 0:
 		return nil
@@ -271,7 +274,7 @@ func (r *rewriter) nullTest(e *plan.IsNull) plan.Expr {
 // cast reads a cast of a path directly from a typed sub-column, if the cast cannot fail.
 func (r *rewriter) cast(e *plan.Cast) plan.Expr {
 	p, asText := r.extraction(e.Arg)
-	if p == nil {
+	if p == nil || p.isVerbatim() && !asText {
 		return nil
 	}
 	types := r.types(p)

@@ -42,6 +42,9 @@ func (r *rewriter) pinotExtraction(e *plan.Call) plan.Expr {
 	if p == nil || slices.ContainsFunc(e.Args[2:], func(arg plan.Expr) bool { _, ok := arg.(*plan.Const); return !ok }) {
 		return nil
 	}
+	if p.isVerbatim() && len(rest) > 0 {
+		return nil
+	}
 	var direct plan.Expr
 	switch m := r.stored(p, r.types(p)&^nullType); {
 	case m == nil || len(rest) > 0:
@@ -51,6 +54,11 @@ func (r *rewriter) pinotExtraction(e *plan.Call) plan.Expr {
 		direct = r.converted(p, m, e.Typ)
 	}
 	switch {
+	case direct == nil && p.isVerbatim():
+		if value := r.verbatimValue(p, schema.JSON); value != nil {
+			return withArgs(e, value, textConst("$"))
+		}
+		return nil
 	case direct == nil:
 		return withArgs(e, r.valueAt(p, rest), textConst("$"))
 	case len(e.Args) > defaultArg:

@@ -1,5 +1,5 @@
 // Package subcolumn rewrites the expressions of a leaf so that they read the sub-columns into which
-// one segment divides its jsonb columns (segment.JSONPaths), instead of whole documents.
+// one segment divides its JSON columns (segment.JSONPaths), instead of whole documents.
 //
 // The rewrite is per segment, because the same path can be a bigint column in one segment, have
 // mixed types in the next and be absent from a third. A rewritten expression has the same values
@@ -154,10 +154,10 @@ type rewriter struct {
 
 // pathsOf returns the paths of a leaf column, or nil if the column has no sub-columns.
 func (r *rewriter) pathsOf(c *plan.LeafCol) segment.JSONPaths {
-	if c.ID == 0 || c.Type != schema.JSONB {
+	if c.ID == 0 || c.Type != schema.JSON && c.Type != schema.JSONB {
 		return nil
 	}
-	if m := r.meta.Column(c.ID); m != nil && m.Type == schema.JSONB {
+	if m := r.meta.Column(c.ID); m != nil && m.Type == c.Type {
 		return m.JSON
 	}
 	return nil
@@ -201,7 +201,9 @@ func (r *rewriter) expr(e plan.Expr) plan.Expr {
 
 func (r *rewriter) call(e *plan.Call) plan.Expr {
 	switch p, rest := r.extractedPrefix(e); {
-	case p == nil:
+	case p == nil, p.isVerbatim() && len(rest) > 0:
+	case p.isVerbatim():
+		return r.verbatimValue(p, e.Typ)
 	case e.Typ == schema.JSONB:
 		return r.valueAt(p, rest)
 	case len(rest) == 0:

@@ -37,7 +37,7 @@ func (r *rewriter) documentCall(e *plan.Call) (p *path, result plan.Expr) {
 	if !ok || k.Value.Null || len(k.Value.B) > maxPatternBytes {
 		return nil, nil
 	}
-	if p = r.pathOf(doc); p == nil || name == "=" && len(p.keys) == 0 {
+	if p = r.pathOf(doc); p == nil || p.isVerbatim() || name == "=" && len(p.keys) == 0 {
 		return nil, nil
 	}
 	switch {
@@ -156,7 +156,7 @@ func (r *rewriter) mixedEquals(e *plan.Call) plan.Expr {
 	}
 	p, asText := r.extraction(e.Args[0])
 	k := constantStrings(e.Args[1])
-	if p == nil || !asText || k == nil || r.stored(p, allTypes&^nullType) != nil {
+	if p == nil || p.isVerbatim() || !asText || k == nil || r.stored(p, allTypes&^nullType) != nil {
 		return nil
 	}
 	n, isInteger := canonicalInteger(k[0])
@@ -282,6 +282,9 @@ func (r *rewriter) prefersJSONIndex(e plan.Expr) bool {
 		if e.Fn.Name == "=" && constantStrings(e.Args[1]) != nil {
 			arg = e.Args[0]
 		}
+	}
+	if plan.Contains(arg, r.isIndexedVerbatim) { // rechecks are cheap, because nothing is assembled
+		return true
 	}
 	var p *path
 	if call, ok := arg.(*plan.Call); ok && call.Fn.Name == "->>" {

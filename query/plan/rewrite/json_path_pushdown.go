@@ -12,9 +12,9 @@ import (
 
 // pathOperators are strict and have a result for every document. Evaluating one in the scan
 // therefore raises no new error, and commutes with the NULL extension of an outer join.
-var pathOperators = []string{"->", "->>", "#>", "#>>", "?", "jsonb_extract_path", "jsonb_extract_path_text"}
+var pathOperators = []string{"->", "->>", "#>", "#>>", "?", "json_extract_path", "json_extract_path_text", "jsonb_extract_path", "jsonb_extract_path_text"}
 
-// PushJSONPaths turns the constant paths on jsonb columns of stored tables into columns that the
+// PushJSONPaths turns the constant paths on JSON columns of stored tables into columns that the
 // scans compute. Joins, windows and set-returning functions then receive the values that they use
 // instead of whole documents, which servers would have to assemble from all sub-columns.
 //
@@ -87,10 +87,10 @@ func mayVaryOrFail(e plan.Expr) bool {
 	return true
 }
 
-// isDocumentColumn reports whether e is a stored jsonb column.
+// isDocumentColumn reports whether e is a stored json or jsonb column.
 func isDocumentColumn(e plan.Expr) bool {
 	v, ok := e.(*logical.ColumnVar)
-	return ok && v.Typ == schema.JSONB && v.Rel.Table != nil && v.Rel.Table.Table != nil && v.Rel.Temporal == nil &&
+	return ok && (v.Typ == schema.JSON || v.Typ == schema.JSONB) && v.Rel.Table != nil && v.Rel.Table.Table != nil && v.Rel.Temporal == nil &&
 		v.Rel.Cols[v.Col].Pseudo == "" && v.Rel.Cols[v.Col].Computed == nil
 }
 

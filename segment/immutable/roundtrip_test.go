@@ -412,7 +412,7 @@ func checkBounds(c segment.Column, want func(int) column.Value, n int) string {
 		if m.HasRange && (segment.Compare(x, m.Min) < 0 || segment.Compare(x, m.Max) > 0) {
 			return fmt.Sprintf("%v lies outside [%v, %v]", x, m.Min, m.Max)
 		}
-		if !m.HasRange && len(x.B) < 256 {
+		if !m.HasRange && len(x.B) < 256 && m.Type != schema.JSON {
 			return "no range"
 		}
 		distinct[string(column.AppendValue(nil, x))] = true

@@ -70,8 +70,10 @@ func (s *documentShape) generate(r *rand.Rand) string {
 			members = append(members, fmt.Sprintf("%q: %s", documentKeys[i], m.generate(r)))
 		}
 	}
-	if r.IntN(10) == 0 { // A json column keeps the escape and the duplicate key.
-		members = slices.Insert(members, 0, `"\u0061" :`+oneOf(r, s.members[0].values...))
+	// A json column keeps the escape and the duplicate key. The value has no members, because
+	// PostgreSQL's #> also searches the earlier duplicates.
+	if r.IntN(10) == 0 {
+		members = slices.Insert(members, 0, `"\u0061" :`+oneOf(r, "1", `"b"`, "null", "{}"))
 	}
 	return oneOf(r, "{", " {\n") + strings.Join(members, ", ") + "}"
 }

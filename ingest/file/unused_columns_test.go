@@ -35,4 +35,10 @@ func TestUnusedColumnsAreReported(t *testing.T) {
 	f("a.json", writeJSON(rows, false), others)
 	f("a.csv", []byte("id,b\n1,2\n"), `column "b"`)
 	f("a.json", []byte(strings.Repeat(`{"id":1}`, 30_000)+`{"id":2,"late":{"id":3}}`), `column "late"`)
+
+	// These columns store the other fields.
+	for _, path := range []string{schema.WholeRecordPath, schema.UnknownFieldsPath} {
+		s.Fields = append(s.Fields[:1], schema.Field{Name: "rest", Type: schema.JSONB, Path: path})
+		f("a.json", []byte(`{"id":1,"b":2}`), "")
+	}
 }

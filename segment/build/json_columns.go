@@ -83,16 +83,20 @@ func (b *builder) addShredded(d *data, p *plan) error {
 	return nil
 }
 
+// subColumnChunkBytes is small because reading one document decompresses a chunk of each sub-column.
+const subColumnChunkBytes = 4 << 10
+
 // subColumnPlan returns the options of a sub-column of the column that parent describes.
 func subColumnPlan(sub *shred.SubColumn, parent *plan) *plan {
 	v := sub.Values
 	return &plan{
-		yielder:   parent.yielder,
-		field:     &schema.Field{ID: sub.ID, Name: "$" + parent.field.Name + sub.Name, Type: v.Type},
-		codec:     parent.codec,
-		packTexts: parent.packTexts,
-		dict:      v.Kind() == schema.KindBool,
-		noDict:    v.Kind() == schema.KindBytes && nearlyUnique(v),
+		yielder:    parent.yielder,
+		field:      &schema.Field{ID: sub.ID, Name: "$" + parent.field.Name + sub.Name, Type: v.Type},
+		codec:      parent.codec,
+		chunkBytes: subColumnChunkBytes,
+		packTexts:  parent.packTexts,
+		dict:       v.Kind() == schema.KindBool,
+		noDict:     v.Kind() == schema.KindBytes && nearlyUnique(v),
 	}
 }
 

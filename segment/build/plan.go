@@ -23,6 +23,7 @@ type plan struct {
 	granularities []schema.Granularity
 	bloom         *schema.BloomConfig // nil for no filter
 	json          *segment.JSONOptions
+	chunkBytes    int        // of the chunked encoding; 0 for the default
 	indexedPaths  [][]string // of a jsonb column
 	text          bool
 	geo           bool

@@ -1,6 +1,7 @@
 package encoding
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -184,10 +185,12 @@ func appendValues(dst *column.Vector, k *chunk, lo, hi int) error {
 // shared through a small cache.
 func (c *Chunked) Gather(docs []uint32, dst *column.Vector) error {
 	var k *chunk
+	scratch := chunkPool.Get().(*chunk)
+	defer chunkPool.Put(scratch)
 	for _, doc := range docs {
 		if k == nil || int(doc) >= c.end(k.number) {
 			var err error
-			if k, err = c.cached(c.find(doc)); err != nil {
+			if k, err = c.cached(c.find(doc), scratch); err != nil {
 				return err
 			}
 		}
@@ -215,7 +218,12 @@ var (
 	nextColumn atomic.Uint64
 )
 
-func (c *Chunked) cached(i int) (*chunk, error) {
+// cached returns chunk i. If a column has many small chunks, they would flood the cache and cost more
+// to allocate than to decode, so they are decoded into scratch.
+func (c *Chunked) cached(i int, scratch *chunk) (*chunk, error) {
+	if len(c.entries) > cacheSlots/8 && c.entries[i].Raw < chunkTarget/4 {
+		return scratch, c.decode(i, scratch)
+	}
 	slot := &chunkCache[(c.id*31+uint64(i))%cacheSlots]
 	if k := slot.Load(); k != nil && k.column == c.id && k.number == i {
 		return k, nil
@@ -233,15 +241,16 @@ func (c *Chunked) cached(i int) (*chunk, error) {
 // AppendChunked appends values as compressed chunks. NULL rows are written as
 // empty values.
 func AppendChunked(dst []byte, v *column.Vector, codec Codec) ([]byte, error) {
-	return AppendChunkedYielding(dst, v, codec, func() {})
+	return AppendChunkedYielding(dst, v, codec, 0, func() {})
 }
 
-// AppendChunkedYielding is AppendChunked that calls yield after every few megabytes.
-func AppendChunkedYielding(dst []byte, v *column.Vector, codec Codec, yield func()) ([]byte, error) {
+// AppendChunkedYielding is AppendChunked that calls yield after every few megabytes. target is
+// the uncompressed size of a chunk in bytes, or 0 for the default.
+func AppendChunkedYielding(dst []byte, v *column.Vector, codec Codec, target int, yield func()) ([]byte, error) {
 	var entries []chunkEntry
 	var raw, body []byte
 	for from := 0; from < v.N; {
-		to, maxLen, err := chunkEnd(v, from)
+		to, maxLen, err := chunkEnd(v, from, cmp.Or(target, chunkTarget))
 		if err != nil {
 			return nil, err
 		}
@@ -271,14 +280,14 @@ func AppendChunkedYielding(dst []byte, v *column.Vector, codec Codec, yield func
 
 // chunkEnd returns the end row of the chunk that starts at the given row, and the length of its
 // longest value.
-func chunkEnd(v *column.Vector, from int) (to, maxLen int, err error) {
+func chunkEnd(v *column.Vector, from, target int) (to, maxLen int, err error) {
 	size := 0
 	for to = from; to < v.N && to-from < chunkMaxRows; to++ {
 		n := len(v.Bytes(to))
 		if n > maxChunkBytes-8 {
 			return 0, 0, segment.Unsupportedf("oversized value of %d bytes", n)
 		}
-		if to > from && size+n > chunkTarget {
+		if to > from && size+n > target {
 			break
 		}
 		size += n

@@ -22,7 +22,11 @@ func (b *builder) filter(n *plan.Filter) (flow.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	cond, err := b.Compile(n.Cond)
+	return b.filterOver(input, n.Cond)
+}
+
+func (b *builder) filterOver(input flow.Operator, e plan.Expr) (flow.Operator, error) {
+	cond, err := b.Compile(e)
 	return &filter{q: b.Runtime(), input: input, cond: cond}, err
 }
 

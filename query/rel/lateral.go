@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel/flow"
+	"github.com/alluviumdb/alluvium/query/rel/unnest"
 )
 
 // lateral runs the right side once for each row of the left side.
@@ -28,6 +29,9 @@ type lateral struct {
 }
 
 func (b *builder) lateral(n *plan.Join) (flow.Operator, error) {
+	if j := unnest.Match(n); j != nil {
+		return b.unnest(n, j)
+	}
 	switch n.Kind {
 	case plan.JoinInner, plan.JoinCross, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti:
 	default:
@@ -50,6 +54,19 @@ func (b *builder) lateral(n *plan.Join) (flow.Operator, error) {
 	}
 	l.residual, err = b.Compile(n.Residual)
 	return l, err
+}
+
+func (b *builder) unnest(n *plan.Join, j *unnest.Join) (flow.Operator, error) {
+	op, err := j.Build(b)
+	op = b.instrument(j.Scan, op)
+	if err == nil && j.Filter != nil {
+		op, err = b.filterOver(op, j.Filter)
+		op = b.instrument(n.Right, op)
+	}
+	if err == nil && n.Residual != nil {
+		return b.filterOver(op, n.Residual)
+	}
+	return op, err
 }
 
 func (l *lateral) Open() error {

@@ -135,10 +135,14 @@ func (b *builder) Build(n plan.Node) (flow.Operator, error) {
 		return b.replay(n)
 	}
 	op, err := b.operator(n)
-	if err != nil || b.q.env.OnDone == nil {
-		return op, err
+	return b.instrument(n, op), err
+}
+
+func (b *builder) instrument(n plan.Node, op flow.Operator) flow.Operator {
+	if op == nil || b.q.env.OnDone == nil {
+		return op
 	}
-	return &instrumentedOperator{Operator: op, node: n, q: b.q}, nil
+	return &instrumentedOperator{Operator: op, node: n, q: b.q}
 }
 
 func (b *builder) operator(n plan.Node) (flow.Operator, error) {

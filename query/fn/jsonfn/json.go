@@ -2,6 +2,7 @@ package jsonfn
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -375,7 +376,8 @@ func registerJSONSets(r *fn.Registry, t string) {
 	typ := pgtype.MustType(t)
 	items := func(asText bool, out schema.Type) fn.SetFunc {
 		return func(_ *fn.Context, args []column.Value) (*column.Batch, error) {
-			v := column.New(out, 0)
+			v := column.New(out, 3) // most arrays are short
+			v.Data = slices.Grow(v.Data, len(args[0].B))
 			if !args[0].Null && !jsontext.EachItem(args[0].B, func(b []byte) bool { appendItem(v, b, asText); return true }) {
 				return nil, sqlerr.New(sqlerr.InvalidParameter, "cannot extract elements from %s", article(textio.JSONKind(args[0].B)))
 			}

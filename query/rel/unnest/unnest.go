@@ -1,0 +1,186 @@
+// Package unnest joins rows with the results of a set-returning function of their columns, as in
+// FROM t, jsonb_array_elements(t.a). Unlike a general lateral join, it does not rerun a plan for each
+// row: it evaluates the arguments and repeats the left columns one batch at a time.
+package unnest
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+)
+
+// Join is an inner lateral join with a set-returning function.
+type Join struct {
+	Scan *plan.FunctionScan
+	// Filter is the condition of a filter directly above Scan, over the columns of the join, or nil.
+	// The caller applies it, and then the residual of the join.
+	Filter plan.Expr
+	left   plan.Node
+	args   []plan.Expr // over the columns of left
+}
+
+// Match returns nil if the lateral join n needs the general operator.
+func Match(n *plan.Join) *Join {
+	if n.Kind != plan.JoinInner && n.Kind != plan.JoinCross || len(n.LeftKeys) > 0 {
+		return nil
+	}
+	j, right, ok := &Join{left: n.Left}, n.Right, true
+	// overJoin translates an expression of the right side.
+	overJoin := func(e plan.Expr) plan.Expr {
+		switch e := e.(type) {
+		case *plan.ColRef:
+			return &plan.ColRef{Index: len(n.Left.Columns()) + e.Index, Typ: e.Typ}
+		case *plan.OuterRef:
+			ok = ok && e.Depth == 1
+			return &plan.ColRef{Index: e.Index, Typ: e.Typ}
+		case *plan.Subquery:
+			ok = false
+		}
+		ok = ok && !plan.IsVolatileCall(e)
+		return e
+	}
+	if f, filtered := right.(*plan.Filter); filtered {
+		j.Filter, right = plan.Rewrite(f.Cond, overJoin), f.Input
+	}
+	if j.Scan, _ = right.(*plan.FunctionScan); j.Scan == nil || !j.Scan.Call.Fn.Set || plan.IsVolatileCall(j.Scan.Call) {
+		return nil
+	}
+	for _, arg := range j.Scan.Call.Args {
+		j.args = append(j.args, plan.Rewrite(arg, overJoin))
+	}
+	if !ok {
+		return nil
+	}
+	return j
+}
+
+// Build returns an operator that yields the left columns followed by those of the function.
+func (j *Join) Build(b flow.Builder) (_ flow.Operator, err error) {
+	op := &operator{q: b.Runtime(), scan: j.Scan, width: len(j.left.Columns()), values: make([]column.Value, len(j.args))}
+	if op.left, err = b.Build(j.left); err != nil {
+		return nil, err
+	}
+	op.args, err = b.CompileAll(j.args)
+	return op, err
+}
+
+type operator struct {
+	q     *flow.Runtime
+	scan  *plan.FunctionScan
+	left  flow.Operator
+	width int // number of left columns
+	args  []*eval.Program
+
+	batch   column.Batch     // the current left rows
+	next    int              // the first row of batch for which the function has not been called
+	vectors []*column.Vector // the arguments for batch, or nil if they fail for some row
+	values  []column.Value
+	// skipNulls is true once the function has returned no rows for NULL as its only argument.
+	skipNulls bool
+
+	set     column.Batch // the result for row next-1
+	emitted int          // rows of set
+	held    int64        // bytes reserved for set
+
+	pos      []uint32
+	repeated flow.Gatherer
+	out      column.Batch
+}
+
+// Open implements flow.Operator.
+func (op *operator) Open() error {
+	op.dropSet()
+	op.batch, op.next = column.Batch{}, 0
+	return op.left.Open()
+}
+
+// Close implements flow.Operator.
+func (op *operator) Close() {
+	op.dropSet()
+	op.left.Close()
+}
+
+func (op *operator) dropSet() {
+	op.q.Mem.Release(op.held)
+	op.set, op.emitted, op.held = column.Batch{}, 0, 0
+}
+
+// Next implements flow.Operator.
+func (op *operator) Next() (*column.Batch, error) {
+	var right []*column.Vector
+	for _, t := range flow.TypesOf(op.scan.Out) {
+		right = append(right, column.New(t, len(op.pos)))
+	}
+	for op.pos = op.pos[:0]; len(op.pos) < flow.BatchRows; {
+		switch {
+		case op.emitted < op.set.N:
+			op.emitRow(right)
+		case op.next < op.batch.N:
+			if err := op.call(); err != nil {
+				return nil, err
+			}
+		case len(op.pos) > 0:
+			return op.output(right), nil
+		default:
+			if err := op.q.Check(); err != nil {
+				return nil, err
+			}
+			b, err := op.left.Next()
+			if err != nil || b == nil {
+				return nil, err
+			}
+			op.batch, op.next = column.Batch{N: b.N, Cols: b.Cols[:op.width]}, 0
+			if op.vectors, err = flow.EvalAll(op.q.Ctx, op.args, &op.batch); err != nil {
+				op.vectors = nil // a LIMIT may end the query before the failing row
+			}
+		}
+	}
+	return op.output(right), nil
+}
+
+// call calls the function for the next left row.
+func (op *operator) call() (err error) {
+	op.dropSet()
+	vectors, row := op.vectors, op.next
+	if op.next++; vectors == nil {
+		if vectors, err = flow.EvalAll(op.q.Ctx, op.args, op.repeated.Take(&op.batch, []uint32{uint32(row)})); err != nil {
+			return err
+		}
+		row = 0
+	}
+	isNull := len(vectors) == 1 && vectors[0].IsNull(row)
+	if isNull && op.skipNulls {
+		return nil
+	}
+	if err := op.q.Check(); err != nil {
+		return err
+	}
+	for i, v := range vectors {
+		op.values[i] = v.Value(row)
+	}
+	set, err := op.scan.Call.Fn.EvalSet(op.q.Ctx, op.values)
+	if err != nil {
+		return err
+	}
+	op.skipNulls = op.skipNulls || isNull && set.N == 0
+	op.set, op.held = *set, flow.BatchBytes(set)
+	return op.q.Mem.Reserve(op.held)
+}
+
+func (op *operator) emitRow(right []*column.Vector) {
+	for i, v := range op.set.Cols {
+		right[i].AppendFrom(v, op.emitted)
+	}
+	if op.emitted++; op.scan.Ordinality {
+		right[len(right)-1].Append(column.IntValue(schema.Int64, int64(op.emitted)))
+	}
+	op.pos = append(op.pos, uint32(op.next-1))
+}
+
+func (op *operator) output(right []*column.Vector) *column.Batch {
+	left := op.repeated.Take(&op.batch, op.pos)
+	op.out = column.Batch{N: left.N, Cols: append(append(op.out.Cols[:0], left.Cols...), right...)}
+	return &op.out
+}

@@ -122,6 +122,10 @@ func (r *runner) index(st step) error {
 	case "star-tree":
 		sql = fmt.Sprintf("CREATE MATERIALIZED VIEW %s_view%d WITH (refresh = live) AS SELECT %s AS k, count(*), sum(n) FROM %[1]s GROUP BY 1", r.name, st.number, c.name)
 	}
+	if c.typ.isDocument && s.chance("path index", 60) {
+		path, _ := pickPath(s, c)
+		kind, sql = "path", fmt.Sprintf("CREATE INDEX ON %s (%s)", r.name, path)
+	}
 	st.op = &operation{name: "index " + kind}
 	return r.write(st, otherSession, statement{sql: sql, rejections: []string{sqlerr.FeatureNotSupported, sqlerr.InvalidParameter}})
 }

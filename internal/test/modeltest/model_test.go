@@ -29,7 +29,7 @@ const (
 	// background work, and a batch shares the cost of starting and restarting the node.
 	batchSize = 13
 	// shortPrograms is the number of programs in the short form, whose seeds start at 1.
-	shortPrograms = 2 * batchSize
+	shortPrograms = 3 * batchSize
 	// maxFindings ends a run, because further findings are usually the same bug.
 	maxFindings = 3
 )
@@ -57,7 +57,11 @@ func TestModel(t *testing.T) {
 			programs = programs[:min(batchSize, count-done)]
 		}
 		for i := range programs {
-			programs[i] = generate(first + uint64(done+i))
+			number := first + uint64(done+i)
+			if done/batchSize%3 == 2 { // Every third batch has document programs.
+				number |= documentSeeds
+			}
+			programs[i] = generate(number)
 		}
 		for i, o := range run(programs) {
 			for name, n := range o.coverage {

@@ -29,6 +29,8 @@ type definition struct {
 	// jsonTypesOnly restricts the columns to types that stream records and files can contain.
 	jsonTypesOnly bool
 	keys          int // number of distinct keys
+	// documentsOnly is true for documentSeeds.
+	documentsOnly bool
 }
 
 func (d definition) hasStream() bool { return d.partitions > 0 }
@@ -46,6 +48,9 @@ func (d definition) comparisonColumn() (id int, ok bool) {
 }
 
 func (d definition) pickType(s seed) *columnType {
+	if d.documentsOnly {
+		return pick(s, "type", documentTypes...)
+	}
 	return pick(s, "type", filter(columnTypes, func(t *columnType) bool { return t.toJSON != nil || !d.jsonTypesOnly })...)
 }
 
@@ -135,6 +140,9 @@ func newDefinition(number uint64) definition {
 	}
 	d.hasTimeColumn = d.model == hybridModel || d.model != temporalModel && s.chance("time", 80)
 	d.compareByNumber = d.supersedes() && s.chance("compare", 50)
+	if number&documentSeeds != 0 {
+		d.documentsOnly, d.keys, d.flushRows = true, 100, 3*d.flushRows
+	}
 	return d
 }
 
@@ -184,7 +192,11 @@ func (g *generator) add(op *operation, concurrent bool) {
 	s := g.draw()
 	st := step{op: op, seed: s, number: g.draws + firstRandomColumn, concurrent: concurrent}
 	if op == opInsert || op == opLoad {
-		for i := range pick(s, "rows", 1, 2, 3, 5, 8, 12, 60) {
+		rows := pick(s, "rows", 1, 2, 3, 5, 8, 12, 60)
+		if g.documentsOnly {
+			rows = pick(s, "rows", 2, 50, 80)
+		}
+		for i := range rows {
 			st.rows = append(st.rows, s.derive("row").nth(i))
 		}
 	}

@@ -70,6 +70,8 @@ func newColumnPredicate(s seed, c column) predicate {
 	case form < 3 && len(t.searches) > 0:
 		search := pick(s, "search", t.searches...)
 		return strict(fmt.Sprintf(search.format, c.name), search.matches)
+	case t.isDocument && form != 3:
+		return newPathPredicate(s, c)
 	case form == 3:
 		return predicate{c.name + " IS NOT NULL", func(r row) truth { return truthOf(r.get(c.id) != null) }}
 	case form == 4 || t.compare == nil:
@@ -181,6 +183,9 @@ func newQuery(s seed, from string, columns []column) query {
 	c, _ := pickColumn(s, columns, isComparable)
 	if s.chance("unfiltered", 15) { // Such a query can be answered from metadata or a star-tree.
 		p = everyRow
+	}
+	if doc, ok := pickColumn(s, columns, func(c column) bool { return c.typ.isDocument }); ok && s.chance("by path", 40) {
+		return groupByPath(s, from, doc, p)
 	}
 	first, second := from+" WHERE "+p.sql, from+" WHERE "+q.sql
 	switch s.intn("shape", 10) {

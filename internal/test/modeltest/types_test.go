@@ -28,6 +28,8 @@ type columnType struct {
 	hasMinMax bool
 	// castDiffers is true if a cast to text differs from the text output.
 	castDiffers bool
+	// isDocument is true for documentTypes.
+	isDocument bool
 }
 
 // A search is a predicate that is specific to a type. format has a verb for the column's name.

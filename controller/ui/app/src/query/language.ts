@@ -5,11 +5,16 @@ import { type Diagnostic, setDiagnostics } from "@codemirror/lint";
 import type { Extension } from "@codemirror/state";
 import type { EditorView } from "@codemirror/view";
 import { loadColumns, loadFunctions, loadTables, quoted, tablesIn, written } from "../lib/catalog";
+import { keyText, loadPaths, nextPaths, type PartialPath, partialPathAt } from "../lib/jsonpaths";
 
 export { closeCompletion };
 
-/** Offers columns of the tables in the statement, tables and functions; keywords come from the language. */
+const maxPathLength = 500;
+
+/** Offers JSON keys, columns of the tables in the statement, tables and functions; keywords come from the language. */
 async function complete(at: CompletionContext): Promise<CompletionResult | null> {
+  const path = partialPathAt(at.state.sliceDoc(Math.max(0, at.pos - maxPathLength), at.pos));
+  if (path) return completePath(at, path);
   const member = at.matchBefore(/["\w\u0080-\uffff]+\.["\w\u0080-\uffff]*/);
   const word = at.matchBefore(/["\w\u0080-\uffff]+/);
   if (!member && !word && !at.explicit) return null;
@@ -28,6 +33,29 @@ async function complete(at: CompletionContext): Promise<CompletionResult | null>
     ...functions.map((f) => ({ label: f, apply: called(f), type: "function", boost: -1 })),
   ];
   return { from: word?.from ?? at.pos, options, validFor: /^["\w\u0080-\uffff]*$/ };
+}
+
+async function completePath(at: CompletionContext, path: PartialPath): Promise<CompletionResult> {
+  const options = new Map<string, Completion>();
+  for (const { table, alias } of tablesIn(at.state.doc.toString(), await loadTables())) {
+    if (path.owner && path.owner !== alias.toLowerCase()) continue;
+    const columns = await loadColumns(table).catch(() => []);
+    if (!columns.some((c) => c.name.toLowerCase() === path.column && c.type.startsWith("json"))) continue;
+    for (const p of nextPaths(path, await loadPaths(table.schema === "public" ? table.name : `${table.schema}.${table.name}`))) {
+      const key = p.keys.at(-1)!;
+      options.set(key, { label: key, detail: p.types.join(", "), type: "property", boost: Math.round(10 * p.frequency), apply: insertKey(path, key) });
+    }
+  }
+  return { from: at.pos - path.typed.length, options: [...options.values()] };
+}
+
+/** Inserts a key. In a string literal, it also replaces the rest of the word and the closing quote. */
+function insertKey(path: PartialPath, key: string) {
+  return (view: EditorView, _: Completion, from: number, to: number) => {
+    const insert = keyText(path, key);
+    if (path.within === "string") to += /^\w*'/.exec(view.state.sliceDoc(to, to + maxPathLength))?.[0].length ?? 0;
+    view.dispatch({ changes: { from, to, insert }, selection: { anchor: from + insert.length }, userEvent: "input.complete" });
+  };
 }
 
 async function columnsOf(used: ReturnType<typeof tablesIn>): Promise<Completion[]> {

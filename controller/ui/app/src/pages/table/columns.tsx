@@ -6,6 +6,7 @@ import { act } from "../../ui/dialog";
 import { Card, Empty, Loading, Progress } from "../../ui/page";
 import { Table } from "../../ui/table";
 import { addColumn, dropColumn, editColumn } from "./altercolumn";
+import { JsonPaths } from "./jsonpaths";
 
 export function Columns(p: { name: string }) {
   const definition = useData(`definition ${p.name}`, () => definitionOf(p.name));
@@ -15,7 +16,8 @@ export function Columns(p: { name: string }) {
   const wanted = wantedIndexes(doc);
   const counts = built.data?.columnToIndexesCount ?? {};
   const all = built.data?.totalOnlineSegments ?? 0;
-  return (
+  const hasJson = columnsOf(doc.schema as SchemaDoc).some((c) => /^jsonb?$/i.test(sqlTypeOf(c.field)));
+  const columns = (
     <Card title="Columns and indexes" hint="New indexes are built in the background" of={built} actions={<button type="button" onClick={() => addColumn(p.name)}>Add column…</button>}>
       <Table
         label="columns"
@@ -44,6 +46,7 @@ export function Columns(p: { name: string }) {
       />
     </Card>
   );
+  return <>{columns}{hasJson && <JsonPaths name={p.name} />}</>;
 }
 
 function Index(p: { table: string; doc: Combined; column: string; kind: IndexKind; done: number; all: number }) {

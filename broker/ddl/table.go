@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Table is a table definition that a DDL statement is building or changing. It is not safe for
@@ -31,6 +32,8 @@ type Table struct {
 	Notices []string
 	// LooseKeys omits foreign keys and accepts constraints that cannot be enforced.
 	LooseKeys bool
+	// Versioning holds the temporal clauses of CREATE TABLE, or nil. It must be set before Create.
+	Versioning *sql.Versioning
 	// PathIndexes is true if all nodes support indexes on the paths of jsonb columns.
 	PathIndexes bool
 	// Backfill lists new columns whose default must be written to existing rows.
@@ -45,7 +48,9 @@ type Table struct {
 	References []Reference
 
 	config map[string]any
-	exists bool // false during CREATE TABLE
+	// temporalKey is the PRIMARY KEY of a new temporal table, without its period.
+	temporalKey []string
+	exists      bool // false during CREATE TABLE
 	// changed names the columns that are new, or whose values or operators changed with their type.
 	changed []string
 	// streamOptions maps the keys of streamConfigs that options have set to the options' names.
@@ -198,6 +203,9 @@ func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table,
 		return err
 	}
 	t.mapDocumentColumn()
+	if err := t.makeTemporal(); err != nil {
+		return err
+	}
 	return t.checkRules()
 }
 
@@ -388,6 +396,9 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 // constraint applies a constraint of column f, or a table constraint if f is nil.
 func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
+	if c.WithoutOverlaps && (t.Versioning == nil || c.Contype != pg.ConstrType_CONSTR_PRIMARY) {
+		return sqlerr.Unsupported("WITHOUT OVERLAPS outside the PRIMARY KEY of a new table with PERIOD FOR").At(loc)
+	}
 	switch c.Contype {
 	case pg.ConstrType_CONSTR_NULL:
 		f.NotNull = false
@@ -406,6 +417,9 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 	case pg.ConstrType_CONSTR_GENERATED:
 		return t.generate(f, c)
 	case pg.ConstrType_CONSTR_PRIMARY:
+		if t.Versioning != nil {
+			return t.temporalPrimaryKey(c, f)
+		}
 		return t.primaryKey(c, f)
 	case pg.ConstrType_CONSTR_UNIQUE:
 		return t.unique(c, f)

@@ -47,9 +47,8 @@ func run(t *testing.T, text string) (def *Table, indexes []*Index, err error) {
 		t.Fatalf("%s: %v", text, err)
 	}
 	def = New("t")
-	if err = def.Create(list[0].Node.GetCreateStmt(), nil); err == nil {
-		err = def.MakeTemporal(list[0].Versioning())
-	}
+	def.Versioning = list[0].Versioning()
+	err = def.Create(list[0].Node.GetCreateStmt(), nil)
 	for i := 1; i < len(list) && err == nil; i++ {
 		if def, err = Open(stored(t, def)); err != nil {
 			t.Fatal(err)

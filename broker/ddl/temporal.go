@@ -1,20 +1,50 @@
 package ddl
 
 import (
+	"cmp"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// MakeTemporal configures a temporal table from its key and valid-time clauses. A nil v changes
-// nothing.
-func (t *Table) MakeTemporal(v *sql.Versioning) error {
-	if v == nil {
-		return nil
+// temporalPrimaryKey applies the PRIMARY KEY of a temporal table, which is the standard's spelling
+// of KEY.
+func (t *Table) temporalPrimaryKey(c *pg.Constraint, f *schema.Field) (err error) {
+	v, names, loc := t.Versioning, c.Keys, int(c.Location)
+	period := cmp.Or(v.Period, "valid_time")
+	switch {
+	case len(v.Key)+len(t.temporalKey) > 0:
+		return sqlerr.New(invalidDefinition, "a temporal table can have only one KEY or PRIMARY KEY").At(loc)
+	case c.WithoutOverlaps:
+		last := len(names) - 1
+		if name := names[last].GetString_().GetSval(); v.From == "" || name != period {
+			return sqlerr.New(sqlerr.UndefinedObject, "period %q does not exist", name).At(loc)
+		}
+		names = names[:last]
+	case v.From != "":
+		return sqlerr.New(invalidDefinition, "the PRIMARY KEY of a table with valid time must end with %s WITHOUT OVERLAPS", period).At(loc).
+			WithDetail("A temporal table can have several rows per key, for different times.")
 	}
-	if t.UniqueKey() {
-		return sqlerr.New(invalidDefinition, "a temporal table cannot have a PRIMARY KEY").At(v.At).
-			WithHint("Use KEY (columns) instead. A temporal table can have several rows per key, for different times.")
+	t.temporalKey, err = t.keyFields(names, f, "a primary key", loc)
+	return err
+}
+
+// makeTemporal configures a temporal table from t.Versioning, if that is set.
+func (t *Table) makeTemporal() error {
+	v := t.Versioning
+	switch {
+	case v == nil:
+		return nil
+	case len(v.Key)+len(t.temporalKey) == 0:
+		return sqlerr.New(sqlerr.SyntaxError, "a temporal table requires KEY (columns) or a PRIMARY KEY").At(v.At)
+	case t.Schema.Index(v.Period) >= 0:
+		return sqlerr.New(sqlerr.DuplicateColumn, "period %q has the same name as a column", v.Period).At(v.At)
+	case v.Implicit:
+		t.notice("a table with a period is always system-versioned: updated and deleted rows remain in its history")
 	}
 	column := func(name string, needed bool) (string, error) {
 		i, err := t.Find(name)
@@ -29,7 +59,7 @@ func (t *Table) MakeTemporal(v *sql.Versioning) error {
 	if v.Forward {
 		config["mode"] = "FORWARD"
 	}
-	for _, name := range v.Key {
+	for _, name := range slices.Concat(v.Key, t.temporalKey) {
 		found, err := column(name, true)
 		if err != nil {
 			return err
@@ -38,10 +68,15 @@ func (t *Table) MakeTemporal(v *sql.Versioning) error {
 	}
 	config["keyColumns"] = key
 	var err error
-	if config["validFrom"], err = column(v.From, true); err != nil {
+	if v.Period != "" {
+		config["periodName"] = v.Period
+	}
+	if v.From == "" {
+		config["mode"] = "SYSTEM"
+	} else if config["validFrom"], err = column(v.From, true); err != nil {
 		return err
 	}
-	if !v.Forward {
+	if v.To != "" {
 		if config["validTo"], err = column(v.To, false); err != nil {
 			return err
 		}

@@ -131,7 +131,7 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 			return nil, err
 		}
 	}
-	if asked.Valid != nil {
+	if asked.Valid != nil && !leaf.Table.Temporal().SystemOnly() {
 		if t.Valid, err = m.valid(asked.Valid, leaf.Table.ValidType()); err != nil {
 			return nil, err
 		}

@@ -25,6 +25,9 @@ func (mgr *Manager) checkIngestionSupport(t *schema.Table) error {
 
 // newIngestionFeature names a feature of t that requires cmdversion.WithRecordFormats, or returns "".
 func newIngestionFeature(t *schema.Table) string {
+	if x := t.Temporal(); x != nil && (x.SystemOnly() || x.PeriodName != "" || x.RowStart != "" || x.RowEnd != "") {
+		return "system versioning without valid time, named periods and ROW START or ROW END columns"
+	}
 	isJSONB := func(f schema.Field) bool { return f.Type.ID == schema.TypeJSONB }
 	switch s := t.Config.Stream; {
 	case t.Schema.UnknownFieldsColumn() >= 0:

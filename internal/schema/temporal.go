@@ -11,9 +11,14 @@ type Temporal struct {
 	// Key lists the columns that identify an entity.
 	Key []string
 	// If Forward is set, a row is valid from ValidFrom until the next row of its key. Otherwise it
-	// is valid in [ValidFrom, ValidTo).
+	// is valid in [ValidFrom, ValidTo). Both names are empty if the table has only system time.
 	Forward            bool
 	ValidFrom, ValidTo string
+	// PeriodName is the name in PERIOD FOR name, or "". VALID_TIME always refers to the period too.
+	PeriodName string `json:",omitempty"`
+	// RowStart and RowEnd name the columns GENERATED ALWAYS AS ROW START and ROW END, or are empty.
+	// Their stored values are placeholders, which scans replace with commit timestamps.
+	RowStart, RowEnd string `json:",omitempty"`
 	// RetainSystem and RetainValid are the retention periods in system time and valid time.
 	RetainSystem, RetainValid Period
 	// PartitionBy clusters rows in sealed segments. It does not affect results.
@@ -54,6 +59,15 @@ func (t *Table) Temporal() *Temporal {
 
 // InKey reports whether a column is part of the key.
 func (t *Temporal) InKey(column string) bool { return slices.Contains(t.Key, column) }
+
+// SystemOnly reports whether the table is system-versioned without valid time. It then behaves like
+// a PERIOD table whose rows are all valid from -infinity to infinity. t may be nil.
+func (t *Temporal) SystemOnly() bool { return t != nil && t.ValidFrom == "" }
+
+// IsSystemTime reports whether a column is the ROW START or ROW END column.
+func (t *Temporal) IsSystemTime(column string) bool {
+	return column == t.RowStart || column == t.RowEnd
+}
 
 // withOp returns a temporal table with its hidden column.
 func (t *Table) withOp() *Table {
@@ -119,6 +133,12 @@ func (t *Temporal) Renamed(names map[string]string) *Temporal {
 		if t.ValidTo == was {
 			out.ValidTo = now
 		}
+		if t.RowStart == was {
+			out.RowStart = now
+		}
+		if t.RowEnd == was {
+			out.RowEnd = now
+		}
 		if i := slices.Index(t.Key, was); i >= 0 {
 			out.Key[i] = now
 		}
@@ -131,7 +151,11 @@ func (t *Temporal) Renamed(names map[string]string) *Temporal {
 	return &out
 }
 
-// ValidType returns the type of valid time: date, timestamp or timestamptz.
+// ValidType returns the type of valid time: date, timestamp or timestamptz. It is date for a table
+// without valid time, because date converts implicitly to the other two.
 func (t *Table) ValidType() Type {
+	if t.Config.Temporal.SystemOnly() {
+		return Date
+	}
 	return t.Schema.Fields[t.Schema.Index(t.Config.Temporal.ValidFrom)].Type
 }

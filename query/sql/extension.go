@@ -34,7 +34,7 @@ var syntaxRules = []struct {
 	{"verify", "verify", command("VERIFY", nil, readVerify)},
 	{"commit", "commit", commitClause},
 	{"rollback", "rollback", command("ROLLBACK TABLE", []string{"table"}, readRollback)},
-	{"create", "versioning valid_time", versioning},
+	{"create", "versioning valid_time overlaps", versioning},
 	{"create", "tag", command("CREATE TAG", []string{"tag"}, readCreateTag)},
 	{"create", "hold", command("CREATE HOLD", []string{"hold"}, readCreateHold)},
 	{"create", "mask", command("CREATE MASK", []string{"mask"}, readCreateMask)},

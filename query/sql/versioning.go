@@ -7,8 +7,11 @@ import (
 // Versioning holds the temporal clauses of CREATE TABLE.
 type Versioning struct {
 	Key      []string
-	Forward  bool // VALID_TIME FORWARD (from), else PERIOD FOR VALID_TIME (from, to)
-	From, To string
+	Forward  bool   // VALID_TIME FORWARD (from), else PERIOD FOR VALID_TIME (from, to)
+	From, To string // empty without valid time
+	Period   string // the name in PERIOD FOR name, or "" for VALID_TIME
+	// Implicit is true if the statement has a named period, but not WITH SYSTEM VERSIONING.
+	Implicit bool
 	At       int // byte offset of the first clause
 	Retain   Retention
 	// PartitionBy is nil where the statement has no such clause.
@@ -66,13 +69,10 @@ func versioning(s *source, toks []token, i int) (int, error) {
 	switch {
 	case v.At < 0 && !system:
 		return 0, nil
-	case !system:
+	case !system && v.Period == "":
 		return 0, sqlerr.New(sqlerr.SyntaxError, "a table with VALID_TIME requires WITH SYSTEM VERSIONING after the column list").At(v.At)
-	case v.From == "":
-		return 0, sqlerr.New(sqlerr.SyntaxError, "a temporal table requires PERIOD FOR VALID_TIME (from, to) or VALID_TIME FORWARD (from) in its column list").At(toks[i].start)
-	case len(v.Key) == 0:
-		return 0, sqlerr.New(sqlerr.SyntaxError, "a temporal table requires KEY (columns)").At(v.At)
 	}
+	v.Implicit = !system
 	s.extend(toks[i].start, extension{Kind: extVersioning, Start: toks[i].start, End: toks[i].start, Versioning: v})
 	return end - i, nil
 }
@@ -114,7 +114,8 @@ func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error)
 		names, err := s.nameList(toks, i+1)
 		v.Key = names
 		return true, err
-	case s.is(toks, i, "period") && s.is(toks, i+1, "for") && s.is(toks, i+2, "valid_time"):
+	case s.is(toks, i, "period") && s.is(toks, i+1, "for") && s.nameAt(toks, i+2) != "":
+		v.Period = s.periodName(toks, i+2)
 		i += 3
 	case s.is(toks, i, "valid_time") && s.is(toks, i+1, "forward"):
 		v.Forward = true
@@ -136,6 +137,22 @@ func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error)
 		}
 	}
 	return true, err
+}
+
+// nameAt returns the case-folded identifier at token i, or "".
+func (s *source) nameAt(toks []token, i int) string {
+	if names, _ := s.dotted(toks, i); len(names) == 1 {
+		return names[0]
+	}
+	return ""
+}
+
+// periodName is like nameAt, but returns "" for VALID_TIME.
+func (s *source) periodName(toks []token, i int) string {
+	if s.is(toks, i, "valid_time") {
+		return ""
+	}
+	return s.nameAt(toks, i)
 }
 
 // nameList reads names in parentheses.

@@ -49,9 +49,14 @@ type Columns struct {
 // ColumnsOf returns the temporal columns of def.
 func ColumnsOf(def *schema.Table) Columns {
 	cfg, id := def.Config.Temporal, func(name string) uint32 { return def.Schema.Fields[def.Schema.Index(name)].ID }
-	out := Columns{From: id(cfg.ValidFrom), Op: schema.OpColumnID, Time: def.ValidType()}
-	if !cfg.Forward {
-		out.To = id(cfg.ValidTo)
+	out := Columns{Op: schema.OpColumnID, Time: def.ValidType()}
+	switch {
+	case cfg.SystemOnly():
+		out.From, out.To = implicitFromID, implicitToID
+	case cfg.Forward:
+		out.From = id(cfg.ValidFrom)
+	default:
+		out.From, out.To = id(cfg.ValidFrom), id(cfg.ValidTo)
 	}
 	for _, name := range cfg.Key {
 		out.Key = append(out.Key, id(name))
@@ -64,6 +69,9 @@ func (c *Columns) Forward() bool { return c.To == 0 }
 
 // open opens the columns of valid time in a segment; the second is nil in FORWARD tables.
 func (c *Columns) open(seg segment.Segment) (from, to *intReader, err error) {
+	if c.From == implicitFromID {
+		return constantDate(c.From, math.MinInt32), constantDate(c.To, math.MaxInt32), nil
+	}
 	if from, err = openIntReader(seg, c.From, math.MinInt64); err != nil {
 		return nil, nil, err
 	}

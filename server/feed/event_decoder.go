@@ -19,7 +19,7 @@ type eventRules struct {
 	table  *schema.Table
 	schema *schema.Schema // as the decoder sees it
 	opt    decode.Options
-	from   int   // column index of the valid-time start
+	from   int   // column index of the valid-time start, or -1
 	to, op int   // column indexes of the valid-time end and the operation, or -1
 	needed []int // columns that a PUT must not leave NULL
 }
@@ -35,7 +35,7 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 	own := *full
 	own.Fields = slices.Clone(full.Fields)
 	r := &eventRules{table: t, schema: &own, from: full.Index(x.ValidFrom), to: -1, op: len(full.Fields) - 1}
-	if !x.Forward {
+	if x.ValidTo != "" {
 		r.to = full.Index(x.ValidTo)
 	}
 	for i := range own.Fields {
@@ -71,6 +71,8 @@ func (r *eventRules) decoder() (*eventDecoder, error) {
 func (r *eventRules) validate(rows []column.Encoded, i int) string {
 	name := func(col int) string { return r.schema.Fields[col].Name }
 	switch op := rows[r.op].Values.Int32s[i]; {
+	case op == schema.OpClose && r.from < 0:
+		return "CLOSE does not apply to tables without valid time: use DELETE instead"
 	case op == schema.OpClose && r.to >= 0:
 		return "CLOSE applies only to tables without a valid-time end column: use DELETE with a period instead"
 	case op == schema.OpPut:
@@ -92,7 +94,7 @@ func (r *eventRules) allValid(rows []column.Encoded, n int) bool {
 		return true
 	}
 	ops := rows[r.op].Values.Int32s[:n]
-	if r.to >= 0 && slices.Contains(ops, schema.OpClose) {
+	if (r.to >= 0 || r.from < 0) && slices.Contains(ops, schema.OpClose) {
 		return false
 	}
 	for _, col := range r.needed {

@@ -79,7 +79,9 @@ func (k *copyToIceberg) shape(t *schema.Table) (*iceberg.Shape, error) {
 			}
 		}
 		order := t.Schema.PrimaryKey
-		if x := t.Temporal(); x != nil {
+		if x := t.Temporal(); x.SystemOnly() {
+			order = x.Key
+		} else if x != nil {
 			if order = append(slices.Clone(x.Key), x.ValidFrom); x.Forward && k.columns == nil {
 				s.Columns = append(s.Columns, iceberg.Column{Name: validTo, Type: t.ValidType(), Source: validTo})
 			}

@@ -28,6 +28,9 @@ func createTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 		return env.Catalog().Columns(k), nil
 	}
 	if syntax.IsTemporary(c.Relation) {
+		if p.Parsed.Versioning() != nil {
+			return tag, sqlerr.Unsupported("a temporary table with system versioning")
+		}
 		return tag, createTemporary(ctx, env, r, c, like)
 	}
 	if c.Relation.Relpersistence == "u" {
@@ -39,10 +42,8 @@ func createTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	}
 	t := ddl.New(at.Raw)
 	t.LooseKeys = !env.Settings.Bool("enforce_constraints")
+	t.Versioning = p.Parsed.Versioning()
 	if err := t.Create(c, like); err != nil {
-		return tag, err
-	}
-	if err := t.MakeTemporal(p.Parsed.Versioning()); err != nil {
 		return tag, err
 	}
 	if err := resolveForeignKeys(ctx, env, t, at.Raw); err != nil {

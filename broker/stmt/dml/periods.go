@@ -40,11 +40,11 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 		return nil
 	}
 	for _, name := range append(slices.Clone(x.Key), x.ValidFrom) {
-		if i := t.Schema.Index(name); rows.Cols[i].HasNulls() {
+		if i := t.Schema.Index(name); i >= 0 && rows.Cols[i].HasNulls() {
 			return constraint.NotNullError(t, &t.Schema.Fields[i])
 		}
 	}
-	if x.Forward {
+	if x.ValidTo == "" {
 		return nil
 	}
 	from, at := rows.Cols[t.Schema.Index(x.ValidFrom)], t.Schema.Index(x.ValidTo)
@@ -98,22 +98,8 @@ func checkNoOverlap(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *col
 	if rows.N == 0 {
 		return nil
 	}
-	x := t.Temporal()
 	earlier := newPeriodIndex(t, rows)
-	from := rows.Cols[t.Schema.Index(x.ValidFrom)]
-	to := from
-	if !x.Forward {
-		to = rows.Cols[t.Schema.Index(x.ValidTo)]
-	}
-	taken := func(row int) error {
-		_, name := schema.SplitSchema(t.Name)
-		e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", constraint.DescribeKey(r.FnCtx, x.Key, earlier.keys, row), name).
-			WithHint("Use PUT INTO to replace the value. The previous value remains in the history.")
-		if x.Forward {
-			return e.WithDetail("The row is valid from %s.", textio.FormatValue(r.FnCtx, from.Value(row)))
-		}
-		return e.WithDetail("The row is valid from %s to %s.", textio.FormatValue(r.FnCtx, from.Value(row)), textio.FormatValue(r.FnCtx, to.Value(row)))
-	}
+	taken := func(row int) error { return earlier.overlapError(r.FnCtx, t, row) }
 	for i := range rows.N {
 		if earlier.overlaps(i) {
 			return taken(i)
@@ -121,6 +107,23 @@ func checkNoOverlap(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *col
 		earlier.add(i)
 	}
 	return eachConflict(env, r, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
+}
+
+// overlapError returns the error for a row that overlaps another version of its key.
+func (t *periodIndex) overlapError(ctx *fn.Context, table *schema.Table, row int) error {
+	key := constraint.DescribeKey(ctx, table.Temporal().Key, t.keys, row)
+	if t.from == nil {
+		name := schema.PrimaryKeyName(table.Name)
+		return sqlerr.New(sqlerr.UniqueViolation, "duplicate key value violates unique constraint %q", name).
+			WithDetail("%s already exists.", key).On(constraint.ErrorFields(table, "", name))
+	}
+	_, name := schema.SplitSchema(table.Name)
+	e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", key, name).
+		WithHint("Use PUT INTO to replace the value. The previous value remains in the history.")
+	if t.to == nil {
+		return e.WithDetail("The row is valid from %s.", textio.FormatValue(ctx, t.from.Value(row)))
+	}
+	return e.WithDetail("The row is valid from %s to %s.", textio.FormatValue(ctx, t.from.Value(row)), textio.FormatValue(ctx, t.to.Value(row)))
 }
 
 // addAll adds the rows of another batch, and returns false if one overlaps an earlier row.

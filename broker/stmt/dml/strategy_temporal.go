@@ -21,9 +21,11 @@ func (s temporalStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
 	return make([]*pg.Node, len(s.table.Schema.Fields)), schema.OpDelete, nil
 }
 
-func (temporalStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) error {
+func (s temporalStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) error {
 	if times := parsed.TimesOf(u.target); times != nil && (!times.Portion || times.System != nil) {
 		return sqlerr.New(sqlerr.SyntaxError, "the only time clause allowed in %s is FOR PORTION OF VALID_TIME", u.verb).At(times.At).WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
+	} else if times != nil && s.table.Temporal().SystemOnly() {
+		return sqlerr.New(sqlerr.WrongObjectType, "table %q has no valid time", u.target.Relname).At(times.At)
 	}
 	return nil
 }

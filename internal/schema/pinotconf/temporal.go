@@ -13,15 +13,19 @@ func (r *tableReader) readTemporal(o *object) {
 		return
 	}
 	t := &schema.Temporal{Key: o.names("keyColumns"), PartitionBy: readPartitionBy(o.children("partitionBy"))}
-	switch mode, _ := o.str("mode"); mode {
-	case "PERIOD":
+	mode, _ := o.str("mode")
+	switch mode {
+	case "PERIOD", "SYSTEM":
 	case "FORWARD":
 		t.Forward = true
 	default:
-		o.fail("mode", "%q is neither PERIOD nor FORWARD", mode)
+		o.fail("mode", "%q is not PERIOD, FORWARD or SYSTEM", mode)
 	}
 	t.ValidFrom, _ = o.str("validFrom")
 	t.ValidTo, _ = o.str("validTo")
+	t.PeriodName, _ = o.str("periodName")
+	t.RowStart, _ = o.str("rowStartColumn")
+	t.RowEnd, _ = o.str("rowEndColumn")
 	for name, dst := range map[string]*schema.Period{"retainSystemTime": &t.RetainSystem, "retainValidTime": &t.RetainValid} {
 		text, _ := o.str(name)
 		p, err := schema.ReadPeriod(text)
@@ -34,10 +38,13 @@ func (r *tableReader) readTemporal(o *object) {
 	if len(t.Key) == 0 {
 		o.fail("keyColumns", "is missing")
 	}
-	if t.ValidFrom == "" {
+	switch {
+	case mode != "SYSTEM" && t.ValidFrom == "":
 		o.fail("validFrom", "is missing")
+	case mode == "SYSTEM" && (t.ValidFrom != "" || t.PeriodName != "" || !t.RetainValid.Forever()):
+		o.fail("mode", "SYSTEM has no valid time, so validFrom, periodName and retainValidTime are not allowed")
 	}
-	if t.Forward == (t.ValidTo != "") {
+	if (mode == "PERIOD") != (t.ValidTo != "") {
 		o.fail("validTo", "is required for mode PERIOD and not allowed otherwise")
 	}
 	r.cfg.Temporal = t
@@ -57,10 +64,8 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 		}
 		return
 	}
-	valid := []string{t.ValidFrom}
-	if !t.Forward {
-		valid = append(valid, t.ValidTo)
-	}
+	valid, system := withoutEmpty(t.ValidFrom, t.ValidTo), withoutEmpty(t.RowStart, t.RowEnd)
+	v.systemTimeColumns(system)
 	if t.Forward && !t.RetainValid.Forever() {
 		v.fail("temporalConfig.retainValidTime requires mode PERIOD: a FORWARD table must keep old rows, which become valid again when a newer row is deleted")
 	}
@@ -68,7 +73,7 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 	v.columns("temporalConfig", valid)
 	v.partitionBy(t)
 	seen := map[string]bool{}
-	for _, name := range append(slices.Clone(t.Key), valid...) {
+	for _, name := range slices.Concat(t.Key, valid, system) {
 		if seen[name] {
 			v.fail("temporalConfig: column %q is specified more than once", name)
 		}
@@ -105,6 +110,27 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 	}
 }
 
+func withoutEmpty(names ...string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}
+
+// systemTimeColumns validates the ROW START and ROW END columns. They must be generated columns,
+// which no statement or record can write.
+func (v *validator) systemTimeColumns(names []string) {
+	v.columns("temporalConfig", names)
+	for _, name := range names {
+		i := v.schema.Index(name)
+		if i < 0 {
+			continue
+		}
+		f := &v.schema.Fields[i]
+		rounded := f.HasTimePrecision && f.TimePrecision < schema.MaxTimePrecision
+		if f.Type != schema.Timestamp && f.Type != schema.TimestampTZ || rounded || f.NotNull || f.Identity != schema.GeneratedStored {
+			v.fail("temporalConfig: system-time column %q must be a nullable, generated timestamp with microsecond precision", name)
+		}
+	}
+}
+
 // isTemporalKeyType reports whether equal values of t have equal bytes, as a key requires.
 func isTemporalKeyType(t schema.Type) bool {
 	k := t.Kind()
@@ -116,7 +142,8 @@ func checkTemporal(old, next *schema.Temporal) error {
 	switch {
 	case old == nil && next == nil:
 		return nil
-	case old == nil || next == nil || old.Forward != next.Forward || old.ValidFrom != next.ValidFrom || old.ValidTo != next.ValidTo || !slices.Equal(old.Key, next.Key):
+	case old == nil || next == nil || old.Forward != next.Forward || old.ValidFrom != next.ValidFrom || old.ValidTo != next.ValidTo || !slices.Equal(old.Key, next.Key),
+		old.PeriodName != next.PeriodName || old.RowStart != next.RowStart || old.RowEnd != next.RowEnd:
 		return errors.New("temporalConfig cannot change, because existing rows depend on it; create a new table")
 	}
 	return nil

@@ -62,6 +62,9 @@ func Diff(t *schema.Table, space, name string, args *sql.Diff, expired bool) (*s
 		Columns: slices.Concat(keys, columns("r", "valid_from", "valid_to", "change"), values, columns("r", "changed_columns"), columns("m", "commits")),
 		From:    sql.LeftJoin(fromCTE("r")[0], cteRef("m"), d.sameKey("m", "r", sql.Equal(sql.Column("m", "valid_from"), sql.Column("r", "valid_from")))),
 	}
+	if t.Temporal().SystemOnly() {
+		q.Columns = slices.Delete(q.Columns, len(keys), len(keys)+2) // valid_from and valid_to
+	}
 	if args.ValidFrom != "" {
 		before := "<"
 		if args.ValidTo == "" || args.Valid == sql.TimeBetween {

@@ -122,7 +122,7 @@ func (b *binder) relationAt(found *plan.Relation, r *pg.RangeVar) (*logical.Rela
 	if found.Table != nil {
 		rel.AsOf = b.asOf
 		if found.Table.Model() == schema.ModelTemporal {
-			rel.Temporal = b.temporal()
+			rel.Temporal = b.temporal(found.Table.Temporal())
 			rel.Events = rel.Temporal == nil
 		}
 		b.readsSnapshot = b.readsSnapshot || b.asOf != ""

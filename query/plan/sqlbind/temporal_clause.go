@@ -73,7 +73,7 @@ func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, sc *scoping.Sco
 
 // temporal returns the time clauses for a scan of a temporal table, or nil if the scan reads the
 // raw events.
-func (b *binder) temporal() *plan.Temporal {
+func (b *binder) temporal(t *schema.Temporal) *plan.Temporal {
 	out := &plan.Temporal{}
 	if b.times != nil {
 		b.times.used = true
@@ -82,7 +82,7 @@ func (b *binder) temporal() *plan.Temporal {
 		}
 		out.Clauses.System, out.Clauses.Valid = b.times.system, b.times.valid
 	}
-	if valid := out.Clauses.Valid; valid == nil || valid.Kind != sql.TimeAsOf {
+	if valid := out.Clauses.Valid; !t.SystemOnly() && (valid == nil || valid.Kind != sql.TimeAsOf) {
 		b.periodScans++
 	}
 	return out

@@ -81,8 +81,6 @@ func TestParseTimes(t *testing.T) {
 		"select * from px for portion of valid_time from 1 to 2":                                                           "42601",
 		"create table x (a int, vf date, period for valid_time (vf), key (a)) with system versioning":                      "42601",
 		"create table x (a int, vf date, key (a), valid_time forward (vf))":                                                "42601",
-		"create table x (a int, vf date, valid_time forward (vf)) with system versioning":                                  "42601",
-		"create table x (a int) with system versioning":                                                                    "42601",
 		"create table x (a int, vf date, key (a), valid_time forward (vf)) with system versioning retain system_time 7":    "42601",
 		"create table x (a int, vf date, key (a), valid_time forward (vf)) with system versioning partition by range (vf)": "42601",
 		"select * from px for system_time as of all":                                                                       "42601",

@@ -9,13 +9,13 @@ type Versioning struct {
 	Key      []string
 	Forward  bool   // VALID_TIME FORWARD (from), else PERIOD FOR VALID_TIME (from, to)
 	From, To string // empty without valid time
-	Period   string // the name in PERIOD FOR name, or "" for VALID_TIME
-	// Implicit is true if the statement has a named period, but not WITH SYSTEM VERSIONING.
-	Implicit bool
-	At       int // byte offset of the first clause
+	At       int    // byte offset of the first clause
 	Retain   Retention
 	// PartitionBy is nil where the statement has no such clause.
 	PartitionBy []PartitionTerm
+	Period      string // the name in PERIOD FOR name, or "" for VALID_TIME
+	// Implicit is true if the statement has a named period, but not WITH SYSTEM VERSIONING.
+	Implicit bool
 }
 
 // PartitionTerm is a part of PARTITION BY: a column, or unit(column), such as month(vf).

@@ -41,6 +41,8 @@ var periodPredicates = map[string][]endComparison{
 	"immediately succeeds": {{leftFrom, "=", rightTo}},
 	"within":               {{leftFrom, ">=", rightFrom}, {leftTo, "<=", rightTo}},
 	"a moment within":      {{leftFrom, ">=", rightFrom}, {leftFrom, "<", rightTo}},
+	// The right operand is a name, of either a period or a column. The comparisons hold for both.
+	"contains a name": {{leftFrom, "<=", rightFrom}, {leftTo, ">", rightFrom}, {leftTo, ">=", rightTo}},
 	// The ASOF JOIN planner adds the upper bound, which depends on TOLERANCE.
 	"the nearest within": {{leftFrom, ">=", rightFrom}},
 }
@@ -61,8 +63,31 @@ func period(s *source, toks []token, i int) (int, error) {
 	if i > 0 && s.operator(toks, i-1) == "*" || s.operator(toks, next) == "*" {
 		s.products = true
 	}
+	if n := s.predicateAt(toks, next); n > 0 {
+		return next + n - i, nil
+	}
+	return 0, nil
+}
+
+// markNamedPeriods records the predicates whose left operand is a name, as in job OVERLAPS PERIOD
+// (a, b), and reports whether there are any. Their keywords are also valid aliases, so it is only
+// called after a syntax error. parse is the text that failed.
+func (s *source) markNamedPeriods(parse string) bool {
+	s.parse = []byte(parse)
+	toks, before := tokens(parse), len(s.periods)
+	for i := 1; i+1 < len(toks); i++ {
+		if k := toks[i+1].kind; k != ',' && k != ')' && toks[i-1].kind != '.' && toks[i].kind == tokWord && !s.is(toks, i+1, "from") && s.nameBefore(toks, i) >= 0 {
+			i += s.predicateAt(toks, i)
+		}
+	}
+	return len(s.periods) > before
+}
+
+// predicateAt records the predicate whose keyword begins at token next, and returns the number of
+// tokens in the keyword, or 0.
+func (s *source) predicateAt(toks []token, next int) int {
 	if next+1 >= len(toks) || toks[next].kind != tokWord {
-		return 0, nil
+		return 0
 	}
 	last := next
 	word := strings.ToLower(s.text[toks[last].start:toks[last].end])
@@ -71,10 +96,10 @@ func period(s *source, toks []token, i int) (int, error) {
 		word += " " + strings.ToLower(s.text[toks[last].start:toks[last].end])
 	}
 	if word == "within" || periodPredicates[word] == nil { // WITHIN has a rule of its own
-		return 0, nil
+		return 0
 	}
 	s.predicate(toks, next, last, word)
-	return last + 1 - i, nil
+	return last + 1 - next
 }
 
 func (s *source) operator(toks []token, i int) string {
@@ -147,7 +172,17 @@ func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 	from, to := endsOf(x.Lexpr)
 	ends := [4]*pg.Node{leftFrom: from, leftTo: to}
 	ends[rightFrom], ends[rightTo] = endsOf(x.Rexpr)
+	named := from == nil && keyword != "WITHIN"
+	if named {
+		from, to = namedEnds(x.Lexpr, PeriodStartPrefix, PeriodEndPrefix)
+		ends[leftFrom], ends[leftTo] = from, to
+	}
 	switch {
+	case ends[rightFrom] == nil && word != "contains" && keyword != "WITHIN":
+		ends[rightFrom], ends[rightTo] = namedEnds(x.Rexpr, PeriodStartPrefix, PeriodEndPrefix)
+	case ends[rightFrom] == nil && named && x.Rexpr.GetColumnRef() != nil:
+		word = "contains a name"
+		ends[rightFrom], ends[rightTo] = namedEnds(x.Rexpr, NameStartPrefix, NameEndPrefix)
 	case ends[rightFrom] == nil && word == "contains":
 		word, ends[rightFrom] = "contains a moment", x.Rexpr
 	case from != nil && word == "the nearest within":
@@ -174,6 +209,30 @@ func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 		n.Node = &pg.Node_BoolExpr{BoolExpr: all}
 	}
 	return nil
+}
+
+// The parser cannot resolve the name of a period, so it refers to the bounds as columns whose names
+// have these prefixes. They are worded for the error that reports an unknown column. With
+// NameStartPrefix and NameEndPrefix, the name can also be that of a column, which is both bounds.
+const (
+	PeriodStartPrefix = "start of period "
+	PeriodEndPrefix   = "end of period "
+	NameStartPrefix   = "start of period or column "
+	NameEndPrefix     = "end of period or column "
+)
+
+// namedEnds returns the bounds of the period that n names, or nil if n is not a name.
+func namedEnds(n *pg.Node, startPrefix, endPrefix string) (from, to *pg.Node) {
+	if n.GetColumnRef() == nil {
+		return nil, nil
+	}
+	bound := func(prefix string) *pg.Node {
+		own := proto.Clone(n).(*pg.Node)
+		fields := own.GetColumnRef().Fields
+		fields[len(fields)-1] = stringNode(prefix + fields[len(fields)-1].GetString_().GetSval())
+		return own
+	}
+	return bound(startPrefix), bound(endPrefix)
 }
 
 func compared(left *pg.Node, op string, right *pg.Node, loc int32) *pg.Node {

@@ -108,6 +108,11 @@ func parseText(text string, pinot, compact bool) ([]Statement, error) {
 		parse = string(src.parse)
 	}
 	tree, err := pg.Parse(parse)
+	if err != nil && src.markNamedPeriods(parse) {
+		if retried, again := pg.Parse(string(src.parse)); again == nil {
+			tree, err = retried, nil
+		}
+	}
 	if err != nil {
 		return nil, syntaxError(text, err)
 	}

@@ -178,7 +178,7 @@ func TestParseErrors(t *testing.T) {
 	f("put into t values (1); select 1 skip unchanged", "42601", "SKIP UNCHANGED is only allowed after the VALUES list or query of PUT INTO", "", 33)
 	f("select valid_time from t where a within period (b)", "42601", "WITHIN requires a period as its right operand", "Use PERIOD (a, b), or the VALID_TIME of another table.", 34)
 	f("select valid_time from t where period (a) contains b", "42601", "CONTAINS requires VALID_TIME", "Use PERIOD (a, b), or the VALID_TIME of another table.", 43)
-	f("select a from t where valid_time overlaps b", "42601", "OVERLAPS requires VALID_TIME", "Use PERIOD (a, b), or the VALID_TIME of another table.", 34)
+	f("select a from t where valid_time overlaps 1", "42601", "OVERLAPS requires VALID_TIME", "Use PERIOD (a, b), or the VALID_TIME of another table.", 34)
 }
 
 func TestParseKeepsExtensionWordsAsNames(t *testing.T) {

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -13,6 +14,7 @@ import (
 // which sets both, and FOR PORTION OF VALID_TIME.
 type Times struct {
 	System, Valid *TimeClause // nil if absent
+	Period        string      // the name in FOR PORTION OF, or "" for VALID_TIME
 	Portion       bool        // Valid comes from FOR PORTION OF
 	At            int         // byte offset of the first clause
 }
@@ -168,7 +170,7 @@ func (s *source) addTimes(key, end int, t *Times) error {
 		if t.Valid == nil {
 			t.Valid = e.Times.Valid
 		}
-		t.Portion, t.At = t.Portion || e.Times.Portion, e.Times.At
+		t.Portion, t.Period, t.At = t.Portion || e.Times.Portion, cmp.Or(t.Period, e.Times.Period), e.Times.At
 	}
 	if s.exts == nil {
 		s.exts = map[int]extension{}
@@ -330,8 +332,8 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 	if i == 0 || toks[i-1].kind == '.' || !s.follows(toks, i, "portion", "of") {
 		return 0, nil
 	}
-	if !s.is(toks, i+3, "valid_time") {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME").At(toks[i].start)
+	if name := s.nameAt(toks, i+3); name == "" || name == "system_time" {
+		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME or the name of that period").At(toks[i].start)
 	}
 	c := &TimeClause{}
 	next, err := s.timeClause(toks, i+4, c, true)
@@ -345,7 +347,7 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 	if table < 0 {
 		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF is only allowed after the target table of DELETE or UPDATE").At(toks[i].start)
 	}
-	return next - i, s.addTimes(toks[table].start, toks[next-1].end, &Times{Valid: c, Portion: true, At: toks[i].start})
+	return next - i, s.addTimes(toks[table].start, toks[next-1].end, &Times{Valid: c, Portion: true, Period: s.periodName(toks, i+3), At: toks[i].start})
 }
 
 // changedTable returns the first token of the DELETE or UPDATE target that directly precedes token

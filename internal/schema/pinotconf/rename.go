@@ -140,7 +140,7 @@ type renamer struct {
 var nonColumnKeys = map[string]bool{
 	"streamConfigs": true, "streamConfigMaps": true, "schemaName": true, "replication": true, "encodingType": true, "indexType": true,
 	"indexTypes": true, "compressionCodec": true, "batchIngestionConfig": true, "complexTypeConfig": true, "sourceFieldConfigs": true,
-	"enricherType": true, "functionName": true, "mode": true, "granularity": true, "defaultPartialUpsertStrategy": true,
+	"enricherType": true, "functionName": true, "mode": true, "periodName": true, "granularity": true, "defaultPartialUpsertStrategy": true,
 }
 
 // holdsExpression are the keys whose values are expressions.

@@ -42,6 +42,9 @@ type Column struct {
 // Find resolves a column of the item, including system columns. loc is the position of the
 // reference.
 func (it *Item) Find(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) {
+	if e, m := it.findPeriodBound(id.Name, loc); m != logical.NoMatch {
+		return e, m
+	}
 	if it.Rel != nil {
 		c, m := it.Rel.Find(id)
 		if m == logical.NoMatch {
@@ -62,6 +65,30 @@ func (it *Item) Find(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) {
 		return nil, m
 	}
 	return logical.AtLocation(it.Cols[i].Expr, loc), m
+}
+
+// periodBounds lists the prefixes with which the parser refers to the bounds of a named period.
+var periodBounds = [...]struct {
+	prefix, pseudo string
+	orColumn       bool
+}{
+	{sql.NameStartPrefix, "_valid_from", true}, {sql.NameEndPrefix, "_valid_to", true},
+	{sql.PeriodStartPrefix, "_valid_from", false}, {sql.PeriodEndPrefix, "_valid_to", false},
+}
+
+// findPeriodBound resolves a name with one of the prefixes in periodBounds.
+func (it *Item) findPeriodBound(name string, loc int) (plan.Expr, logical.MatchKind) {
+	for _, bound := range periodBounds {
+		switch period, ok := strings.CutPrefix(name, bound.prefix); {
+		case !ok || period == "":
+		case it.Rel != nil && it.Rel.Temporal != nil && it.Rel.Table.Table.Temporal().PeriodName == period:
+			c, _ := it.Rel.PseudoColumn(bound.pseudo)
+			return it.Rel.Ref(c, loc), logical.ExactMatch
+		case bound.orColumn:
+			return it.Find(sql.Ident{Name: period, Quoted: period != strings.ToLower(period)}, loc)
+		}
+	}
+	return nil, logical.NoMatch
 }
 
 // Columns lists all columns in the order of *.

@@ -210,6 +210,14 @@ func (m *timeResolver) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 		}
 		return r, err
 	}
+	if r, err = m.systemRange(c); c.Symmetric && sqlerr.Code(err) == sqlerr.InvalidPeriod {
+		return m.systemRange(&plan.TimeClause{Kind: c.Kind, From: c.To, To: c.From})
+	}
+	return r, err
+}
+
+// systemRange resolves FROM a TO b or BETWEEN a AND b.
+func (m *timeResolver) systemRange(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 	if err = m.ordered(c); err != nil {
 		return r, err
 	}

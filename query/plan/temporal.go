@@ -49,13 +49,15 @@ var Always = TimeSpan{From: math.MinInt64, To: math.MaxInt64}
 
 // TimeClause is a bound FOR SYSTEM_TIME or FOR VALID_TIME clause.
 type TimeClause struct {
-	Kind     sql.TimeKind
-	From, To TimePoint // To is the end of a range
-	Current  bool      // WITH CURRENT SCHEMA
-	PerRow   bool      // AS OF a column of the other join input; the scan reads all system time
+	Kind      sql.TimeKind
+	From, To  TimePoint // To is the end of a range
+	Current   bool      // WITH CURRENT SCHEMA
+	Symmetric bool      // BETWEEN SYMMETRIC
+	PerRow    bool      // AS OF a column of the other join input; the scan reads all system time
 }
 
-// TimePoint is a timestamp, version or tag. Expr is constant once parameters are bound.
+// TimePoint is a timestamp, version or tag. Expr is constant once parameters, subqueries and outer
+// references have been replaced with their values.
 type TimePoint struct {
 	Kind sql.PointKind
 	Expr Expr
@@ -87,6 +89,15 @@ func (t *Temporal) EachSlot(f func(*Expr)) {
 			f(&c.To.Expr)
 		}
 	}
+}
+
+// EachExpr is like EachSlot, but skips nil expressions.
+func (t *Temporal) EachExpr(f func(*Expr)) {
+	t.EachSlot(func(e *Expr) {
+		if *e != nil {
+			f(e)
+		}
+	})
 }
 
 // ForPruning returns the leaf with only the predicates that may prune segments. For a temporal
@@ -133,6 +144,9 @@ func (c *TimeClause) String() string {
 	case sql.TimeFromTo:
 		return "from " + c.From.String() + " to " + c.To.String()
 	case sql.TimeBetween:
+		if c.Symmetric {
+			return "between symmetric " + c.From.String() + " and " + c.To.String()
+		}
 		return "between " + c.From.String() + " and " + c.To.String()
 	case sql.TimeAll:
 		return "all"

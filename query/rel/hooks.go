@@ -97,9 +97,9 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 		return &plan.Const{Value: v}
 	}
 	out := plan.CopyWithHints(n).(*plan.Leaf)
-	out.Temporal = nil // a subquery in a time clause is rejected when the leaf is routed
 	plan.ReplaceExprs(out, func(e plan.Expr) plan.Expr { return plan.Rewrite(e, settle) })
-	out.Temporal, out.Of = n.Temporal, n
+	out.Temporal.EachExpr(func(e *plan.Expr) { *e = norm.Fold(h.q.Ctx, *e, true) })
+	out.Of = n
 	if failed == nil {
 		norm.NormalizeFilter(h.q.Ctx, out)
 	}

@@ -29,7 +29,7 @@ func (s *Statement) References() []Reference {
 		}
 	}
 	slices.SortFunc(w.found, func(a, b Reference) int { return a.Start - b.Start })
-	return w.found
+	return slices.Compact(w.found) // VALID_TIME EVERY copies the bounds of a time clause
 }
 
 type referenceFinder struct {
@@ -44,6 +44,10 @@ func (w *referenceFinder) visit(m protoreflect.Message, with []string) {
 		if x.Schemaname != "" || !slices.Contains(with, x.Relname) {
 			w.add(int(x.Location), 0, Reference{Aliased: x.Alias != nil})
 		}
+		if t := w.s.TimesOf(x); t != nil {
+			w.timeClause(t.System, with)
+			w.timeClause(t.Valid, with)
+		}
 		return
 	case *pg.FuncCall:
 		w.add(int(x.Location), len(x.Funcname), Reference{Function: true})
@@ -55,6 +59,14 @@ func (w *referenceFinder) visit(m protoreflect.Message, with []string) {
 		return
 	}
 	eachChild(m, func(child protoreflect.Message) { w.visit(child, with) })
+}
+
+// timeClause visits the expressions of a clause, which may be nil.
+func (w *referenceFinder) timeClause(c *TimeClause, with []string) {
+	if c != nil {
+		w.visit(c.From.Node.ProtoReflect(), with)
+		w.visit(c.To.Node.ProtoReflect(), with)
+	}
 }
 
 // queries visits the CTEs of a WITH clause and returns the names in scope for its body. A CTE sees

@@ -3,6 +3,7 @@ package sql
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -28,6 +29,8 @@ type TimeClause struct {
 	To TimePoint
 	// Current is set by WITH CURRENT SCHEMA.
 	Current bool
+	// Symmetric is set by BETWEEN SYMMETRIC, whose bounds can be in either order.
+	Symmetric bool
 }
 
 // TimeKind is the form of a TimeClause.
@@ -54,7 +57,7 @@ const (
 // TimePoint is a point in system time or valid time.
 type TimePoint struct {
 	Kind PointKind
-	Node *pg.Node // an expression without columns
+	Node *pg.Node // an expression
 }
 
 // PointKind is the way a TimePoint is specified.
@@ -94,20 +97,36 @@ func (s *source) parsePoints() error {
 		text := bytes.Repeat([]byte{' '}, len(s.text))
 		copy(text[p.start-len(before):], before)
 		copy(text[p.start:p.end], s.text[p.start:p.end])
-		tree, err := pg.Parse(string(text))
+		parsed, err := parseText(string(text), false, false)
 		if err != nil {
-			return syntaxError(string(text), err)
-		}
-		if err := checkDepth(tree); err != nil {
 			return err
 		}
-		list := tree.Stmts[0].Stmt.GetSelectStmt().GetTargetList()
+		for at, e := range parsed[0].extensions { // of a subquery
+			if e.Kind == extJoin { // JoinOf would attribute it to the join around the table
+				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN in a point in time").At(at)
+			}
+			if s.inCommand(at) { // a Command's expressions are evaluated without the side table
+				return sqlerr.Unsupported("temporal syntax in a subquery of this statement").At(at)
+			}
+			s.extend(at, e)
+		}
+		list := parsed[0].Node.GetSelectStmt().GetTargetList()
 		if len(list) != 1 { // a SELECT modifier, such as ALL
 			return sqlerr.New(sqlerr.SyntaxError, "%q is not a valid point in time", s.text[p.start:p.end]).At(p.start)
 		}
 		p.into.Node = list[0].GetResTarget().Val
 	}
 	return nil
+}
+
+// inCommand reports whether a byte offset is part of a Command.
+func (s *source) inCommand(at int) bool {
+	for _, e := range s.exts {
+		if e.Kind == extCommand && e.Start <= at && at < e.End {
+			return true
+		}
+	}
+	return false
 }
 
 // forTime parses FOR SYSTEM_TIME, FOR VALID_TIME or FOR TAG after a table or its alias.
@@ -208,6 +227,9 @@ func (s *source) timeClause(toks []token, i int, c *TimeClause, valid bool) (int
 	case s.is(toks, i, "from"):
 		return between(TimeFromTo, "to")
 	case s.is(toks, i, "between"):
+		if c.Symmetric = !valid && s.is(toks, i+1, "symmetric"); c.Symmetric || s.is(toks, i+1, "asymmetric") {
+			i++
+		}
 		return between(TimeBetween, "and")
 	case s.is(toks, i, "all") && !valid && s.is(toks, i+1, "with") && s.is(toks, i+2, "shadowed"):
 		c.Kind = TimeShadowed
@@ -260,12 +282,18 @@ func (s *source) timePoint(toks []token, i int, p *TimePoint) (int, error) {
 	return end, nil
 }
 
-// expression skips operands joined by + or - and returns the next token index.
+// expression skips operands joined by operators or AT TIME ZONE, and returns the next token index.
 func (s *source) expression(toks []token, i int) int {
 	end := s.operand(toks, i)
-	for end > i && end < len(toks) && toks[end].kind == tokOp && strings.Trim(s.text[toks[end].start:toks[end].end], "+-") == "" {
-		next := s.operand(toks, end+1)
-		if next == end+1 {
+	for end > i && end < len(toks) {
+		start := end + 1
+		if s.is(toks, end, "at") && s.follows(toks, end, "time", "zone") {
+			start += 2
+		} else if toks[end].kind != tokOp {
+			break
+		}
+		next := s.operand(toks, start)
+		if next == start {
 			break
 		}
 		end = next
@@ -289,26 +317,69 @@ func (s *source) operand(toks []token, i int) int {
 	case '(':
 		at = s.closed(toks, at)
 	case tokWord, tokQuoted:
-		at++
-		for at+1 < len(toks) && toks[at].kind == '.' {
-			at += 2
+		if s.is(toks, at, "case") {
+			at = s.skipNested(toks, at, "case", "end")
+			break
 		}
-		if at < len(toks) && toks[at].kind == '(' {
-			at = s.closed(toks, at)
-		}
-		if (s.is(toks, at, "with") || s.is(toks, at, "without")) && s.is(toks, at+1, "time") && s.is(toks, at+2, "zone") {
-			at += 3
-		}
-		if at < len(toks) && toks[at].kind == tokString {
+		interval := s.is(toks, at, "interval")
+		if at = s.typeOrCall(toks, at); at < len(toks) && toks[at].kind == tokString {
 			at++
+		}
+		if interval && s.isIntervalField(toks, at) {
+			if at++; s.is(toks, at, "to") && s.isIntervalField(toks, at+1) {
+				at += 2
+			}
 		}
 	default:
 		return i
 	}
-	for at+2 < len(toks) && toks[at].kind == ':' && toks[at+1].kind == ':' && toks[at+2].kind == tokWord {
-		at += 3
+	for at+2 < len(toks) {
+		switch {
+		case toks[at].kind == '[':
+			at = s.skipNested(toks, at, "[", "]")
+		case toks[at].kind == ':' && toks[at+1].kind == ':':
+			at = s.typeOrCall(toks, at+2)
+		default:
+			return at
+		}
 	}
 	return at
+}
+
+// typeOrCall skips a name, a function call or a type name, and returns the next token index.
+func (s *source) typeOrCall(toks []token, i int) int {
+	if i++; s.is(toks, i, "precision") || s.is(toks, i, "varying") {
+		i++
+	}
+	for i+1 < len(toks) && toks[i].kind == '.' {
+		i += 2
+	}
+	if i < len(toks) && toks[i].kind == '(' {
+		i = s.closed(toks, i)
+	}
+	if (s.is(toks, i, "with") || s.is(toks, i, "without")) && s.follows(toks, i, "time", "zone") {
+		i += 3
+	}
+	return i
+}
+
+func (s *source) isIntervalField(toks []token, i int) bool {
+	return slices.ContainsFunc([]string{"year", "month", "day", "hour", "minute", "second"}, func(w string) bool { return s.is(toks, i, w) })
+}
+
+// skipNested is like closed for another pair of delimiters.
+func (s *source) skipNested(toks []token, i int, opening, closing string) int {
+	for depth := 0; i < len(toks); i++ {
+		switch strings.ToLower(s.text[toks[i].start:toks[i].end]) {
+		case opening:
+			depth++
+		case closing:
+			if depth--; depth == 0 {
+				return i + 1
+			}
+		}
+	}
+	return i
 }
 
 // closed returns the index after the parenthesis that matches token i.

@@ -83,6 +83,7 @@ func TestParseTimes(t *testing.T) {
 		"create table x (a int, vf date, key (a), valid_time forward (vf))":                                                "42601",
 		"create table x (a int, vf date, key (a), valid_time forward (vf)) with system versioning retain system_time 7":    "42601",
 		"create table x (a int, vf date, key (a), valid_time forward (vf)) with system versioning partition by range (vf)": "42601",
+		"create tag 'x' on px at version (select max(n) from px for system_time all)":                                      "0A000",
 		"select * from px for system_time as of all":                                                                       "42601",
 		"select * from px for valid_time as of limit '1'":                                                                  "42601",
 		"select * from px for valid_time as of where(true)":                                                                "42601",

@@ -24,6 +24,7 @@ func fromSlots(it FromItem, f func(*plan.Expr)) {
 		if it.Rel.Call != nil {
 			SlotList(it.Rel.Call.Args, f)
 		}
+		it.Rel.Temporal.EachExpr(f)
 	case *JoinItem:
 		fromSlots(it.Left, f)
 		fromSlots(it.Right, f)

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -29,17 +30,17 @@ type binder struct {
 	opt  plan.Options // opt.Dialect and opt.Pinot are only initial values; read the Checker's instead
 	stmt *sql.Statement
 
-	chained        int           // operator depth that the enclosing ADD and MULT calls expand to
-	repeats        int           // how often the enclosing aggregates bind the current expression; 0 means once
-	args           []plan.Expr   // arguments of the SQL function being inlined, or nil
-	nested         int           // depth of enclosing views and functions
-	asOf           string        // default snapshot for tables without AS OF SNAPSHOT
-	readsSnapshot  bool          // some table is read as of a snapshot
-	timePredicates []plan.Expr   // predicates that a per-row FOR SYSTEM_TIME adds to the current join
-	horizonCheck   *horizonCheck // check on the left rows of the current join, or nil
-	uncacheable    bool          // the plan must not be cached
-	periodScans    int           // counts the scans of temporal tables that are not AS OF one valid time
-	times          *timeDefaults // default time clauses for temporal tables, or nil
+	chained        int                        // operator depth that the enclosing ADD and MULT calls expand to
+	repeats        int                        // how often the enclosing aggregates bind the current expression; 0 means once
+	args           []plan.Expr                // arguments of the SQL function being inlined, or nil
+	nested         int                        // depth of enclosing views and functions
+	asOf           string                     // default snapshot for tables without AS OF SNAPSHOT
+	readsSnapshot  bool                       // some table is read as of a snapshot
+	timePredicates []plan.Expr                // predicates that a per-row FOR SYSTEM_TIME adds to the current join
+	horizonCheck   *temporaljoin.HorizonCheck // check on the left rows of the current join, or nil
+	uncacheable    bool                       // the plan must not be cached
+	periodScans    int                        // counts the scans of temporal tables that are not AS OF one valid time
+	times          *timeDefaults              // default time clauses for temporal tables, or nil
 	securityState
 
 	nestedLocking bool // a subquery, CTE or view has a locking clause

@@ -123,5 +123,5 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 	if j.Alias != nil {
 		all, err = scoping.AliasJoin(j.Alias, all)
 	}
-	return demanded.apply(item), all, err
+	return demanded.Apply(item), all, err
 }

@@ -1,7 +1,7 @@
 package sqlbind
 
 import (
-	"strings"
+	"cmp"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -13,6 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
+	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -34,32 +36,33 @@ func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, sc *scoping.Sco
 	if found.Table.Model() == schema.ModelTemporal {
 		valid = found.Table.ValidType()
 	}
-	outer, t := b.times, &timeDefaults{}
+	system, err := b.timeClause(own.System, schema.TimestampTZ, "FOR SYSTEM_TIME", sc)
+	if err != nil {
+		return nil, err
+	}
+	period, err := b.timeClause(own.Valid, valid, "FOR VALID_TIME", sc)
+	if err != nil {
+		return nil, err
+	}
+	outer, t := b.times, &timeDefaults{system: system, valid: period}
+	// The first relation of FROM can refer only to outer queries, and is rescanned for their rows.
+	perRow := len(sc.Items) > 0 && (logical.VariesByRow(system) || logical.VariesByRow(period))
+	if perRow {
+		if t.system, err = temporaljoin.PerRowClause(found, system, period); err != nil {
+			return nil, typecheck.ErrorAt(err, own.At)
+		}
+	}
 	if outer != nil {
-		t.system, t.valid = outer.system, outer.valid
-	}
-	var err error
-	row := perRowTime(own)
-	switch {
-	case row != nil && found.Table.Model() != schema.ModelTemporal:
-		return nil, sqlerr.Unsupported("a column reference in FOR SYSTEM_TIME on a relation that is not a temporal table").At(own.At)
-	case row != nil:
-		t.system = &plan.TimeClause{Kind: sql.TimeAll, From: plan.TimePoint{Kind: row.Kind}, PerRow: true}
-	case own.System != nil:
-		if t.system, err = b.timeClause(own.System, schema.TimestampTZ, "FOR SYSTEM_TIME"); err != nil {
-			return nil, err
-		}
-	}
-	if own.Valid != nil {
-		if t.valid, err = b.timeClause(own.Valid, valid, "FOR VALID_TIME"); err != nil {
-			return nil, err
-		}
+		t.system, t.valid = cmp.Or(t.system, outer.system), cmp.Or(t.valid, outer.valid)
 	}
 	b.times = t
 	defer func() { b.times = outer }()
 	rel, err := bind()
-	if err == nil && row != nil {
-		err = b.bindPerRowTime(rel, *row, sc)
+	if err == nil && perRow {
+		err = b.bindPerRowTime(rel, system.From)
+	} else if err == nil && rel.Query != nil {
+		logical.SharePoints(rel.Query, system)
+		logical.SharePoints(rel.Query, period)
 	}
 	if err == nil && !t.used {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", rel.Name).At(own.At).
@@ -85,11 +88,14 @@ func (b *binder) temporal(t *schema.Temporal) *plan.Temporal {
 	if valid := out.Clauses.Valid; !t.SystemOnly() && (valid == nil || valid.Kind != sql.TimeAsOf) {
 		b.periodScans++
 	}
-	return out
+	return out.Clone() // rewrites replace the expressions of each scan in place
 }
 
-func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*plan.TimeClause, error) {
-	out := &plan.TimeClause{Kind: c.Kind, Current: c.Current}
+func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc *scoping.Scope) (*plan.TimeClause, error) {
+	if c == nil {
+		return nil, nil
+	}
+	out := &plan.TimeClause{Kind: c.Kind, Current: c.Current, Symmetric: c.Symmetric}
 	for _, p := range []struct {
 		from *sql.TimePoint
 		to   *plan.TimePoint
@@ -97,7 +103,7 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*p
 		if p.from.Node == nil {
 			continue
 		}
-		x := exprBinder{binder: b, sc: &scoping.Scope{}, clause: what}
+		x := exprBinder{binder: b, sc: sc, clause: what}
 		loc := sql.NodeLoc(p.from.Node)
 		e, err := x.expr(p.from.Node)
 		if err == nil {
@@ -110,14 +116,13 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*p
 			}
 			e, err = b.Coerce(e, want, false, loc)
 		}
-		switch code := sqlerr.Code(err); {
-		case err == nil:
-		case code == sqlerr.UndefinedColumn || code == sqlerr.UndefinedTable || strings.HasPrefix(code, "XX"):
-			return nil, sqlerr.Unsupported("a column reference in " + what).At(loc).WithHint("Specify the time with a literal, a parameter or a function call.")
-		default:
+		if err != nil {
 			return nil, err
 		}
-		*p.to = plan.TimePoint{Kind: p.from.Kind, Expr: e}
+		if what == "FOR VALID_TIME" && logical.HasVolatile(e) { // FOR PORTION OF and EVERY evaluate it again
+			return nil, sqlerr.Unsupported("a volatile function in " + what).At(loc)
+		}
+		*p.to = plan.TimePoint{Kind: p.from.Kind, Expr: logical.ComputedPoint(e)}
 	}
 	return out, nil
 }

@@ -1,0 +1,53 @@
+package logical
+
+import "github.com/alluviumdb/alluvium/query/plan"
+
+// A point in time with a subquery or a volatile function is computed by the broker before the scan
+// starts. All tables of a view must get the same value, so the view computes it once, in a CTE.
+
+// ComputedPoint wraps a point in time in a scalar subquery if constant folding cannot evaluate it.
+func ComputedPoint(e plan.Expr) plan.Expr {
+	if !HasSubquery(e) && !HasVolatile(e) {
+		return e
+	}
+	body := &SelectBody{From: &FromGroup{}, Targets: []Target{{Name: "point", Expr: e}}}
+	return scalarOf(&Query{Body: body, Cols: []OutputColumn{{Name: "point", Typ: e.Type()}}})
+}
+
+func scalarOf(q *Query) plan.Expr {
+	return &SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: q.Cols[0].Typ}
+}
+
+// SharePoints moves the computed points of c, a clause of the view, to CTEs that the view's scans
+// read. c may be nil.
+func SharePoints(view *Query, c *plan.TimeClause) {
+	if c == nil {
+		return
+	}
+	for _, point := range []plan.Expr{c.From.Expr, c.To.Expr} {
+		sub, ok := point.(*SubqueryExpr)
+		if !ok {
+			continue
+		}
+		cte := &CTEDef{Name: "point", Cols: sub.Query.Cols, Query: sub.Query, Materialized: true}
+		for r := range DefinedIn(view) {
+			r.Temporal.EachExpr(func(e *plan.Expr) {
+				if *e == point {
+					*e = scalarOf(cte.SelectAll())
+				}
+			})
+		}
+		view.CTEs = append([]*CTEDef{cte}, view.CTEs...)
+	}
+}
+
+// VariesByRow reports whether a point of c refers to a row outside its own subqueries. c may be nil.
+func VariesByRow(c *plan.TimeClause) bool {
+	varies := func(e plan.Expr) bool {
+		if sub, ok := e.(*SubqueryExpr); ok {
+			return !DefinedIn(sub.Query).CoversQuery(sub.Query)
+		}
+		return e != nil && !(RelSet{}).Covers(e)
+	}
+	return c != nil && (varies(c.From.Expr) || varies(c.To.Expr))
+}

@@ -1,0 +1,89 @@
+package temporaljoin
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn/sysfn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// PerRowClause returns the system-time clause for a scan of table, whose own clauses refer to the
+// other input of a join. It rejects everything but FOR SYSTEM_TIME AS OF on a temporal table.
+func PerRowClause(table *plan.Relation, system, valid *plan.TimeClause) (*plan.TimeClause, error) {
+	what := ""
+	switch {
+	case logical.VariesByRow(valid):
+		what = "a column reference in FOR VALID_TIME"
+	case table.Table.Model() != schema.ModelTemporal:
+		what = "a column reference in FOR SYSTEM_TIME on a relation that is not a temporal table"
+	case system.Kind != sql.TimeAsOf || system.To.Expr != nil:
+		what = "a column reference in a range of system time"
+	case system.From.Kind == sql.PointTag:
+		what = "a tag name that varies by row"
+	default:
+		return &plan.TimeClause{Kind: sql.TimeAll, From: plan.TimePoint{Kind: system.From.Kind}, PerRow: true}, nil
+	}
+	return nil, sqlerr.Unsupported(what).WithHint("Read the relation in a LATERAL subquery, which runs once for each row.")
+}
+
+// PerRowPredicates returns the join predicates that select the versions of rel that were current
+// at p.
+func PerRowPredicates(tc *typecheck.Checker, rel *logical.Relation, p plan.TimePoint) ([]plan.Expr, error) {
+	from, to := "_sys_from", "_sys_to"
+	if p.Kind == sql.PointTime {
+		from, to = "_sys_from_at", "_sys_to_at"
+	}
+	f, _ := rel.PseudoColumn(from)
+	t, _ := rel.PseudoColumn(to)
+	begun, err := tc.Call("<=", []plan.Expr{rel.Ref(f, -1), p.Expr}, -1)
+	if err != nil {
+		return nil, err
+	}
+	over, err := tc.Call(">", []plan.Expr{rel.Ref(t, -1), p.Expr}, -1)
+	return []plan.Expr{begun, &plan.Or{Args: []plan.Expr{&plan.IsNull{Arg: rel.Ref(t, -1)}, over}}}, err
+}
+
+// CheckHorizon returns a check that fails for any left row whose time is before the table's history
+// horizon, or nil. The check must also see the rows that have no match.
+func CheckHorizon(tc *typecheck.Checker, rel *logical.Relation, at plan.Expr) (*HorizonCheck, error) {
+	var commit uint64
+	var micros int64
+	if h := tc.Ctx.Session; h != nil {
+		commit, micros = h.KnownSince(rel.Table.Table.ID)
+	}
+	since := column.IntValue(schema.Int64, int64(commit))
+	rel.Temporal.Clauses.System.To = plan.TimePoint{Kind: sql.PointVersion, Expr: &plan.Const{Value: since}}
+	if commit == 0 {
+		return nil, nil
+	}
+	if at.Type().IsTime() {
+		since = column.IntValue(schema.TimestampTZ, micros)
+	}
+	known, err := tc.Call(sysfn.HistoryCheckName, []plan.Expr{at, &plan.Const{Value: since}}, -1)
+	if err != nil {
+		return nil, err
+	}
+	f, _ := rel.PseudoColumn("_sys_from")
+	return &HorizonCheck{known, &plan.IsNull{Arg: rel.Ref(f, -1), Negated: true}}, nil
+}
+
+// HorizonCheck holds the check for each left row of a join, and the predicate that the row has a
+// match.
+type HorizonCheck struct{ known, partner plan.Expr }
+
+// Apply adds the check above a join. An inner join becomes a filtered left join, so that the check
+// sees all left rows. d may be nil.
+func (d *HorizonCheck) Apply(item *logical.JoinItem) logical.FromItem {
+	if d == nil {
+		return item
+	}
+	all := &logical.FromGroup{Items: []logical.FromItem{item}, Where: []plan.Expr{d.known}}
+	if item.KeepOuter = true; item.Kind == plan.JoinInner {
+		item.Kind, all.Where = plan.JoinLeft, append(all.Where, d.partner)
+	}
+	return all
+}

@@ -124,9 +124,10 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 	if asked.Valid == nil {
 		asked.Valid = r.opt.ValidTime
 	}
-	t := &plan.Temporal{System: plan.TimeSpan{AsOf: true, From: int64(m.now)}, Valid: plan.Always, Past: asked.System != nil}
+	t := &plan.Temporal{System: plan.TimeSpan{AsOf: true, From: int64(m.now)}, Valid: plan.Always}
 	var err error
 	if asked.System != nil {
+		t.Past = asked.System.Kind != sql.TimeAsOf || asked.System.From.Kind != sql.PointPending
 		if t.System, err = m.system(asked.System); err != nil {
 			return nil, err
 		}

@@ -33,7 +33,7 @@ var layers = map[string][]string{
 		"jsonfn vectorfn netfn binaryfn geofn", "sysfn pinotfn", "builtins fntest sqltest",
 	},
 	"query/plan": {
-		"optrule sqltree", "desugar .", "pruning storedexpr logical", "norm", "rls typecheck", "scoping", "temporaljoin",
+		"optrule sqltree", "desugar .", "pruning storedexpr logical", "norm", "rls typecheck", "scoping", "temporaljoin viewhistory",
 		"sqlbind costmodel", "rowexpr rewrite fragcodec", "physical finalize", "distribute planprint", "plantest",
 	},
 	"query/rel": {"flow", "sortop", "."},

@@ -95,7 +95,7 @@ func TestNoOptionalInterfaces(t *testing.T) {
 		"query/plan/fragcodec", "query/plan/logical", "query/plan/norm", "query/plan/optrule", "query/plan/physical",
 		"query/plan/planprint", "query/plan/pruning", "query/plan/rewrite", "query/plan/rls", "query/plan/rowexpr",
 		"query/plan/scoping", "query/plan/sqlbind", "query/plan/sqltree", "query/plan/storedexpr",
-		"query/plan/temporaljoin", "query/plan/typecheck",
+		"query/plan/temporaljoin", "query/plan/typecheck", "query/plan/viewhistory",
 
 		"broker", "broker/catalog", "broker/catalog/sysinfo", "broker/catalog/vtable", "broker/scatter", "broker/write",
 		"internal/security/auth", "query/fn", "query/plan", "query/rel",

@@ -167,5 +167,8 @@ func (c *TimeClause) String() string {
 
 // String formats the point for EXPLAIN.
 func (p TimePoint) String() string {
+	if p.Kind == sql.PointPending {
+		return "pending"
+	}
 	return [...]string{sql.PointTime: "", sql.PointVersion: "version ", sql.PointTag: "tag "}[p.Kind] + ExprString(p.Expr)
 }

@@ -16,9 +16,11 @@ type Diff struct {
 	FromKind, ToKind PointKind
 	// Valid is the kind of the valid-time filter, with bounds ValidFrom and ValidTo. ValidFrom is
 	// "" if there is no filter.
-	Valid              TimeKind
-	ValidFrom, ValidTo string
-	Keys               string // a condition on columns of the key, "" for none
+	Valid                      TimeKind
+	ValidFrom, ValidTo         string
+	ValidFromKind, ValidToKind PointKind
+	Key                        []string // the columns of KEY (…), which identify the rows of a view
+	Keys                       string   // a condition on columns of the key, "" for none
 }
 
 // DiffOf returns the arguments of a DIFF call, or nil if it names only a table.
@@ -59,6 +61,13 @@ func diffArgs(s *source, toks []token, i int) (int, error) {
 // diffArg parses the n-th argument after the table and returns the next token index.
 func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 	switch {
+	case n < 2 && (s.is(toks, i, "committed") || s.is(toks, i, "pending")):
+		// The end of time selects the latest commit that the statement can see.
+		*[]*string{&d.From, &d.To}[n] = "'infinity'"
+		if s.is(toks, i, "pending") {
+			*[]*PointKind{&d.FromKind, &d.ToKind}[n] = PointPending
+		}
+		return i + 1, nil
 	case n < 2:
 		var point TimePoint
 		next, err := s.timePoint(toks, i, &point)
@@ -77,11 +86,15 @@ func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 		if err != nil || next > end {
 			return i, err
 		}
-		d.Valid = c.Kind
+		d.Valid, d.ValidFromKind, d.ValidToKind = c.Kind, c.From.Kind, c.To.Kind
 		for k, p := range s.points[before:] {
 			*[]*string{&d.ValidFrom, &d.ValidTo}[k] = s.text[p.start:p.end]
 		}
 		return next, nil
+	case s.is(toks, i, "key"):
+		names, err := s.nameList(toks, i+1)
+		d.Key = names
+		return s.closed(toks, i+1), err
 	case s.is(toks, i, "keys") && s.is(toks, i+1, "where") && i+2 < end:
 		next := i + 2
 		for ; next < end && toks[next].kind != ','; next++ {

@@ -68,6 +68,8 @@ const (
 	PointTime    PointKind = iota // a date or timestamp
 	PointVersion                  // VERSION n: the number of a commit
 	PointTag                      // TAG 'name'
+	// PointPending is the latest commit plus the transaction's own writes. Its Node is 'infinity'.
+	PointPending
 )
 
 // TimesOf returns the temporal clauses of a table, or nil.

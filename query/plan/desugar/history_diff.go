@@ -112,6 +112,9 @@ func (d *diffBuilder) states() []*pg.Node {
 		return q.Node()
 	}
 	state := func(at, other sql.TimePoint, bound string) *pg.Node {
+		if at.Kind == sql.PointPending || other.Kind == sql.PointPending { // the changes cover only commits
+			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at})
+		}
 		if d.expired { // a state may be retained without the changes since
 			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, To: other})
 		}

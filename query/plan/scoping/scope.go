@@ -286,3 +286,8 @@ func ArgScope(f *plan.Function, args []plan.Expr) *Scope {
 	}
 	return &Scope{Items: []*Item{it}}
 }
+
+// BindFunc binds a generated query in scope sc, which may be nil. what prefixes its errors. If
+// trusted is not nil, the query resolves its names there, in PostgreSQL's dialect and without
+// privilege checks, so it must not contain anything that the client wrote.
+type BindFunc func(what string, stmt *sql.Statement, sc *Scope, trusted plan.Catalog) (*logical.Query, error)

@@ -107,7 +107,7 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 		loc := sql.NodeLoc(p.from.Node)
 		e, err := x.expr(p.from.Node)
 		if err == nil {
-			want := map[sql.PointKind]schema.Type{sql.PointTime: typ, sql.PointVersion: schema.Int64, sql.PointTag: schema.Text}[p.from.Kind]
+			want := map[sql.PointKind]schema.Type{sql.PointTime: typ, sql.PointPending: typ, sql.PointVersion: schema.Int64, sql.PointTag: schema.Text}[p.from.Kind]
 			if want == schema.Unknown {
 				want = schema.Text // each table parses the string as its own valid-time type
 				if e.Type().ID != schema.TypeUnknown {

@@ -7,10 +7,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/desugar"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	"github.com/alluviumdb/alluvium/query/plan/viewhistory"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -38,6 +42,9 @@ func (b *binder) historyOf(f *pg.FuncCall) (*logical.Relation, error) {
 		return nil, typecheck.ErrorAt(err, loc)
 	case found == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", strings.Join(table, ".")).At(loc)
+	case found.View != nil:
+		rel, err := b.viewHistory(parts[0], sql.Table(found.View.Schema, found.View.Name, ""), f)
+		return rel, typecheck.ErrorAt(err, loc)
 	case found.Table.Model() != schema.ModelTemporal:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.Qualifier()).At(loc)
 	}
@@ -52,17 +59,42 @@ func (b *binder) historyOf(f *pg.FuncCall) (*logical.Relation, error) {
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}
-	var q *logical.Query
-	err = b.within(stmt, b.opt.Catalog, strings.ToUpper(parts[0]), func(sel *pg.SelectStmt) (err error) {
-		if q, err = b.query(sel, nil); err == nil {
-			err = b.ResolveUnknownColumns(q, -1)
-		}
-		return err
-	})
+	q, err := b.bindGenerated(strings.ToUpper(parts[0]), stmt, nil, nil)
 	if err != nil {
 		return nil, err
 	}
 	return logical.NewQueryRelation(parts[0], q), nil
+}
+
+// bindGenerated implements scoping.BindFunc.
+func (b *binder) bindGenerated(what string, stmt *sql.Statement, sc *scoping.Scope, trusted plan.Catalog) (q *logical.Query, err error) {
+	err = b.within(stmt, b.opt.Catalog, what, func(sel *pg.SelectStmt) (err error) {
+		if trusted != nil {
+			b.opt.Catalog, b.opt.Guard, b.Dialect, b.PinotRules = trusted, nil, fn.Postgres, plan.PinotRules{}
+		}
+		if q, err = b.query(sel, sc); err == nil {
+			err = b.ResolveUnknownColumns(q, -1)
+		}
+		return err
+	})
+	return q, err
+}
+
+// viewHistory binds the function "history" or "diff" of a view.
+func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall) (*logical.Relation, error) {
+	restricted, barriers := len(b.restricted), len(b.barriers)
+	view, err := viewhistory.Inspect(b.bindGenerated, name)
+	b.restricted, b.barriers = b.restricted[:restricted], b.barriers[:barriers] // that query is never run
+	switch {
+	case err != nil:
+		return nil, err
+	case function == "diff":
+		return view.Diff(b.stmt.DiffOf(f))
+	case len(f.Args) != 1 || b.stmt.Shadowed(f):
+		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY of a view accepts only the name of the view")
+	}
+	b.uncacheable = true // the plan depends on the current horizons
+	return view.History(b.Ctx)
 }
 
 func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
@@ -76,6 +108,9 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 	d := b.stmt.DiffOf(f)
 	if d == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
+	}
+	if d.Key != nil {
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "DIFF accepts KEY only for a view")
 	}
 	if d.Keys != "" {
 		if err := b.checkKeysPredicate(d.Keys, t.Temporal().Key, sql.Table(space, name, "")); err != nil {

@@ -1,0 +1,85 @@
+package viewhistory
+
+import (
+	"maps"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// History returns the relation for HISTORY: each row of the view, with a maximal range of commits in
+// which the view returned it. The view is evaluated at every commit that changed one of its tables.
+func (v *View) History(ctx *fn.Context) (*logical.Relation, error) {
+	steps, err := v.bindSteps(ctx)
+	if err != nil {
+		return nil, err
+	}
+	step, start, next, copyNumber := sql.Column("step"), sql.Column("start"), sql.Column("next"), sql.Column("copy")
+	state := v.state(sql.Times{System: &sql.TimeClause{From: sql.TimePoint{Kind: sql.PointVersion, Node: start}}}).As("state")
+	state.GetRangeSubselect().Lateral = true
+	states := sql.Select{Columns: []*pg.Node{sql.Star()}, From: append(sql.From(sql.Table("", steps.Name, "")), state)}
+	// Numbering duplicates makes the rows of a state unique. In consecutive steps, the difference
+	// between the step and the row's occurrence number is constant (gaps and islands).
+	states = extend(states, sql.As(sql.Over(sql.Call("row_number"), v.row(step)), "copy"))
+	states = extend(states, sql.As(sql.Op(step, "-", sql.Over(sql.Call("row_number"), v.row(copyNumber), step)), "island"))
+	ended := sql.Equal(sql.Call("count", next), sql.CountAll())
+	versions := sql.Select{
+		Columns: v.row(sql.As(sql.Call("min", start), "sys_from"), sql.As(sql.Case(ended, sql.Call("max", next)), "sys_to")),
+		From:    from(states), GroupBy: v.row(copyNumber, sql.Column("island")),
+	}
+	result := sql.Select{From: sql.LeftJoin(versions.As("v"), sql.Table("system", "commits", "c"), sql.Equal(sql.Column("c", "commit"), sql.Column("v", "sys_from")))}
+	for i, name := range v.columns {
+		result.Columns = append(result.Columns, sql.As(sql.Column("v", internalName(i)), name))
+	}
+	result.Columns = append(result.Columns, sql.Column("v", "sys_from"), sql.Column("v", "sys_to"),
+		sql.As(sql.Column("c", "committed_at"), "asserted_at"), sql.Column("c", "author"), sql.Column("c", "message"))
+	ctes := []*logical.CTEDef{steps}
+	q, err := v.bind("HISTORY", v.tree.Statement(result.Node()), &scoping.Scope{CTEs: ctes}, nil)
+	if err != nil {
+		return nil, err
+	}
+	q.CTEs = ctes
+	return logical.NewQueryRelation("history", q), nil
+}
+
+// bindSteps returns a CTE with the commits that changed a table of the view ("start"), each with its
+// successor ("next") and position ("step"). It begins where all tables have retained their history.
+//
+// The tables are read without privilege checks, because the caller may have access only to the view.
+// A commit appears in the result of History only if it changed rows that the caller can see.
+func (v *View) bindSteps(ctx *fn.Context) (*logical.CTEDef, error) {
+	var tree sql.Builder
+	var horizon uint64
+	var scans []sql.Select
+	names := plan.Overlay{Base: plan.EmptyCatalog{}, Relations: map[string]*plan.Relation{}}
+	for _, id := range slices.Sorted(maps.Keys(v.tables)) {
+		if ctx.Session != nil {
+			since, _ := ctx.Session.KnownSince(id)
+			horizon = max(horizon, since)
+		}
+		name, all := tree.Alias("table"), &sql.TimeClause{Kind: sql.TimeAll}
+		names.Relations[name] = &plan.Relation{Table: v.tables[id]}
+		table := sql.From(tree.WithTimes(sql.Table("", name, ""), sql.Times{System: all, Valid: all}))
+		for _, bound := range []*pg.Node{sql.Column("_sys_from"), sql.Column("_sys_to")} {
+			scans = append(scans, sql.Select{Columns: []*pg.Node{sql.As(bound, "start")}, From: table, GroupBy: []*pg.Node{bound}})
+		}
+	}
+	scans = append(scans, sql.Select{Columns: []*pg.Node{sql.Int(int64(horizon))}})
+	start := sql.Column("start")
+	steps := sql.Select{
+		Columns: []*pg.Node{start, sql.As(sql.Over(sql.Call("lead", start), nil, start), "next"), sql.As(sql.Over(sql.Call("row_number"), nil, start), "step")},
+		From:    []*pg.Node{sql.Subquery(sql.Union(false, scans[0], scans[1:]...), "commits")},
+		Where:   []*pg.Node{sql.Op(start, ">=", sql.Int(int64(max(horizon, 1))))},
+	}
+	q, err := v.bind("HISTORY", tree.Statement(steps.Node()), nil, names)
+	if err != nil {
+		return nil, err
+	}
+	return &logical.CTEDef{Name: v.tree.Alias("steps"), Cols: q.Cols, Query: q}, nil
+}

@@ -33,14 +33,7 @@ func (s temporalStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) er
 }
 
 func (s temporalStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error) {
-	fields, valid := s.table.Schema.Fields, s.table.Temporal()
-	return s.assign(parsed, set, make([]*pg.Node, len(fields)), func(c, at int) error {
-		if f := fields[c].Name; valid.InKey(f) || f == valid.ValidFrom || f == valid.ValidTo {
-			return sqlerr.Unsupported("UPDATE of key or valid time column " + f).At(at).
-				WithHint("Delete the row and write a new one with PUT INTO instead.")
-		}
-		return nil
-	})
+	return s.assign(parsed, set, make([]*pg.Node, len(s.table.Schema.Fields)), func(int, int) error { return nil })
 }
 
 // clip limits the new versions, which have the given values, to the period of FOR PORTION OF. name

@@ -55,7 +55,11 @@ type updatePlan struct {
 	op         schema.Op // operation of the rows in a temporal table
 	// resumed restores the old values at the end of FOR PORTION OF in a FORWARD table, whose rows
 	// have no end of their own. Otherwise it is nil.
-	resumed   *insertPlan
+	resumed *insertPlan
+	// moved builds the old rows if the statement changes the key or valid time of a temporal table.
+	// Otherwise it is nil.
+	moved     *insertPlan
+	mayMove   bool // the statement is a plain UPDATE of a temporal table, so moved is supported
 	joined    bool // FROM or USING can make the query return a row more than once
 	returning *returning
 	set       []string      // the columns that an UPDATE sets
@@ -80,6 +84,7 @@ func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepare
 	if err := strategyOf(x.table).checkUpdate(p.Parsed, u); err != nil {
 		return err
 	}
+	x.mayMove = x.table.Model() == schema.ModelTemporal && p.Parsed.TimesOf(u.target) == nil
 	values, err := x.assign(p.Parsed, u.set)
 	if err != nil {
 		return err
@@ -130,6 +135,10 @@ func (x *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*pg
 		if slices.ContainsFunc(x.set, func(name string) bool { return ddl.DependsOn(f, name) }) {
 			x.set = append(x.set, f.Name)
 		}
+	}
+	if name := x.movedColumn(); name != "" && !x.mayMove {
+		return nil, sqlerr.Unsupported("changing key or valid time column " + name + " in FOR PORTION OF, MERGE or ON CONFLICT").
+			WithHint("Use a plain UPDATE instead.")
 	}
 	return values, nil
 }
@@ -185,6 +194,9 @@ func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, 
 	if values != nil {
 		x.rows = selectRow(x.table, name, sel, values)
 		x.rows.placeOutputs(sel, len(position), &types)
+	}
+	if x.movedColumn() != "" {
+		x.moved = selectRow(x.table, name, sel, make([]*pg.Node, len(values)))
 	}
 	if x.verb == "UPDATE" {
 		if x.rows.rules, err = constraint.RulesWithPolicies(ctx, env, p, x.table, access.Update); err != nil {
@@ -258,6 +270,9 @@ func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Valu
 // supersedes it, and writes its replacement to the table. It returns the number of affected rows.
 func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, params []column.Value, frees *freedKeys) (n int64, err error) {
 	k.op, k.catalogIndex = x.op, x.catalogIndex
+	if x.moved != nil {
+		return x.collectMoved(r, k, params)
+	}
 	err = x.forEachTarget(k.env, r, x.query, x.rows, params, func(b *column.Batch) error {
 		b = a.retire(x, b)
 		n += int64(b.N)
@@ -281,7 +296,7 @@ func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, param
 
 // forEachTarget runs query, whose outputs rows maps to the table's fields, and passes its batches to
 // f. For a versioned table it keeps only the first join match of each version, which is identified
-// by its key and valid time. SET cannot change either. For other tables,
+// by its key and valid time. rows must map their stored values. For other tables,
 // applier.retire drops repeated matches by position.
 func (x *updatePlan) forEachTarget(env *stmt.Env, r *stmt.Execution, query *stmt.Prepared, rows *insertPlan, params []column.Value, f func(*column.Batch) error) error {
 	params = params[:min(len(params), len(query.ParamTypes))]

@@ -53,7 +53,7 @@ func TestEveryFieldIsClassified(t *testing.T) {
 	eachFieldSet(t, func(field string, b *SelectBody) { check(field, &Query{Body: b}) })
 	eachFieldSet(t, func(field string, b *SetBody) { check(field, &Query{Body: b}) })
 	eachFieldSet(t, func(field string, j *JoinItem) {
-		if j.Plain() == (field == "Asof" || field == "KeepOuter") {
+		if j.Plain() == (field == "Asof" || field == "KeepOuter" || field == "Periods" || field == "Pieces") {
 			t.Errorf("a join with the field %s: plain is %t", field, j.Plain())
 		}
 	})

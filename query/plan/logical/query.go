@@ -106,9 +106,13 @@ type JoinItem struct {
 	Left, Right FromItem
 	On          []plan.Expr
 	Asof        bool           // ASOF JOIN; Kind is JoinInner or JoinLeft
-	Sequenced   bool           // SEQUENCED JOIN; Kind is JoinInner
+	Sequenced   bool           // SEQUENCED JOIN
 	Tolerance   *sql.TimePoint // of an ASOF JOIN, nil for none
 	KeepOuter   bool           // the LEFT JOIN must not be reduced, because a predicate has to see all left rows
+	// Periods and Pieces are set for a SEQUENCED LEFT JOIN until its query has been bound. Periods are
+	// the start and end of the left input, then of the right input. Pieces will replace the join.
+	Periods []plan.Expr
+	Pieces  *Relation
 }
 
 // FromGroup is the cross product of its items, filtered by predicates.

@@ -29,6 +29,7 @@ func fromSlots(it FromItem, f func(*plan.Expr)) {
 		fromSlots(it.Left, f)
 		fromSlots(it.Right, f)
 		SlotList(it.On, f)
+		SlotList(it.Periods, f)
 	case *FromGroup:
 		for _, x := range it.Items {
 			fromSlots(x, f)

@@ -31,8 +31,6 @@ func (b *binder) extendJoin(item *logical.JoinItem, j *pg.JoinExpr) error {
 		return sqlerr.Unsupported("RIGHT or FULL " + name)
 	case word == "asof":
 		item.Asof = true
-	case word == "sequenced" && item.Kind != plan.JoinInner:
-		return sqlerr.Unsupported("LEFT " + name)
 	case word == "sequenced":
 		item.Sequenced = true
 	case word == "semi":

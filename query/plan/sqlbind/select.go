@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -36,6 +37,9 @@ func (b *binder) query(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, 
 		b.nestedLocking = true
 	}
 	q, err := b.queryBody(s, sc)
+	if err == nil {
+		err = temporaljoin.ExpandLeftJoins(q, b.bindGenerated)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -36,6 +36,11 @@ func Sequenced(tc *typecheck.Checker, item *logical.JoinItem, all, left, right [
 	if err != nil {
 		return nil, err
 	}
+	if item.Kind == plan.JoinLeft {
+		item.Periods, item.Pieces = []plan.Expr{lf, lt, rf, rt}, &logical.Relation{}
+		item.Pieces.AddColumns([]logical.OutputColumn{{Name: "valid_from", Typ: from.Type()}, {Name: "valid_to", Typ: to.Type()}})
+		from, to = item.Pieces.Ref(0, -1), item.Pieces.Ref(1, -1)
+	}
 	both := &scoping.Item{ColsVisible: true, Cols: []scoping.Column{{Name: "valid_from", Expr: from}, {Name: "valid_to", Expr: to}}}
 	return append(withoutSequence(all), both), nil
 }

@@ -246,6 +246,9 @@ func (t *Table) dropColumn(c *pg.AlterTableCmd) error {
 		if key, _ := x["keyColumns"].([]any); slices.Contains(key, any(name)) || x["validFrom"] == name || x["validTo"] == name {
 			return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is part of the key or valid time of temporal table %q", name, t.Schema.Name)
 		}
+		if x["rowStartColumn"] == name || x["rowEndColumn"] == name {
+			return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is part of the system time of table %q", name, t.Schema.Name)
+		}
 	}
 	if len(t.Schema.Fields) == 1 {
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is the only column of table %q", name, t.Schema.Name)

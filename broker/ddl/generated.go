@@ -1,6 +1,8 @@
 package ddl
 
 import (
+	"cmp"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -32,7 +34,8 @@ func (t *Table) generate(f *schema.Field, c *pg.Constraint) error {
 	return nil
 }
 
-// checkGenerated rejects generated columns that reference other generated columns.
+// checkGenerated rejects generated columns that reference other generated columns, and
+// unsupported uses of the columns that a temporal table computes on read.
 func (t *Table) checkGenerated() error {
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -45,7 +48,7 @@ func (t *Table) checkGenerated() error {
 			}
 		}
 	}
-	return nil
+	return cmp.Or(t.checkSystemTimeChecks(), t.checkComputedOnRead())
 }
 
 // DependsOn reports whether f is a generated column that references column.
@@ -77,6 +80,8 @@ func (t *Table) dropGenerated(column string, cascade bool) error {
 // dropExpression turns a generated column into an ordinary one that keeps its values.
 func (t *Table) dropExpression(c *pg.AlterTableCmd, f *schema.Field) error {
 	switch {
+	case t.computedOnRead(f):
+		return sqlerr.Unsupported("DROP EXPRESSION of a column that is computed from valid time or system time")
 	case Generated(f):
 		f.Identity, f.Computed = "", ""
 	case c.MissingOk:

@@ -2,12 +2,17 @@ package ddl
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -81,11 +86,78 @@ func (t *Table) makeTemporal() error {
 			return err
 		}
 	}
+	if v.RowStart != "" {
+		if config["rowStartColumn"], err = t.systemTimeColumn(v.RowStart, "NULL"); err != nil {
+			return err
+		}
+		if config["rowEndColumn"], err = t.systemTimeColumn(v.RowEnd, "'infinity'"); err != nil {
+			return err
+		}
+	}
 	t.config["temporalConfig"] = config
 	if err := t.PartitionBy(v.PartitionBy); err != nil {
 		return err
 	}
 	return t.Retain(v.Retain)
+}
+
+// systemTimeColumn makes a ROW START or ROW END column a generated column that stores a placeholder,
+// because the commit timestamp is unknown while a row is written. It returns the column's name.
+func (t *Table) systemTimeColumn(name, placeholder string) (string, error) {
+	i, err := t.Find(name)
+	if err != nil {
+		return "", err
+	}
+	f := &t.Schema.Fields[i]
+	if f.Type != schema.Timestamp && f.Type != schema.TimestampTZ || f.RoundsTimes() || f.HasDefault || f.Computed != "" {
+		return "", sqlerr.New(invalidDefinition, "system-time column %q must be a timestamp with microsecond precision and without a default", name)
+	}
+	f.Identity, f.Computed, f.NotNull = generated, placeholder+"::"+f.Type.String(), false
+	return f.Name, nil
+}
+
+// checkSystemTimeChecks rejects CHECK constraints on ROW START and ROW END columns.
+func (t *Table) checkSystemTimeChecks() error {
+	config, _ := t.config["temporalConfig"].(map[string]any)
+	for _, key := range []string{"rowStartColumn", "rowEndColumn"} {
+		for _, c := range t.Schema.Checks {
+			if name, ok := config[key].(string); ok && storedexpr.ReferencesColumn(name, c.Expression) {
+				return sqlerr.Unsupported("a CHECK constraint on system-time column " + name)
+			}
+		}
+	}
+	return nil
+}
+
+// checkComputedOnRead rejects user-defined functions in columns that are computed on read. Replacing
+// such a function would change the table's history.
+func (t *Table) checkComputedOnRead() error {
+	for i := range t.Schema.Fields {
+		f := &t.Schema.Fields[i]
+		if !t.computedOnRead(f) {
+			continue
+		}
+		var tree sql.Builder
+		value, err := tree.Expression(f.Computed)
+		if err != nil {
+			return err
+		}
+		q := sql.Select{Columns: []*pg.Node{value}, From: sql.From(sql.Table("", "t", ""))}
+		opt := plan.Options{Catalog: plan.OneTable{Table: &schema.Table{Schema: t.Schema}}, Dialect: fn.Postgres}
+		_, err = sqlbind.Statement(&fn.Context{Context: context.Background(), Dialect: fn.Postgres}, tree.Statement(q.Node()), opt)
+		if sqlerr.Code(err) == sqlerr.UndefinedFunction { // the session reports other errors
+			return sqlerr.New(sqlerr.FeatureNotSupported, "generated column %q depends on valid time, so it can use only built-in functions and operators", f.Name)
+		}
+	}
+	return nil
+}
+
+// computedOnRead is storedexpr.ComputedOnRead for a definition that is being changed.
+func (t *Table) computedOnRead(f *schema.Field) bool {
+	config, _ := t.config["temporalConfig"].(map[string]any)
+	name := func(key string) string { s, _ := config[key].(string); return s }
+	x := schema.Temporal{ValidFrom: name("validFrom"), ValidTo: name("validTo"), RowStart: name("rowStartColumn"), RowEnd: name("rowEndColumn")}
+	return storedexpr.ComputedOnRead(&x, f)
 }
 
 // PartitionBy sets the partitioning of a temporal table; nil changes nothing.

@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -14,6 +16,10 @@ type Versioning struct {
 	// PartitionBy is nil where the statement has no such clause.
 	PartitionBy []PartitionTerm
 	Period      string // the name in PERIOD FOR name, or "" for VALID_TIME
+	// RowStart and RowEnd name the columns GENERATED ALWAYS AS ROW START and ROW END, and SystemPeriod
+	// the columns of PERIOD FOR SYSTEM_TIME.
+	RowStart, RowEnd string
+	SystemPeriod     []string
 	// Implicit is true if the statement has a named period, but not WITH SYSTEM VERSIONING.
 	Implicit bool
 }
@@ -66,7 +72,9 @@ func versioning(s *source, toks []token, i int) (int, error) {
 			end = last - 1
 		}
 	}
-	switch {
+	switch rowTimes := v.RowStart+v.RowEnd != "" || v.SystemPeriod != nil; {
+	case rowTimes && (!system || !slices.Equal(v.SystemPeriod, []string{v.RowStart, v.RowEnd})):
+		return 0, sqlerr.New(sqlerr.SyntaxError, "ROW START and ROW END columns, PERIOD FOR SYSTEM_TIME (start, end) and WITH SYSTEM VERSIONING must be used together").At(toks[i].start)
 	case v.At < 0 && !system:
 		return 0, nil
 	case !system && v.Period == "":
@@ -85,6 +93,7 @@ func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, e
 	for at := open + 1; at < last; {
 		end := at
 		for ; end < last && toks[end].kind != ','; end++ {
+			s.rowTime(toks, end, at, v)
 			if toks[end].kind == '(' {
 				end = s.closed(toks, end) - 1
 			}
@@ -106,6 +115,22 @@ func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, e
 	return last + 1, nil
 }
 
+// rowTime extracts GENERATED ALWAYS AS ROW START or ROW END at token i, for the column whose name is
+// token name. A repeated clause is left to the parser, which rejects it.
+func (s *source) rowTime(toks []token, i, name int, v *Versioning) {
+	switch {
+	case !s.is(toks, i, "generated") || !s.follows(toks, i, "always", "as", "row"):
+		return
+	case s.is(toks, i+4, "start") && v.RowStart == "":
+		v.RowStart = s.nameAt(toks, name)
+	case s.is(toks, i+4, "end") && v.RowEnd == "":
+		v.RowEnd = s.nameAt(toks, name)
+	default:
+		return
+	}
+	s.blank(toks[i].start, toks[i+4].end)
+}
+
 // versionedPart parses one table element and reports whether it is a temporal clause.
 func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error) {
 	at, dst := i, []*string{&v.From, &v.To}
@@ -113,6 +138,10 @@ func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error)
 	case s.is(toks, i, "key") && toks[i+1].kind == '(':
 		names, err := s.nameList(toks, i+1)
 		v.Key = names
+		return true, err
+	case s.is(toks, i, "period") && s.follows(toks, i, "for", "system_time"):
+		names, err := s.nameList(toks, i+3)
+		v.SystemPeriod = append(v.SystemPeriod, names...)
 		return true, err
 	case s.is(toks, i, "period") && s.is(toks, i+1, "for") && s.nameAt(toks, i+2) != "":
 		v.Period = s.periodName(toks, i+2)

@@ -188,7 +188,7 @@ func (r *Rules) Generate(ctx *fn.Context, t *schema.Table, rows *column.Batch) e
 		return nil
 	}
 	for i, x := range r.Generated {
-		v, err := x.eval(ctx, rows)
+		v, err := x.eval(ctx, openEndAsNull(t, x, rows))
 		if err == nil && slices.Contains(rows.Cols, v) { // copy a bare column reference, because each vector is appended to separately
 			own := column.New(v.Type, v.N)
 			own.Extend(v)

@@ -259,7 +259,7 @@ func (ins *insertPlan) once(env *stmt.Env, r *stmt.Execution, params []column.Va
 	if err != nil {
 		return err
 	}
-	if err := k.finish(); err != nil {
+	if err := k.withSplitChecks(r, k.finish); err != nil {
 		return err
 	}
 	if k.spare != nil && k.spare.N < 1000 {

@@ -119,7 +119,7 @@ func (l *Load) Finish() (n int64, err error) {
 	if _, err := l.conflict.resolve(l.r, l.w, nil); err != nil {
 		return 0, err
 	}
-	return l.w.n, l.w.finish()
+	return l.w.n, l.w.withSplitChecks(l.r, l.w.finish)
 }
 
 // Close discards the rows unless Finish has succeeded.

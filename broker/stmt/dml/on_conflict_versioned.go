@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -154,7 +155,7 @@ func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *colum
 		switch field := t.Schema.Fields[i].Name; {
 		case slices.Contains(x.key, field):
 			sel.Where = append(sel.Where, sql.Equal(stored(field), given[i]))
-		case same && !x.has(field):
+		case same && !x.has(field) && !storedexpr.ComputedOnRead(t.Temporal(), &t.Schema.Fields[i]):
 			sel.Where = append(sel.Where, sql.NotDistinct(stored(field), given[i]))
 		}
 	}

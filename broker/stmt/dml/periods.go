@@ -59,6 +59,25 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	return nil
 }
 
+// withSplitChecks calls apply, which hands the rows of k to the transaction, and then enforces the
+// CHECK constraints on the rows that were split. Even a PUT depends on stored rows in that case, so
+// it gets a base commit.
+func (k *tableWriter) withSplitChecks(r *stmt.Execution, apply func() error) error {
+	checks := constraint.SplitChecks(k.table)
+	if len(checks) == 0 {
+		return apply()
+	}
+	if !k.hasBase {
+		k.setBase()
+	}
+	return k.env.Txn.Atomically(r.Ctx, func() error {
+		if err := apply(); err != nil {
+			return err
+		}
+		return constraint.CheckSplitRows(k.env, r, k.table, checks)
+	})
+}
+
 // firstEmpty returns the first row whose period is empty, or -1.
 func firstEmpty(from, to *column.Vector) int {
 	if from.Kind() == schema.KindInt32 {

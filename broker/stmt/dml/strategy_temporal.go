@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -61,6 +62,9 @@ func (x *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Pre
 	values[x.table.Schema.Index(valid.ValidFrom)] = period.To.Node
 	x.resumed = selectRow(x.table, name, sel, values)
 	x.resumed.placeOutputs(sel, 0, &types)
+	if x.resumed.rules, err = constraint.RulesOf(ctx, env, x.table); err != nil {
+		return err
+	}
 	x.resumed.query, err = planSource(ctx, env, p, sel, types, nil, x.resumed)
 	return err
 }

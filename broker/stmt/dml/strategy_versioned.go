@@ -116,7 +116,7 @@ func (a *versionApplier) commit() error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return a.k.env.Txn.Apply(a.r.Ctx, changes...)
+	return a.k.withSplitChecks(a.r, func() error { return a.k.env.Txn.Apply(a.r.Ctx, changes...) })
 }
 
 func (a *versionApplier) close() {

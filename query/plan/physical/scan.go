@@ -58,6 +58,12 @@ func (p *planner) scanTable(r *logical.Relation, where []plan.Expr, outer *outer
 		if p.uses.Count(r, i) <= 0 {
 			continue
 		}
+		if e, err := p.computeOnRead(leaf, r, i); err != nil {
+			return nil, nil, err
+		} else if e != nil {
+			all, read, computed = append(all, &logical.ColumnVar{Rel: r, Col: i, Typ: r.Cols[i].Typ}), append(read, e), true
+			continue
+		}
 		c, place := r.LeafCol(i), -1
 		computed = computed || r.Cols[i].Computed != nil
 		if r.Cols[i].Stored || r.Restricted || computed { // a variant of the column may already be read

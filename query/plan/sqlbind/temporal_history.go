@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/plan/viewhistory"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -117,7 +118,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 			return nil, err
 		}
 	}
-	return desugar.Diff(t, space, name, d, b.hasExpiredHistory(t))
+	return desugar.Diff(storedexpr.WithoutComputedOnRead(t), space, name, d, b.hasExpiredHistory(t))
 }
 
 // hasExpiredHistory reports whether part of a table's history has expired.

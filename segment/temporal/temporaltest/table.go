@@ -252,7 +252,7 @@ func daysOf(x string) string {
 	return fmt.Sprintf("%[1]s_from - DATE '1970-01-01', CASE WHEN isfinite(%[1]s_to) THEN %[1]s_to - DATE '1970-01-01' ELSE %[2]d END", x, Forever)
 }
 
-// CheckAll compares all commits, tags, DIFF and temporal joins with the model.
+// CheckAll compares all commits, tags, DIFF, views and temporal joins with the model.
 func (h *Table) CheckAll(t testing.TB) {
 	t.Helper()
 	for c := range len(h.Commits) {
@@ -266,6 +266,8 @@ func (h *Table) CheckAll(t testing.TB) {
 	h.backtest(t)
 	h.sampledJoin(t)
 	h.rectangles(t)
+	h.checkView(t)
+	h.checkSequencedLeftJoin(t)
 	if n := one[int64](t, h, "SELECT count(*) FROM (SELECT committed_at AS at, lag(committed_at) OVER (ORDER BY commit) AS before FROM system.commits) c WHERE at <= before"); n > 0 {
 		t.Errorf("%d commits are not later than the ones before them", n)
 	}

@@ -6,7 +6,8 @@ import { secondsOf } from "./graph";
 export interface Temporal {
   keyColumns: string[];
   mode: string;
-  validFrom: string;
+  /** Absent if the table has only system time. */
+  validFrom?: string;
   validTo?: string;
 }
 
@@ -26,10 +27,10 @@ const about = new Set(["sys_from", "sys_to", "asserted_at", "author", "message",
 
 export function piecesOf(r: Rows, t: Temporal): Piece[] {
   const at = (name: string) => r.names.findIndex((n) => n.toLowerCase() === name.toLowerCase());
-  const [from, to, known, gone] = [at(t.validFrom), at(t.validTo ?? "valid_to"), at("sys_from"), at("sys_to")];
-  const times = [t.validFrom, t.validTo ?? "valid_to", ...t.keyColumns].map((n) => n.toLowerCase());
+  const [from, to, known, gone] = [at(t.validFrom ?? ""), at(t.validTo ?? "valid_to"), at("sys_from"), at("sys_to")];
+  const times = [t.validFrom ?? "", t.validTo ?? "valid_to", ...t.keyColumns].map((n) => n.toLowerCase());
   const values = r.names.flatMap((n, i) => (about.has(n) || times.includes(n.toLowerCase()) ? [] : [i]));
-  const time = (v: unknown, open: number) => (v === null || /infinity/.test(String(v)) ? open : secondsOf(v));
+  const time = (v: unknown, open: number) => (!t.validFrom || v === null || /infinity/.test(String(v)) ? open : secondsOf(v));
   return r.rows.map((row) => ({
     text: values.map((i) => (row[i] === null ? "NULL" : String(row[i]))).join(", "),
     x0: time(row[from], -Infinity),

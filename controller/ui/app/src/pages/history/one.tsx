@@ -125,7 +125,7 @@ function KeyHistory(p: { table: string; temporal: Temporal; latest: number; plac
   const given = p.place.getAll("key").length > 0 ? (JSON.parse(p.place.get("key")!) as string[]) : undefined;
   const key = given ?? first.rows?.rows[0]?.map(String);
   const where = keys.map((k, i) => `${quoted(k)}::text = $${i + 1}`).join(" AND ");
-  const answer = useAnswer(key ? `SELECT * FROM HISTORY(${quoted(p.table)}) WHERE ${where} AND sys_from <= ${p.latest} ORDER BY sys_from, ${quoted(p.temporal.validFrom)}` : "", key ?? []);
+  const answer = useAnswer(key ? `SELECT * FROM HISTORY(${quoted(p.table)}) WHERE ${where} AND sys_from <= ${p.latest} ORDER BY sys_from, ${quoted(p.temporal.validFrom ?? "sys_to")}` : "", key ?? []);
   const pieces = useMemo<Piece[]>(() => (answer.rows ? piecesOf(answer.rows, p.temporal) : []), [answer.rows]);
   const error = first.error ?? answer.error;
   return (

@@ -107,7 +107,7 @@ func (s *source) parsePoints() error {
 			if e.Kind == extJoin { // JoinOf would attribute it to the join around the table
 				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN in a point in time").At(at)
 			}
-			if s.inCommand(at) { // a Command's expressions are evaluated without the side table
+			if s.inCommand(at) || s.inTableCopy(at) { // these evaluate their points without the side table
 				return sqlerr.Unsupported("temporal syntax in a subquery of this statement").At(at)
 			}
 			s.extend(at, e)
@@ -119,6 +119,16 @@ func (s *source) parsePoints() error {
 		p.into.Node = list[0].GetResTarget().Val
 	}
 	return nil
+}
+
+// inTableCopy reports whether a byte offset is part of a COPY of a table, as opposed to a query.
+func (s *source) inTableCopy(at int) bool {
+	toks := tokens(s.text[:at])
+	first := len(toks)
+	for !s.begins(toks, first) {
+		first--
+	}
+	return s.is(toks, first, "copy") && first+1 < len(toks) && toks[first+1].kind != '('
 }
 
 // inCommand reports whether a byte offset is part of a Command.

@@ -84,6 +84,8 @@ func TestParseTimes(t *testing.T) {
 		"create table x (a int, vf date, key (a), valid_time forward (vf)) with system versioning retain system_time 7":    "42601",
 		"create table x (a int, vf date, key (a), valid_time forward (vf)) with system versioning partition by range (vf)": "42601",
 		"create tag 'x' on px at version (select max(n) from px for system_time all)":                                      "0A000",
+		"copy px for system_time as of (select max(t) from px for system_time all) to 'x'":                                 "0A000",
+		"select * from px for system_time as of (select max(t) from px for system_time all)":                               "",
 		"select * from px for system_time as of all":                                                                       "42601",
 		"select * from px for valid_time as of limit '1'":                                                                  "42601",
 		"select * from px for valid_time as of where(true)":                                                                "42601",

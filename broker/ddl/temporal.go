@@ -1,20 +1,55 @@
 package ddl
 
 import (
+	"cmp"
+	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqlbind"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// MakeTemporal configures a temporal table from its key and valid-time clauses. A nil v changes
-// nothing.
-func (t *Table) MakeTemporal(v *sql.Versioning) error {
-	if v == nil {
-		return nil
+// temporalPrimaryKey applies the PRIMARY KEY of a temporal table, which is the standard's spelling
+// of KEY.
+func (t *Table) temporalPrimaryKey(c *pg.Constraint, f *schema.Field) (err error) {
+	v, names, loc := t.Versioning, c.Keys, int(c.Location)
+	period := cmp.Or(v.Period, "valid_time")
+	switch {
+	case len(v.Key)+len(t.temporalKey) > 0:
+		return sqlerr.New(invalidDefinition, "a temporal table can have only one KEY or PRIMARY KEY").At(loc)
+	case c.WithoutOverlaps:
+		last := len(names) - 1
+		if name := names[last].GetString_().GetSval(); v.From == "" || name != period {
+			return sqlerr.New(sqlerr.UndefinedObject, "period %q does not exist", name).At(loc)
+		}
+		names = names[:last]
+	case v.From != "":
+		return sqlerr.New(invalidDefinition, "the PRIMARY KEY of a table with valid time must end with %s WITHOUT OVERLAPS", period).At(loc).
+			WithDetail("A temporal table can have several rows per key, for different times.")
 	}
-	if t.UniqueKey() {
-		return sqlerr.New(invalidDefinition, "a temporal table cannot have a PRIMARY KEY").At(v.At).
-			WithHint("Use KEY (columns) instead. A temporal table can have several rows per key, for different times.")
+	t.temporalKey, err = t.keyFields(names, f, "a primary key", loc)
+	return err
+}
+
+// makeTemporal configures a temporal table from t.Versioning, if that is set.
+func (t *Table) makeTemporal() error {
+	v := t.Versioning
+	switch {
+	case v == nil:
+		return nil
+	case len(v.Key)+len(t.temporalKey) == 0:
+		return sqlerr.New(sqlerr.SyntaxError, "a temporal table requires KEY (columns) or a PRIMARY KEY").At(v.At)
+	case t.Schema.Index(v.Period) >= 0:
+		return sqlerr.New(sqlerr.DuplicateColumn, "period %q has the same name as a column", v.Period).At(v.At)
+	case v.Implicit:
+		t.notice("a table with a period is always system-versioned: updated and deleted rows remain in its history")
 	}
 	column := func(name string, needed bool) (string, error) {
 		i, err := t.Find(name)
@@ -29,7 +64,7 @@ func (t *Table) MakeTemporal(v *sql.Versioning) error {
 	if v.Forward {
 		config["mode"] = "FORWARD"
 	}
-	for _, name := range v.Key {
+	for _, name := range slices.Concat(v.Key, t.temporalKey) {
 		found, err := column(name, true)
 		if err != nil {
 			return err
@@ -38,11 +73,24 @@ func (t *Table) MakeTemporal(v *sql.Versioning) error {
 	}
 	config["keyColumns"] = key
 	var err error
-	if config["validFrom"], err = column(v.From, true); err != nil {
+	if v.Period != "" {
+		config["periodName"] = v.Period
+	}
+	if v.From == "" {
+		config["mode"] = "SYSTEM"
+	} else if config["validFrom"], err = column(v.From, true); err != nil {
 		return err
 	}
-	if !v.Forward {
+	if v.To != "" {
 		if config["validTo"], err = column(v.To, false); err != nil {
+			return err
+		}
+	}
+	if v.RowStart != "" {
+		if config["rowStartColumn"], err = t.systemTimeColumn(v.RowStart, "NULL"); err != nil {
+			return err
+		}
+		if config["rowEndColumn"], err = t.systemTimeColumn(v.RowEnd, "'infinity'"); err != nil {
 			return err
 		}
 	}
@@ -51,6 +99,65 @@ func (t *Table) MakeTemporal(v *sql.Versioning) error {
 		return err
 	}
 	return t.Retain(v.Retain)
+}
+
+// systemTimeColumn makes a ROW START or ROW END column a generated column that stores a placeholder,
+// because the commit timestamp is unknown while a row is written. It returns the column's name.
+func (t *Table) systemTimeColumn(name, placeholder string) (string, error) {
+	i, err := t.Find(name)
+	if err != nil {
+		return "", err
+	}
+	f := &t.Schema.Fields[i]
+	if f.Type != schema.Timestamp && f.Type != schema.TimestampTZ || f.RoundsTimes() || f.HasDefault || f.Computed != "" {
+		return "", sqlerr.New(invalidDefinition, "system-time column %q must be a timestamp with microsecond precision and without a default", name)
+	}
+	f.Identity, f.Computed, f.NotNull = generated, placeholder+"::"+f.Type.String(), false
+	return f.Name, nil
+}
+
+// checkSystemTimeChecks rejects CHECK constraints on ROW START and ROW END columns.
+func (t *Table) checkSystemTimeChecks() error {
+	config, _ := t.config["temporalConfig"].(map[string]any)
+	for _, key := range []string{"rowStartColumn", "rowEndColumn"} {
+		for _, c := range t.Schema.Checks {
+			if name, ok := config[key].(string); ok && storedexpr.ReferencesColumn(name, c.Expression) {
+				return sqlerr.Unsupported("a CHECK constraint on system-time column " + name)
+			}
+		}
+	}
+	return nil
+}
+
+// checkComputedOnRead rejects user-defined functions in columns that are computed on read. Replacing
+// such a function would change the table's history.
+func (t *Table) checkComputedOnRead() error {
+	for i := range t.Schema.Fields {
+		f := &t.Schema.Fields[i]
+		if !t.computedOnRead(f) {
+			continue
+		}
+		var tree sql.Builder
+		value, err := tree.Expression(f.Computed)
+		if err != nil {
+			return err
+		}
+		q := sql.Select{Columns: []*pg.Node{value}, From: sql.From(sql.Table("", "t", ""))}
+		opt := plan.Options{Catalog: plan.OneTable{Table: &schema.Table{Schema: t.Schema}}, Dialect: fn.Postgres}
+		_, err = sqlbind.Statement(&fn.Context{Context: context.Background(), Dialect: fn.Postgres}, tree.Statement(q.Node()), opt)
+		if sqlerr.Code(err) == sqlerr.UndefinedFunction { // the session reports other errors
+			return sqlerr.New(sqlerr.FeatureNotSupported, "generated column %q depends on valid time, so it can use only built-in functions and operators", f.Name)
+		}
+	}
+	return nil
+}
+
+// computedOnRead is storedexpr.ComputedOnRead for a definition that is being changed.
+func (t *Table) computedOnRead(f *schema.Field) bool {
+	config, _ := t.config["temporalConfig"].(map[string]any)
+	name := func(key string) string { s, _ := config[key].(string); return s }
+	x := schema.Temporal{ValidFrom: name("validFrom"), ValidTo: name("validTo"), RowStart: name("rowStartColumn"), RowEnd: name("rowEndColumn")}
+	return storedexpr.ComputedOnRead(&x, f)
 }
 
 // PartitionBy sets the partitioning of a temporal table; nil changes nothing.

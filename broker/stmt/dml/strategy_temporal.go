@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -21,22 +22,19 @@ func (s temporalStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
 	return make([]*pg.Node, len(s.table.Schema.Fields)), schema.OpDelete, nil
 }
 
-func (temporalStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) error {
+func (s temporalStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) error {
 	if times := parsed.TimesOf(u.target); times != nil && (!times.Portion || times.System != nil) {
 		return sqlerr.New(sqlerr.SyntaxError, "the only time clause allowed in %s is FOR PORTION OF VALID_TIME", u.verb).At(times.At).WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
+	} else if times != nil && s.table.Temporal().SystemOnly() {
+		return sqlerr.New(sqlerr.WrongObjectType, "table %q has no valid time", u.target.Relname).At(times.At)
+	} else if times != nil && times.Period != "" && times.Period != s.table.Temporal().PeriodName {
+		return sqlerr.New(sqlerr.UndefinedObject, "period %q of table %q does not exist", times.Period, u.target.Relname).At(times.At)
 	}
 	return nil
 }
 
 func (s temporalStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error) {
-	fields, valid := s.table.Schema.Fields, s.table.Temporal()
-	return s.assign(parsed, set, make([]*pg.Node, len(fields)), func(c, at int) error {
-		if f := fields[c].Name; valid.InKey(f) || f == valid.ValidFrom || f == valid.ValidTo {
-			return sqlerr.Unsupported("UPDATE of key or valid time column " + f).At(at).
-				WithHint("Delete the row and write a new one with PUT INTO instead.")
-		}
-		return nil
-	})
+	return s.assign(parsed, set, make([]*pg.Node, len(s.table.Schema.Fields)), func(int, int) error { return nil })
 }
 
 // clip limits the new versions, which have the given values, to the period of FOR PORTION OF. name
@@ -64,6 +62,9 @@ func (x *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Pre
 	values[x.table.Schema.Index(valid.ValidFrom)] = period.To.Node
 	x.resumed = selectRow(x.table, name, sel, values)
 	x.resumed.placeOutputs(sel, 0, &types)
+	if x.resumed.rules, err = constraint.RulesOf(ctx, env, x.table); err != nil {
+		return err
+	}
 	x.resumed.query, err = planSource(ctx, env, p, sel, types, nil, x.resumed)
 	return err
 }

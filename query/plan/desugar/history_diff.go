@@ -62,6 +62,9 @@ func Diff(t *schema.Table, space, name string, args *sql.Diff, expired bool) (*s
 		Columns: slices.Concat(keys, columns("r", "valid_from", "valid_to", "change"), values, columns("r", "changed_columns"), columns("m", "commits")),
 		From:    sql.LeftJoin(fromCTE("r")[0], cteRef("m"), d.sameKey("m", "r", sql.Equal(sql.Column("m", "valid_from"), sql.Column("r", "valid_from")))),
 	}
+	if t.Temporal().SystemOnly() {
+		q.Columns = slices.Delete(q.Columns, len(keys), len(keys)+2) // valid_from and valid_to
+	}
 	if args.ValidFrom != "" {
 		before := "<"
 		if args.ValidTo == "" || args.Valid == sql.TimeBetween {
@@ -109,6 +112,9 @@ func (d *diffBuilder) states() []*pg.Node {
 		return q.Node()
 	}
 	state := func(at, other sql.TimePoint, bound string) *pg.Node {
+		if at.Kind == sql.PointPending || other.Kind == sql.PointPending { // the changes cover only commits
+			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at})
+		}
 		if d.expired { // a state may be retained without the changes since
 			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, To: other})
 		}

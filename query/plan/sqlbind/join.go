@@ -31,8 +31,6 @@ func (b *binder) extendJoin(item *logical.JoinItem, j *pg.JoinExpr) error {
 		return sqlerr.Unsupported("RIGHT or FULL " + name)
 	case word == "asof":
 		item.Asof = true
-	case word == "sequenced" && item.Kind != plan.JoinInner:
-		return sqlerr.Unsupported("LEFT " + name)
 	case word == "sequenced":
 		item.Sequenced = true
 	case word == "semi":
@@ -123,5 +121,5 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 	if j.Alias != nil {
 		all, err = scoping.AliasJoin(j.Alias, all)
 	}
-	return demanded.apply(item), all, err
+	return demanded.Apply(item), all, err
 }

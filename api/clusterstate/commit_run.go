@@ -133,13 +133,7 @@ type PastCommit struct {
 // PastCommits iterates over the commits of a run.
 func PastCommits(r *pb.CommitRun) iter.Seq[PastCommit] {
 	return func(yield func(PastCommit) bool) {
-		c, rest := PastCommit{}, r.GetTimes()
-		for c.Number = r.GetFirst(); len(rest) > 0; c.Number++ {
-			c.Micros += int64(next(&rest))
-			c.Index += next(&rest)
-			if !yield(c) {
-				return
-			}
+		for c := newTimeCursor(r); c.advance() && yield(c.PastCommit); {
 		}
 	}
 }
@@ -150,17 +144,7 @@ type PastRows struct{ Number, FirstSeq, EndSeq uint64 }
 // PastRowsOf iterates over the commits of a table in a run.
 func PastRowsOf(t *pb.TableRun) iter.Seq[PastRows] {
 	return func(yield func(PastRows) bool) {
-		c, rest, marks := PastRows{Number: t.GetFirst(), EndSeq: t.GetFirstSeq()}, t.GetCommits(), t.GetMarks()
-		for len(rest) > 0 {
-			c.Number += next(&rest)
-			c.FirstSeq = c.EndSeq
-			c.EndSeq += next(&rest)
-			if len(marks) > 0 && marks[0].Number == c.Number {
-				c.FirstSeq, marks = marks[0].FirstSeq, marks[1:]
-			}
-			if !yield(c) {
-				return
-			}
+		for c := newRowCursor(t); c.advance() && yield(c.PastRows); {
 		}
 	}
 }

@@ -12,7 +12,8 @@ import (
 // tableRun holds one table's part of a run of archived commits.
 type tableRun struct {
 	*pb.TableRun
-	of *pb.CommitRun
+	rows  clusterstate.RowIndex
+	times clusterstate.TimeIndex // of the whole run
 }
 
 // addRun replaces commits with their archived run.
@@ -20,13 +21,16 @@ func (b *builder) addRun(r *pb.CommitRun) {
 	n := b.nextCommits(r.Last)
 	b.unlinked = b.unlinked || r.First <= n.inherited
 	n.runs = append(slices.Clip(n.runs), r)
+	times := clusterstate.IndexTimes(r)
 	for c := range clusterstate.PastCommits(r) {
 		n.all = treemap.Delete(n.all, commitKey{number: c.Number})
 	}
+	n.times = append(slices.Clip(n.times), times)
 	for _, tr := range r.Tables {
 		t := n.of[tr.TableId]
-		t.runs = append(slices.Clip(t.runs), tableRun{tr, r})
+		t.runs = append(slices.Clip(t.runs), tableRun{tr, clusterstate.IndexRows(tr), times})
 		for c := range clusterstate.PastRowsOf(tr) {
+			t.archived++
 			t.m = treemap.Delete(t.m, commitKey{number: c.Number})
 		}
 		for _, m := range tr.Marks {
@@ -40,23 +44,22 @@ func (b *builder) addRun(r *pb.CommitRun) {
 // OldCommits returns the runs of archived commits in ascending order.
 func (s *State) OldCommits() []*pb.CommitRun { return s.commits.runs }
 
-// runFrom returns the first run that satisfies the monotonic predicate, or nil.
-func (s *State) runFrom(reaches func(*pb.CommitRun) bool) *pb.CommitRun {
+// searchRuns returns the first archived commit that satisfies a monotonic predicate, or zero.
+func (s *State) searchRuns(reached func(clusterstate.PastCommit) bool) clusterstate.PastCommit {
 	runs := s.commits.runs
-	if i := sort.Search(len(runs), func(i int) bool { return reaches(runs[i]) }); i < len(runs) {
-		return runs[i]
+	i := sort.Search(len(runs), func(i int) bool {
+		return reached(clusterstate.PastCommit{Number: runs[i].Last, Index: runs[i].LastIndex, Micros: runs[i].LastMicros})
+	})
+	if i == len(runs) {
+		return clusterstate.PastCommit{}
 	}
-	return nil
+	return s.commits.times[i].Search(reached)
 }
 
 // CommitMicros returns the time of a commit in µs, 0 if there is none.
 func (s *State) CommitMicros(number uint64) int64 {
-	if r := s.runFrom(func(r *pb.CommitRun) bool { return r.Last >= number }); r != nil {
-		for c := range clusterstate.PastCommits(r) {
-			if c.Number == number {
-				return c.Micros
-			}
-		}
+	if c := s.searchRuns(func(c clusterstate.PastCommit) bool { return c.Number >= number }); c.Number == number {
+		return c.Micros
 	}
 	return s.Commit(number).GetTimeMicros()
 }
@@ -75,15 +78,9 @@ func (c *tableCommits) runFrom(reaches func(*pb.TableRun) bool) *tableRun {
 
 // spans yields the run's commits that wrote rows at or after seq. It returns false if yield does.
 func (r *tableRun) spans(seq uint64, yield func(CommitSpan) bool) bool {
-	micros := make([]int64, 0, r.of.Last-r.of.First+1)
-	for c := range clusterstate.PastCommits(r.of) {
-		micros = append(micros, c.Micros)
-	}
-	for c := range clusterstate.PastRowsOf(r.TableRun) {
-		if c.EndSeq <= seq || c.FirstSeq == c.EndSeq {
-			continue
-		}
-		if !yield(CommitSpan{c.Number, micros[c.Number-r.of.First], SeqRange{c.FirstSeq, c.EndSeq}}) {
+	var cursor clusterstate.TimeCursor
+	for c := range r.rows.From(func(c clusterstate.PastRows) bool { return c.EndSeq > seq }) {
+		if c.FirstSeq < c.EndSeq && !yield(CommitSpan{c.Number, r.times.Seek(&cursor, c.Number), SeqRange{c.FirstSeq, c.EndSeq}}) {
 			return false
 		}
 	}

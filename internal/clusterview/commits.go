@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"sort"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -44,18 +45,20 @@ func byRow(c, wanted commitKey) bool    { return c.end >= wanted.end }
 
 // commits indexes commits globally and per table. Archived commits are in runs.
 type commits struct {
-	runs []*pb.CommitRun // ascending
-	all  treemap.Map[commitKey, *pb.Commit]
-	head uint64 // the number of the latest, 0 for none
-	of   map[uint32]tableCommits
+	runs  []*pb.CommitRun          // ascending
+	times []clusterstate.TimeIndex // of each run
+	all   treemap.Map[commitKey, *pb.Commit]
+	head  uint64 // the number of the latest, 0 for none
+	of    map[uint32]tableCommits
 	// inherited is the highest commit that any table has inherited.
 	inherited uint64
 }
 
 // tableCommits are the commits of one table.
 type tableCommits struct {
-	runs []tableRun // ascending
-	m    treemap.Map[commitKey, tableCommit]
+	runs     []tableRun // ascending
+	archived int        // number of commits in runs
+	m        treemap.Map[commitKey, tableCommit]
 	commitEvents
 }
 
@@ -164,14 +167,8 @@ func (s *State) before(key commitKey) uint64 {
 	is := func(c clusterstate.PastCommit) bool {
 		return key.from(commitKey{number: c.Number, index: c.Index, micros: c.Micros}, key)
 	}
-	if r := s.runFrom(func(r *pb.CommitRun) bool {
-		return is(clusterstate.PastCommit{Number: r.Last, Index: r.LastIndex, Micros: r.LastMicros})
-	}); r != nil {
-		for c := range clusterstate.PastCommits(r) {
-			if is(c) {
-				return c.Number - 1
-			}
-		}
+	if c := s.searchRuns(is); c.Number > 0 {
+		return c.Number - 1
 	}
 	for _, c := range treemap.From(s.commits.all, key) {
 		return c.Number - 1
@@ -191,21 +188,43 @@ func (s *State) CommitAsOf(index uint64) uint64 {
 
 // RowsAt returns how many rows had been written to a temporal table at a commit.
 func (t *Table) RowsAt(commit uint64) uint64 {
-	for i := range t.past.parts {
-		if c, ok := t.past.parts[i].after(commit); ok && c.Number <= t.past.parts[i].last {
-			return c.FirstSeq
-		}
+	if c, ok := t.nextCommit(commit); ok {
+		return c.FirstSeq
 	}
 	return t.Written()
+}
+
+// nextCommit returns the first own or inherited commit after the given one.
+func (t *Table) nextCommit(commit uint64) (clusterstate.PastRows, bool) {
+	for i := range t.past.parts {
+		if c, ok := t.past.parts[i].after(commit); ok && c.Number <= t.past.parts[i].last {
+			return c, true
+		}
+	}
+	return clusterstate.PastRows{}, false
+}
+
+// LastCommit returns the table's latest commit that is not after the given one, or 0.
+func (t *Table) LastCommit(upTo uint64) uint64 {
+	return uint64(sort.Search(int(upTo), func(n int) bool {
+		c, ok := t.nextCommit(uint64(n))
+		return !ok || c.Number > upTo
+	}))
+}
+
+// CommitCount returns an upper bound of the number of the table's commits.
+func (t *Table) CommitCount() (n int) {
+	for i := range t.past.parts {
+		n += t.past.parts[i].archived + t.past.parts[i].m.Len()
+	}
+	return n
 }
 
 // after returns the table's first commit after the given one.
 func (t *tableCommits) after(commit uint64) (clusterstate.PastRows, bool) {
 	if r := t.runFrom(func(r *pb.TableRun) bool { return r.Last > commit }); r != nil {
-		for c := range clusterstate.PastRowsOf(r.TableRun) {
-			if c.Number > commit {
-				return c, true
-			}
+		for c := range r.rows.From(func(c clusterstate.PastRows) bool { return c.Number > commit }) {
+			return c, true
 		}
 	}
 	for _, c := range treemap.From(t.m, commitKey{number: commit + 1, from: byNumber}) {

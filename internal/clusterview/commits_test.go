@@ -122,3 +122,45 @@ func TestCommitsBeforeTable(t *testing.T) {
 		t.Errorf("the table does not know its commit: %d", n)
 	}
 }
+
+// TestLongRuns looks up every commit and row of runs that have many index entries.
+func TestLongRuns(t *testing.T) {
+	changes := []*pb.Change{{Entity: &pb.Change_Table{Table: &pb.Table{Id: 7}}}}
+	var commits []*pb.Commit
+	written := map[uint32]uint64{}
+	for n := uint64(1); n <= 1000; n++ {
+		id := 7 + uint32(n%5/4)
+		rows := &pb.TableCommit{TableId: id, FirstSeq: written[id], EndSeq: written[id] + n%3}
+		written[id] = rows.EndSeq
+		commits = append(commits, &pb.Commit{Number: n, Index: 2 * n, TimeMicros: int64(n * n), Tables: []*pb.TableCommit{rows}})
+	}
+	for part := range slices.Chunk(commits, 384) {
+		r, _, err := clusterstate.PackCommits(nil, part)
+		if err != nil {
+			t.Fatal(err)
+		}
+		changes = append(changes, &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: r}})
+	}
+	st := newState().apply(&pb.WatchEvent{Index: 2000, Changes: changes})
+	tab, last := st.Tables[7], uint64(0)
+	var spans []CommitSpan
+	for _, c := range commits {
+		n, rows := c.Number, c.Tables[0]
+		if rows.TableId == 7 {
+			last = n
+		}
+		if st.CommitMicros(n) != c.TimeMicros || st.CommitAt(c.TimeMicros) != n || st.CommitAsOf(c.Index-1) != n-1 || tab.LastCommit(n) != last {
+			t.Fatalf("commit %d was not found", n)
+		}
+		if last != n || rows.FirstSeq == rows.EndSeq {
+			continue
+		}
+		spans = append(spans, CommitSpan{n, c.TimeMicros, SeqRange{rows.FirstSeq, rows.EndSeq}})
+		if got, micros := tab.CommitOf(rows.EndSeq - 1); got != n || micros != c.TimeMicros || tab.RowsAt(n-1) != rows.FirstSeq {
+			t.Fatalf("the rows of commit %d belong to commit %d at %d", n, got, micros)
+		}
+	}
+	if !slices.Equal(slices.Collect(tab.CommitRows(0)), spans) || tab.CommitCount() != 800 {
+		t.Error("the list of the table's commits is wrong")
+	}
+}

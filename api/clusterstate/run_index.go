@@ -1,0 +1,114 @@
+package clusterstate
+
+import (
+	"iter"
+	"sort"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Runs are delta-encoded, so they can be decoded only from the start. An index saves the decoder's
+// state at every indexInterval-th commit, which takes about a byte per commit.
+const indexInterval = 64
+
+// TimeCursor is a position among the commits of a run.
+type TimeCursor struct {
+	PastCommit
+	rest []byte
+}
+
+func newTimeCursor(r *pb.CommitRun) TimeCursor {
+	return TimeCursor{PastCommit{Number: r.GetFirst() - 1}, r.GetTimes()}
+}
+
+func (c *TimeCursor) advance() bool {
+	if len(c.rest) == 0 {
+		return false
+	}
+	c.Number++
+	c.Micros += int64(next(&c.rest))
+	c.Index += next(&c.rest)
+	return true
+}
+
+// TimeIndex is a sparse index of the commits of a run.
+type TimeIndex []TimeCursor
+
+// IndexTimes builds the index of a run.
+func IndexTimes(r *pb.CommitRun) TimeIndex {
+	x := TimeIndex{newTimeCursor(r)}
+	for c, n := x[0], 1; c.advance(); n++ {
+		if n%indexInterval == 0 {
+			x = append(x, c)
+		}
+	}
+	return x
+}
+
+// Search returns the first commit that satisfies a monotonic predicate, or zero.
+func (x TimeIndex) Search(reached func(PastCommit) bool) PastCommit {
+	for c := x[sort.Search(len(x)-1, func(i int) bool { return reached(x[i+1].PastCommit) })]; c.advance(); {
+		if reached(c.PastCommit) {
+			return c.PastCommit
+		}
+	}
+	return PastCommit{}
+}
+
+// Seek moves c forward to a commit of the run, and returns its time in µs. c may be zero.
+func (x TimeIndex) Seek(c *TimeCursor, number uint64) int64 {
+	if start := x[min((number-x[0].Number)/indexInterval, uint64(len(x)-1))]; c.Number <= start.Number {
+		*c = start
+	}
+	for c.Number < number && c.advance() {
+	}
+	return c.Micros
+}
+
+type rowCursor struct {
+	PastRows
+	rest  []byte
+	marks []*pb.CommitMark
+}
+
+func newRowCursor(t *pb.TableRun) rowCursor {
+	return rowCursor{PastRows{Number: t.GetFirst(), EndSeq: t.GetFirstSeq()}, t.GetCommits(), t.GetMarks()}
+}
+
+func (c *rowCursor) advance() bool {
+	if len(c.rest) == 0 {
+		return false
+	}
+	c.Number += next(&c.rest)
+	c.FirstSeq = c.EndSeq
+	c.EndSeq += next(&c.rest)
+	if len(c.marks) > 0 && c.marks[0].Number == c.Number {
+		c.FirstSeq, c.marks = c.marks[0].FirstSeq, c.marks[1:]
+	}
+	return true
+}
+
+// RowIndex is a sparse index of one table's commits in a run.
+type RowIndex []rowCursor
+
+// IndexRows builds the index of a table's part of a run.
+func IndexRows(t *pb.TableRun) RowIndex {
+	x := RowIndex{newRowCursor(t)}
+	for c, n := x[0], 1; c.advance(); n++ {
+		if n%indexInterval == 0 {
+			x = append(x, c)
+		}
+	}
+	return x
+}
+
+// From iterates over the commits, starting at the first that satisfies a monotonic predicate.
+func (x RowIndex) From(reached func(PastRows) bool) iter.Seq[PastRows] {
+	return func(yield func(PastRows) bool) {
+		for c := x[sort.Search(len(x)-1, func(i int) bool { return reached(x[i+1].PastRows) })]; c.advance(); {
+			if reached(c.PastRows) && !yield(c.PastRows) {
+				return
+			}
+		}
+	}
+}

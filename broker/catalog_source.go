@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -128,31 +129,7 @@ func micros(us int64) time.Time {
 }
 
 // Commits implements catalog.Source.
-func (s *source) Commits(ctx context.Context) ([]sysinfo.Commit, error) {
-	st := s.b.view.State()
-	var out []sysinfo.Commit
-	for c, err := range s.b.writer.Commits(ctx) {
-		if err != nil {
-			return nil, err
-		}
-		x := sysinfo.Commit{Number: c.Number, At: micros(c.TimeMicros), Author: c.Author, Message: c.Message, Token: c.Token, Hash: c.Hash}
-		for _, t := range c.Tables {
-			x.Rows += t.EndSeq - t.FirstSeq
-			x.Rollback = max(x.Rollback, t.Rollback)
-			if r := t.Removal; r != nil {
-				x.Removed, x.Horizon = x.Removed+r.Rows, max(x.Horizon, r.Commit)
-				if r.Erased {
-					x.Erased = append(x.Erased, t.TableId)
-				}
-			}
-			if tab := st.Tables[t.TableId]; tab != nil && tab.Def != nil {
-				x.Tables = append(x.Tables, tab.Name)
-			}
-		}
-		out = append(out, x)
-	}
-	return out, nil
-}
+func (s *source) Commits() commitlog.Log { return s.b.writer.Log() }
 
 // Erasures implements catalog.Source.
 func (s *source) Erasures(table uint32, after uint64) []uint64 {

@@ -238,7 +238,7 @@ func PolicyTitle(p *access.Policy) string {
 // mayScan requires the MONITOR privilege for system tables that describe the cluster rather than
 // tables.
 func mayScan(rights *access.Rights, d *vtable.Def) error {
-	if _, ofTables := d.Index["table_name"]; ofTables || d.Name == "commits" || rights.Can(access.Monitor) {
+	if _, ofTables := d.Index["table_name"]; ofTables || rights.Can(access.Monitor) {
 		return nil
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for view %s", d.Name).

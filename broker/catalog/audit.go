@@ -3,8 +3,6 @@ package catalog
 import (
 	"context"
 	"encoding/json"
-	"math"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -42,40 +40,10 @@ func (c *Catalog) auditRows(d *vtable.Def) func(*fn.Context, []int, plan.Expr) (
 // auditBounds returns the request for all entries that may pass a filter.
 func auditBounds(d *vtable.Def, filter plan.Expr) *pb.AuditRequest {
 	r := &pb.AuditRequest{ProtocolVersion: api.ProtocolVersion, Backwards: true}
-	from, to := boundsOf(filter, d.Index["seq"], schema.Int32, schema.Int64)
+	from, to := vtable.Bounds(filter, d.Index["seq"], schema.Int32, schema.Int64)
 	r.From, r.To = uint64(max(from, 1)), uint64(max(to, 0))
-	r.MinMicros, r.MaxMicros = boundsOf(filter, d.Index["at"], schema.TimestampTZ)
+	r.MinMicros, r.MaxMicros = vtable.Bounds(filter, d.Index["at"], schema.TimestampTZ)
 	return r
-}
-
-// boundsOf returns the inclusive bounds that filter implies for a column, based on comparisons with
-// constants of the given types.
-func boundsOf(filter plan.Expr, col int, types ...schema.Type) (least, most int64) {
-	least, most = math.MinInt64, math.MaxInt64
-	switch e := filter.(type) {
-	case *plan.And:
-		for _, part := range e.Args {
-			l, m := boundsOf(part, col, types...)
-			least, most = max(least, l), min(most, m)
-		}
-	case *plan.Call:
-		for side := 0; side < 2 && len(e.Args) == 2; side++ {
-			ref, isRef := e.Args[side].(*plan.ColRef)
-			k, isConst := e.Args[1-side].(*plan.Const)
-			if !isRef || !isConst || ref.Index != col || k.Value.Null || !slices.Contains(types, k.Value.Type) {
-				continue
-			}
-			switch op := e.Fn.Name; {
-			case op == "=":
-				least, most = k.Value.I, k.Value.I
-			case (op == ">" || op == ">=") && side == 0, (op == "<" || op == "<=") && side == 1:
-				least = k.Value.I
-			case op == ">" || op == ">=" || op == "<" || op == "<=":
-				most = k.Value.I
-			}
-		}
-	}
-	return least, most
 }
 
 // auditReader reads the audit log backward.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
+	"github.com/alluviumdb/alluvium/broker/commitview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -46,6 +47,9 @@ func New(src sysinfo.Source) *Catalog {
 }
 
 func (c *Catalog) virtualOf(d *vtable.Def) *plan.Virtual {
+	if d.Schema == "system" && d.Name == "commits" {
+		return commitview.New(d, c.src.Commits, c.commitAccess)
+	}
 	return &plan.Virtual{
 		Schema: d.Schema, Name: d.Name, OID: d.OID, Cols: d.Cols,
 		Scan: func(ctx *fn.Context, need []int) (*column.Batch, error) {

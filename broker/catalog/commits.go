@@ -11,8 +11,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
+	"github.com/alluviumdb/alluvium/broker/commitview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -27,36 +27,29 @@ func ParseTag(o *pb.SQLObject) (*clusterstate.Tag, error) {
 	return d.Tag, nil
 }
 
-func systemCommits(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	list, err := c.src.Commits(ctx)
-	if err != nil {
-		return nil, err
+// commitAccess returns how much the session may see of a commit to the named tables.
+func (c *Catalog) commitAccess(ctx *fn.Context, tables []string) commitview.Access {
+	switch rights := rightsOf(ctx); {
+	case rights == nil || rights.Can(access.Administer):
+		return commitview.Everything
+	case !rights.Can(access.Monitor) && !c.readsAny(rights, tables):
+		return commitview.Nothing
+	case c.seesValues(ctx, tables...) || rights.Can(access.Audit): // the audit log has the statements themselves
+		return commitview.Everything
+	case c.holdsForAll(ctx, (*access.Rights).CanViewStats, tables...):
+		return commitview.Counts
 	}
-	r := vtable.NewRowset(d, "commit", "committed_at", "parent", "author", "message", "token", "tables", "rows", "rollback_to", "hash", "removed_rows")
-	rights := rightsOf(ctx)
-	audits := rights != nil && rights.Can(access.Audit) // the audit log has the statements themselves
-	for _, x := range list {
-		parent, back := any(nil), any(nil)
-		if x.Number > 1 {
-			parent = int64(x.Number - 1)
-		}
-		switch x.Rollback {
-		case 0:
-		case clusterstate.RollbackToEmpty:
-			back = int64(0)
-		default:
-			back = int64(x.Rollback)
-		}
-		// The message and token can quote values, and the hash can confirm a guess.
-		values := c.seesValues(ctx, x.Tables...) || audits
-		if !values {
-			x.Author, x.Message, x.Token = "", "", ""
-		}
-		counts := values || c.holdsForAll(ctx, (*access.Rights).CanViewStats, x.Tables...)
-		r.Add(int64(x.Number), x.At, parent, optional(x.Author), optional(x.Message), optional(x.Token), append([]string{}, x.Tables...),
-			ifKnown(counts, int64(x.Rows)), back, ifKnown(values, x.Hash), ifKnown(counts, int64(x.Removed)))
+	return commitview.Existence
+}
+
+// DescribeCommit returns the author and message of a commit as system.commits shows them.
+func (c *Catalog) DescribeCommit(ctx *fn.Context, commit uint64) (author, message string, err error) {
+	log := c.src.Commits()
+	s, err := log.Summary(ctx, commit)
+	if err != nil || c.commitAccess(ctx, log.TableNames(s.Tables)) != commitview.Everything {
+		return "", "", err
 	}
-	return r.Done(nil), nil
+	return s.Author, s.Message, nil
 }
 
 // objectsOfKind returns the objects of a kind sorted by name, and the table names by ID.
@@ -121,30 +114,11 @@ func systemHolds(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error
 
 func systemLineage(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	r := vtable.NewRowset(d, "table_name", "kind", "name", "from_commit", "to_commit", "rows", "removed_rows", "parts", "made_at")
-	commits, err := c.src.Commits(ctx)
+	removals, err := commitview.Lineage(ctx, c.src.Commits())
 	if err != nil {
 		return nil, err
 	}
-	list := c.src.Lineage()
-	for _, x := range commits {
-		d := sysinfo.LineageEntry{Table: strings.Join(x.Tables, ", "), Name: strconv.FormatUint(x.Number, 10), Rows: x.Rows, Removed: x.Removed, Parts: 1, At: x.At}
-		switch {
-		case x.Rollback == clusterstate.RollbackToEmpty:
-			d.Kind = "rollback"
-		case x.Rollback > 0:
-			d.Kind, d.From, d.To = "rollback", x.Rollback, x.Rollback
-		case len(x.Erased) > 0:
-			d.Kind, d.From, d.To = "erasure", 1, x.Number
-		case x.Removed > 0:
-			d.Kind, d.From, d.To = "expiry", 1, x.Number
-		case x.Horizon > 0:
-			d.Kind, d.From, d.To = "horizon", x.Horizon, x.Number
-		default:
-			continue
-		}
-		list = append(list, d)
-	}
-	for _, x := range list {
+	for _, x := range append(c.src.Lineage(), removals...) {
 		r.Add(x.Table, x.Kind, x.Name, int64(x.From), int64(x.To), int64(x.Rows), int64(x.Removed), int64(x.Parts), x.At)
 	}
 	return r.Done(nil), nil

@@ -9,6 +9,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/commitlog"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -109,10 +111,10 @@ func (f *fakeSource) Routes() []sysinfo.Route {
 func (f *fakeSource) Jobs() []sysinfo.Job {
 	return []sysinfo.Job{{ID: "rebalance-7", Kind: "rebalance", Subject: "events", Status: "RUNNING", Done: 1, Total: 3, Created: now, Changed: now, Progress: `{"a":1}`}}
 }
-func (f *fakeSource) Commits(context.Context) ([]sysinfo.Commit, error) { return nil, nil }
-func (f *fakeSource) Erasures(uint32, uint64) []uint64                  { return nil }
-func (f *fakeSource) Lineage() []sysinfo.LineageEntry                   { return nil }
-func (f *fakeSource) Keys() []sysinfo.Key                               { return nil }
+func (f *fakeSource) Commits() commitlog.Log           { return commitlog.Log{State: &clusterview.State{}} }
+func (f *fakeSource) Erasures(uint32, uint64) []uint64 { return nil }
+func (f *fakeSource) Lineage() []sysinfo.LineageEntry  { return nil }
+func (f *fakeSource) Keys() []sysinfo.Key              { return nil }
 
 func (f *fakeSource) Gaps() []sysinfo.Gap {
 	return []sysinfo.Gap{{Table: "events_REALTIME", Partition: 1, From: "5", To: "9", Count: -1, At: now, Reason: "retention"}}
@@ -269,3 +271,7 @@ func mustQuery(t *testing.T, c *Catalog, text string) []string {
 }
 
 func (f *fakeSource) Usage(context.Context) ([]*pb.UsageRow, error) { return nil, nil }
+
+func (fakeSession) DescribeCommit(*fn.Context, uint64) (author, message string, err error) {
+	return "", "", nil
+}

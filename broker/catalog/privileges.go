@@ -218,9 +218,6 @@ var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mism
 // MONITOR on the database.
 func (c *Catalog) visibleRows(rights *access.Rights, d *vtable.Def, rows *column.Batch) *column.Batch {
 	col, ofTables := d.Index["table_name"]
-	if d.Name == "commits" && !rights.Can(access.Monitor) {
-		return rows.Where(func(i int) bool { return c.readsAny(rights, rows.Cols[d.Index["tables"]].Value(i).List) })
-	}
 	if !ofTables {
 		return rows
 	}
@@ -256,11 +253,9 @@ func (c *Catalog) storesHiddenRows(rights *access.Rights, raw string) bool {
 }
 
 // readsAny reports whether the session may read at least one of the named tables.
-func (c *Catalog) readsAny(rights *access.Rights, names *column.Vector) bool {
-	for i := 0; names != nil && i < names.N; i++ {
-		if o, ok := c.snapshot().exact[string(names.Bytes(i))].protected(); ok && rights.OnAnyColumn(o).Has(access.Select) {
-			return true
-		}
-	}
-	return false
+func (c *Catalog) readsAny(rights *access.Rights, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		o, ok := c.snapshot().exact[name].protected()
+		return ok && rights.OnAnyColumn(o).Has(access.Select)
+	})
 }

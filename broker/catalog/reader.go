@@ -33,6 +33,7 @@ type Reader interface {
 	ViewDefIn(searchPath []string, oid uint32) (string, bool)
 	ConstraintDefIn(searchPath []string, oid uint32) (string, bool)
 	RoleName(oid uint32) (string, bool)
+	DescribeCommit(ctx *fn.Context, commit uint64) (author, message string, err error)
 	// In returns the catalog for a search path.
 	In(path []string) plan.Catalog
 	DefinitionReader

@@ -46,7 +46,6 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *vtable.Def) (*column
 	"system.cluster_settings":             systemClusterSettings,
 	"system.table_versions":               systemVersions,
 	"system.jobs":                         systemJobs,
-	"system.commits":                      systemCommits,
 	"system.tags":                         systemTags,
 	"system.holds":                        systemHolds,
 	"system.usage":                        systemUsage,

@@ -28,6 +28,11 @@ func (f sessionFuncs) KnownSince(table uint32) (commit uint64, micros int64) {
 	return 0, 0
 }
 
+// DescribeCommit implements fn.HistoryInfo.
+func (f sessionFuncs) DescribeCommit(ctx *fn.Context, commit uint64) (author, message string, err error) {
+	return f.s.txn.Shared.DescribeCommit(ctx, commit)
+}
+
 // ErasuresSinceTag implements fn.HistoryInfo.
 func (f sessionFuncs) ErasuresSinceTag(name string) ([]uint64, error) {
 	w, err := f.s.txn.HistoryPruner("erasures_since_tag")

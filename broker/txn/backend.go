@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -50,6 +51,8 @@ type CommitIndex interface {
 
 // CommitLog is the part of Writer that reads the commit records of temporal tables.
 type CommitLog interface {
+	// Log returns the commits that this broker sees now.
+	Log() commitlog.Log
 	// Commits iterates over all commits, until one cannot be read.
 	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
 	// OwnCommits returns a predicate that reports whether a commit to table id belongs to the

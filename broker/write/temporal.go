@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -28,29 +29,13 @@ func withOp(t *schema.Table, rows *column.Batch) *column.Batch {
 // Head implements txn.CommitIndex.
 func (w *Writer) Head() uint64 { return w.view.State().Head() }
 
-// Commits implements txn.CommitLog.
-func (w *Writer) Commits(ctx context.Context) iter.Seq2[*pb.Commit, error] {
-	return func(yield func(*pb.Commit, error) bool) {
-		st := w.view.State()
-		for _, r := range st.OldCommits() {
-			list, err := w.old.commits(ctx, w.ctl, r)
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-			for _, c := range list {
-				if !yield(c, nil) {
-					return
-				}
-			}
-		}
-		for c := range st.Commits(0) {
-			if !yield(c, nil) {
-				return
-			}
-		}
-	}
+// Log implements txn.CommitLog.
+func (w *Writer) Log() commitlog.Log {
+	return commitlog.Log{State: w.view.State(), Controller: w.ctl, Cache: &w.old}
 }
+
+// Commits implements txn.CommitLog.
+func (w *Writer) Commits(ctx context.Context) iter.Seq2[*pb.Commit, error] { return w.Log().All(ctx) }
 
 // OwnCommits implements txn.CommitLog.
 func (w *Writer) OwnCommits(table uint32) func(id uint32, commit uint64) bool {

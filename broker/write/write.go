@@ -25,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -66,7 +67,7 @@ type Writer struct {
 	open   []uint64   // commits in flight, ascending
 
 	inline inlineBudget
-	old    commitCache
+	old    commitlog.Cache
 }
 
 // New returns a writer. ctl and servers are those of the broker.

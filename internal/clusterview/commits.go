@@ -188,14 +188,14 @@ func (s *State) CommitAsOf(index uint64) uint64 {
 
 // RowsAt returns how many rows had been written to a temporal table at a commit.
 func (t *Table) RowsAt(commit uint64) uint64 {
-	if c, ok := t.nextCommit(commit); ok {
+	if c, ok := t.NextCommit(commit); ok {
 		return c.FirstSeq
 	}
 	return t.Written()
 }
 
-// nextCommit returns the first own or inherited commit after the given one.
-func (t *Table) nextCommit(commit uint64) (clusterstate.PastRows, bool) {
+// NextCommit returns the first own or inherited commit after the given one.
+func (t *Table) NextCommit(commit uint64) (clusterstate.PastRows, bool) {
 	for i := range t.past.parts {
 		if c, ok := t.past.parts[i].after(commit); ok && c.Number <= t.past.parts[i].last {
 			return c, true
@@ -206,8 +206,11 @@ func (t *Table) nextCommit(commit uint64) (clusterstate.PastRows, bool) {
 
 // LastCommit returns the table's latest commit that is not after the given one, or 0.
 func (t *Table) LastCommit(upTo uint64) uint64 {
+	if c, _ := t.NextCommit(upTo - 1); c.Number == upTo {
+		return upTo
+	}
 	return uint64(sort.Search(int(upTo), func(n int) bool {
-		c, ok := t.nextCommit(uint64(n))
+		c, ok := t.NextCommit(uint64(n))
 		return !ok || c.Number > upTo
 	}))
 }

@@ -72,11 +72,14 @@ type ObjectNames interface {
 	LookupRole(name string) (oid uint32, ok bool)
 }
 
-// HistoryInfo is the part of Session that reports how much history temporal tables retain.
+// HistoryInfo is the part of Session that describes the history of temporal tables.
 type HistoryInfo interface {
 	// KnownSince returns the earliest commit at which a table can be read, and its time in µs.
 	// Both are 0 if all history is retained.
 	KnownSince(table uint32) (commit uint64, micros int64)
+	// DescribeCommit returns the author and message of a commit. Both are empty if the commit does
+	// not exist or the session may not see them.
+	DescribeCommit(ctx *Context, commit uint64) (author, message string, err error)
 	// ErasuresSinceTag returns the commits after a tag that erased rows of the tag's tables.
 	ErasuresSinceTag(tag string) ([]uint64, error)
 }

@@ -63,6 +63,9 @@ type Virtual struct {
 	// Where, if set, is used instead of Scan and Batches. It may skip rows that fail filter, which
 	// can be nil.
 	Where func(ctx *fn.Context, need []int, filter Expr) (func() (*column.Batch, error), error)
+	// Ordered, if set, returns the relation with its rows sorted by a column, or nil if that is not
+	// free. The column must be unique and not NULL.
+	Ordered func(col int, descending bool) *Virtual
 	// Numbered adds the hidden columns _segment and _row after Cols.
 	Numbered bool
 	// Replacing adds the hidden column xmax after Cols.

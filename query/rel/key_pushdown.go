@@ -305,12 +305,8 @@ func (v *virtualScan) pick(p keyPick) *column.Vector {
 	return keys
 }
 
-// begin chooses the access path: predicate pushdown, key lookup, streaming scan or full scan.
+// begin chooses the access path: key lookup, predicate pushdown, streaming scan or full scan.
 func (v *virtualScan) begin() (err error) {
-	if v.rel.Where != nil {
-		v.batches, err = v.rel.Where(v.q.Ctx, v.need, v.where)
-		return err
-	}
 	if v.rel.Find != nil {
 		limits, err := v.wanted()
 		if err != nil {
@@ -322,6 +318,10 @@ func (v *virtualScan) begin() (err error) {
 				return err
 			}
 		}
+	}
+	if v.rel.Where != nil {
+		v.batches, err = v.rel.Where(v.q.Ctx, v.need, v.where)
+		return err
 	}
 	if v.rel.Batches != nil {
 		if v.batches = v.rel.Batches(v.q.Ctx, v.need); v.batches != nil {

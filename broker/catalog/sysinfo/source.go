@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -45,8 +46,8 @@ type Source interface {
 	Routes() []Route
 	// Jobs lists the cluster's long-running work, the newest first.
 	Jobs() []Job
-	// Commits lists the commits of temporal tables, oldest first.
-	Commits(ctx context.Context) ([]Commit, error)
+	// Commits returns the commits of temporal tables.
+	Commits() commitlog.Log
 	// Erasures returns, in ascending order, the ERASE commits on a table that follow commit after.
 	// Table 0 means all tables.
 	Erasures(table uint32, after uint64) []uint64
@@ -261,22 +262,6 @@ func (s *Setting) BaseValue(shown string) string {
 		return shown
 	}
 	return s.Base(shown)
-}
-
-// Commit is a commit of temporal tables.
-type Commit struct {
-	Number                 uint64
-	At                     time.Time
-	Author, Message, Token string
-	Tables                 []string // excludes dropped tables
-	Rows                   uint64
-	Rollback               uint64 // target commit of a rollback, or 0
-	Hash                   []byte
-	// Removed counts the rows that the commit purged. Erased lists the IDs of the tables that ERASE
-	// removed rows from.
-	Removed uint64
-	Erased  []uint32
-	Horizon uint64 // new oldest retained commit, or 0 if unchanged
 }
 
 // LineageEntry is a row of system.lineage: the origin of a segment or of a temporal table's state.

@@ -5,7 +5,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -46,7 +48,7 @@ func (c *Cluster) QueryStats() []sysinfo.QueryStat { return nil }
 func (c *Cluster) Routes() []sysinfo.Route { return nil }
 
 // Commits implements catalog.Source.
-func (c *Cluster) Commits(context.Context) ([]sysinfo.Commit, error) { return nil, nil }
+func (c *Cluster) Commits() commitlog.Log { return commitlog.Log{State: &clusterview.State{}} }
 
 // Erasures implements catalog.Source.
 func (c *Cluster) Erasures(uint32, uint64) []uint64 { return nil }

@@ -9,7 +9,6 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/iceberg"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -253,18 +252,18 @@ func (k *copyToIceberg) commit(env *stmt.Env, r *stmt.Execution) (*iceberg.Snaps
 		}
 	}
 	state := &iceberg.Snapshot{At: env.Now(), Tags: map[string]int64{}}
-	var numbers []uint64
-	own := log.OwnCommits(k.table.ID)
-	for c, err := range log.Commits(r.Ctx) {
-		if err != nil {
-			return nil, nil, err
+	commits := log.Log()
+	lastCommit := func(upTo uint64) uint64 {
+		if t := commits.State.Tables[k.table.ID]; t != nil {
+			return t.LastCommit(upTo)
 		}
-		if !slices.ContainsFunc(c.Tables, func(t *pb.TableCommit) bool { return own(t.TableId, c.Number) }) {
-			continue
-		}
-		if numbers = append(numbers, c.Number); c.Number > to {
-			continue
-		}
+		return 0
+	}
+	c, err := commits.Record(r.Ctx, lastCommit(to))
+	if err != nil {
+		return nil, nil, err
+	}
+	if c != nil {
 		state.ID, state.Mark, state.At = int64(c.Number), hex.EncodeToString(c.Hash), time.UnixMicro(c.TimeMicros)
 		state.Summary = map[string]string{
 			"alluvium.commit": strconv.FormatUint(c.Number, 10), "alluvium.committed-at": state.At.UTC().Format(time.RFC3339Nano),
@@ -279,10 +278,8 @@ func (k *copyToIceberg) commit(env *stmt.Env, r *stmt.Execution) (*iceberg.Snaps
 		if err != nil {
 			return nil, nil, err
 		}
-		if i, found := slices.BinarySearch(numbers, tag.Commit); found {
-			state.Tags[o.Name] = int64(numbers[i])
-		} else if i > 0 {
-			state.Tags[o.Name] = int64(numbers[i-1])
+		if n := lastCommit(tag.Commit); n > 0 {
+			state.Tags[o.Name] = int64(n)
 		}
 	}
 	switch {

@@ -27,6 +27,8 @@ func registerHistory(r *fn.Registry) {
 		}
 		return c.PutBool(true)
 	})
+	r.Row("_commit_author(int8) text session", commitText(func(author, _ string) string { return author }))
+	r.Row("_commit_message(int8) text session", commitText(func(_, message string) string { return message }))
 	r.Row("erasures_since_tag(text) int8[] session", func(c *fn.Call, i int) error {
 		return withSession(c, func(s fn.Session) error {
 			list, err := s.ErasuresSinceTag(c.Str(0, i))
@@ -39,6 +41,31 @@ func registerHistory(r *fn.Registry) {
 			return c.EndList()
 		})
 	})
+}
+
+// commitText returns a function of a commit number. It looks up each commit once per batch.
+func commitText(pick func(author, message string) string) func(*fn.Call, int) error {
+	return func(c *fn.Call, i int) error {
+		return withSession(c, func(s fn.Session) error {
+			if c.Memo == nil {
+				c.Memo = map[int64]string{}
+			}
+			known, commit := c.Memo.(map[int64]string), c.Int64(0, i)
+			text, ok := known[commit]
+			if !ok {
+				author, message, err := s.DescribeCommit(c.Ctx, uint64(commit))
+				if err != nil {
+					return err
+				}
+				text = pick(author, message)
+				known[commit] = text
+			}
+			if text == "" {
+				return c.PutNull()
+			}
+			return c.PutStr(text)
+		})
+	}
 }
 
 func historyExpiredError(message string, args ...any) error {

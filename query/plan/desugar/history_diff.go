@@ -15,8 +15,7 @@ import (
 // which it was current and the author of the first one. shadowed includes the versions that were
 // overwritten within their own commit.
 func History(t *schema.Table, space, name string, shadowed bool) *sql.Statement {
-	// Both aliases are only used as qualifiers, so no column can collide with them.
-	const rows, commits = "t", "c"
+	const rows = "t" // only used as a qualifier, so no column can collide with it
 	var q sql.Select
 	for i := range t.Schema.Fields {
 		q.Columns = append(q.Columns, sql.Column(rows, t.Schema.Fields[i].Name))
@@ -27,14 +26,15 @@ func History(t *schema.Table, space, name string, shadowed bool) *sql.Statement 
 	for _, c := range []string{"sys_from", "sys_to", "asserted_at"} {
 		q.Columns = append(q.Columns, sql.As(sql.Column(rows, "_"+c), c))
 	}
-	q.Columns = append(q.Columns, sql.Column(commits, "author"), sql.Column(commits, "message"))
+	for _, c := range []string{"author", "message"} { // a join with system.commits could read all commits
+		q.Columns = append(q.Columns, sql.As(sql.Call("_commit_"+c, sql.Column(rows, "_sys_from")), c))
+	}
 	all := &sql.TimeClause{Kind: sql.TimeAll}
 	if shadowed {
 		all.Kind = sql.TimeShadowed
 	}
 	var tree sql.Builder
-	versions := sql.From(tree.WithTimes(sql.Table(space, name, rows), sql.Times{System: all}))[0]
-	q.From = sql.LeftJoin(versions, sql.Table("system", "commits", commits), sql.Equal(sql.Column(commits, "commit"), sql.Column(rows, "_sys_from")))
+	q.From = sql.From(tree.WithTimes(sql.Table(space, name, rows), sql.Times{System: all}))
 	return tree.Statement(q.Node())
 }
 

@@ -137,6 +137,10 @@ func (f *finalizer) node(n plan.Node) (plan.Node, error) {
 		if f.z.Rules.Enabled(optrule.DistinctOnTopN) {
 			pushDistinctOn(x, f.z.Dialect)
 		}
+	case *plan.Aggregate:
+		if f.z.Rules.Enabled(optrule.PushLimit) {
+			limitExtremum(x)
+		}
 	case *plan.MergeAgg:
 		x.Aggs = plan.PartialAggs(x.Input, x.Aggs)
 	case *plan.Limit:

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -30,6 +32,9 @@ func pushLimit(l *plan.Limit, d fn.Dialect, rules optrule.Config) {
 	switch x := below.(type) {
 	case *plan.Sort:
 		x.Limit = n
+		if len(x.Keys) > 0 {
+			limitOrderedScan(&x.Input, x.Keys[0], n)
+		}
 		if leaf, ok := x.Input.(*plan.Leaf); ok && !leaf.Aggregate {
 			setTopN(leaf, x.Keys, n)
 			return
@@ -48,6 +53,39 @@ func pushLimit(l *plan.Limit, d fn.Dialect, rules optrule.Config) {
 		}
 	case *plan.Filter, *plan.MergeAgg:
 		pushGroupTopN(x, []plan.SortKey{}, n, d)
+	}
+}
+
+// limitOrderedScan makes input return only its first n rows by key, if it scans a virtual table
+// that can produce that order.
+func limitOrderedScan(input *plan.Node, key plan.SortKey, n int64) {
+	col, ok := key.Expr.(*plan.ColRef)
+	if !ok {
+		return
+	}
+	switch x := (*input).(type) {
+	case *plan.Project:
+		if !slices.ContainsFunc(x.Exprs, plan.IsSetCall) {
+			limitOrderedScan(&x.Input, plan.SortKey{Expr: x.Exprs[col.Index], Desc: key.Desc}, n)
+		}
+	case *plan.VirtualScan:
+		if x.Rel.Ordered == nil {
+			return
+		}
+		if ordered := x.Rel.Ordered(col.Index, key.Desc); ordered != nil {
+			x.Rel = ordered
+			*input = &plan.Limit{Input: x, Count: &plan.Const{Value: column.IntValue(schema.Int64, n)}}
+		}
+	}
+}
+
+// limitExtremum treats a lone min or max as ORDER BY … LIMIT 1.
+func limitExtremum(a *plan.Aggregate) {
+	if len(a.GroupBy) > 0 || len(a.Aggs) != 1 {
+		return
+	}
+	if c := a.Aggs[0]; c.Filter == nil && len(c.Args) == 1 && (c.Spec.Name == "min" || c.Spec.Name == "max") {
+		limitOrderedScan(&a.Input, plan.SortKey{Expr: c.Args[0], Desc: c.Spec.Name == "max"}, 1)
 	}
 }
 

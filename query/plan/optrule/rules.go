@@ -5,6 +5,7 @@ package optrule
 
 import (
 	"strings"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -162,6 +163,8 @@ const (
 	MergeUnions
 	// PushLimit passes a constant LIMIT to the sort, scan or aggregation below it, through
 	// projections without set-returning functions.
+	// A virtual table that can produce the order is read only up to the limit, or up to its first row
+	// for a lone min or max.
 	PushLimit
 	// PushHaving lets servers drop finished groups by HAVING. There are no grouping sets.
 	PushHaving

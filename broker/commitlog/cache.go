@@ -1,0 +1,135 @@
+package commitlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+const (
+	// cacheBytes is the capacity of each of the three levels of a Cache.
+	cacheBytes = 32 << 20
+	// The approximate sizes of a decoded record and of a Summary, without their strings.
+	recordBytes, summaryBytes = 600, 80
+)
+
+// Cache holds archived runs, which are immutable. The zero value is ready for concurrent use.
+type Cache struct {
+	packed    runCache[[]byte]
+	records   runCache[[]*pb.Commit]
+	summaries runCache[*runSummary]
+}
+
+// runCache is a FIFO cache with one value per run, keyed by the run's hash.
+type runCache[V any] struct {
+	mu     sync.Mutex
+	values map[string]V
+	queue  []cacheEntry
+	bytes  int
+}
+
+type cacheEntry struct {
+	key   string
+	bytes int
+}
+
+func (c *runCache[V]) get(r *pb.CommitRun) (V, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v, ok := c.values[string(r.Hash)]
+	return v, ok
+}
+
+func (c *runCache[V]) put(r *pb.CommitRun, v V, bytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key := string(r.Hash)
+	if _, ok := c.values[key]; ok {
+		return
+	}
+	if c.values == nil {
+		c.values = map[string]V{}
+	}
+	c.values[key], c.queue, c.bytes = v, append(c.queue, cacheEntry{key, bytes}), c.bytes+bytes
+	for c.bytes > cacheBytes && len(c.queue) > 1 {
+		delete(c.values, c.queue[0].key)
+		c.queue, c.bytes = c.queue[1:], c.bytes-c.queue[0].bytes
+	}
+}
+
+// records returns the commits of a run, fetching them from the controllers on a cache miss.
+func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error) {
+	if list, ok := l.Cache.records.get(r); ok {
+		return list, nil
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	data, ok := l.Cache.packed.get(r)
+	if !ok {
+		res, err := l.Controller.ReadCommits(ctx, &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: r.First})
+		if err != nil {
+			if ctx.Err() != nil {
+				return nil, ctx.Err()
+			}
+			return nil, sqlerr.New(sqlerr.IOError, "could not read the records of commits %d to %d: %w", r.First, r.Last, err)
+		}
+		data = res.Data
+	}
+	list, err := clusterstate.UnpackCommits(r, data)
+	if errors.Is(err, clusterstate.ErrCommitRecords) {
+		return nil, sqlerr.New(sqlerr.DataCorrupted, "%w", err)
+	} else if err != nil {
+		return nil, err
+	}
+	bytes := 0
+	for _, c := range list {
+		bytes += recordBytes + len(c.Message) + len(c.Token)
+	}
+	l.Cache.packed.put(r, data, len(data))
+	l.Cache.records.put(r, list, bytes)
+	return list, nil
+}
+
+// runSummary is the dictionary-encoded Summary of each commit of a run. The commits of a stream all
+// have the same summary, so the cache has room for millions of them.
+type runSummary struct {
+	codes    []uint32
+	distinct []Summary
+	removals []*pb.Commit
+}
+
+func (l Log) summarize(ctx context.Context, r *pb.CommitRun) (*runSummary, error) {
+	if s, ok := l.Cache.summaries.get(r); ok {
+		return s, nil
+	}
+	list, err := l.records(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	s, codes, bytes := &runSummary{codes: make([]uint32, len(list))}, map[[3]string]uint32{}, 4*len(list)
+	for i, c := range list {
+		x := Summarize(c)
+		key := [3]string{x.Author, x.Message, fmt.Sprint(x.Tables)}
+		if _, ok := codes[key]; !ok {
+			codes[key], s.distinct = uint32(len(s.distinct)), append(s.distinct, x)
+			bytes += summaryBytes + len(x.Author) + len(x.Message)
+		}
+		if s.codes[i] = codes[key]; removesRows(c) {
+			s.removals, bytes = append(s.removals, c), bytes+recordBytes
+		}
+	}
+	l.Cache.summaries.put(r, s, bytes)
+	return s, nil
+}
+
+func removesRows(c *pb.Commit) bool {
+	return slices.ContainsFunc(c.Tables, func(t *pb.TableCommit) bool { return t.Rollback > 0 || t.Removal != nil })
+}

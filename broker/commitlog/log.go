@@ -1,0 +1,137 @@
+// Package commitlog gives a broker random access to the commit records of temporal tables. Recent
+// records are in the cluster state. Older ones are archived in runs, which the broker fetches and
+// verifies only when a statement needs one of their commits.
+package commitlog
+
+import (
+	"context"
+	"iter"
+	"regexp"
+	"sort"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+)
+
+// Log reads the commits of one cluster state. Callers must not modify the records.
+type Log struct {
+	State *clusterview.State
+	// Controller and Cache are needed only if State has archived commits.
+	Controller api.Controller
+	Cache      *Cache
+}
+
+// Summary says who made a commit, why, and to which tables.
+type Summary struct {
+	Author, Message string
+	Tables          []uint32
+}
+
+// Summarize returns the summary of a record, which may be nil.
+func Summarize(c *pb.Commit) Summary {
+	s := Summary{Author: c.GetAuthor(), Message: c.GetMessage()}
+	for _, t := range c.GetTables() {
+		s.Tables = append(s.Tables, t.TableId)
+	}
+	return s
+}
+
+// runOf returns the run of an archived commit, or nil.
+func (l Log) runOf(number uint64) *pb.CommitRun {
+	runs := l.State.OldCommits()
+	if i := sort.Search(len(runs), func(i int) bool { return runs[i].Last >= number }); i < len(runs) && runs[i].First <= number {
+		return runs[i]
+	}
+	return nil
+}
+
+// Record returns a commit, or nil if it does not exist.
+func (l Log) Record(ctx context.Context, number uint64) (*pb.Commit, error) {
+	r := l.runOf(number)
+	if r == nil {
+		return l.State.Commit(number), nil
+	}
+	list, err := l.records(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return list[number-r.First], nil
+}
+
+// Summary returns the summary of a commit, or zero if the commit does not exist. It is much more
+// likely to be cached than the record.
+func (l Log) Summary(ctx context.Context, number uint64) (Summary, error) {
+	r := l.runOf(number)
+	if r == nil {
+		return Summarize(l.State.Commit(number)), nil
+	}
+	s, err := l.summarize(ctx, r)
+	if err != nil {
+		return Summary{}, err
+	}
+	return s.distinct[s.codes[number-r.First]], nil
+}
+
+// TableNames returns the names of the tables that have not been dropped. The result is not nil.
+func (l Log) TableNames(ids []uint32) []string {
+	names := make([]string, 0, len(ids))
+	for _, id := range ids {
+		if t := l.State.Tables[id]; t != nil && t.Def != nil {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// All iterates over all commits, until one cannot be read.
+func (l Log) All(ctx context.Context) iter.Seq2[*pb.Commit, error] {
+	return func(yield func(*pb.Commit, error) bool) {
+		for n := uint64(1); n <= l.State.Head(); n++ {
+			if c, err := l.Record(ctx, n); (c != nil || err != nil) && !yield(c, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// Removals returns the rollbacks, erasures and expirations, oldest first.
+func (l Log) Removals(ctx context.Context) (list []*pb.Commit, _ error) {
+	for _, r := range l.State.OldCommits() {
+		s, err := l.summarize(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, s.removals...)
+	}
+	for c := range l.State.Commits(0) {
+		if removesRows(c) {
+			list = append(list, c)
+		}
+	}
+	return list, nil
+}
+
+// streamToken matches the offset ranges that streams use as tokens, such as 0:100-250.
+var streamToken = regexp.MustCompile(`^\d+:.*-`)
+
+// WithToken returns the commits that have a token, oldest first. ok is false if the token may be a
+// stream's, because runs do not list such tokens.
+func (l Log) WithToken(token string) (numbers []uint64, ok bool) {
+	if streamToken.MatchString(token) {
+		return nil, false
+	}
+	for _, r := range l.State.OldCommits() {
+		for _, t := range r.Tokens {
+			if t.Token == token {
+				numbers = append(numbers, t.Number)
+			}
+		}
+	}
+	for c := range l.State.Commits(0) {
+		if c.Token == token {
+			numbers = append(numbers, c.Number)
+		}
+	}
+	return numbers, true
+}

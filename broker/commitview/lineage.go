@@ -1,0 +1,58 @@
+package commitview
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/broker/commitlog"
+)
+
+// totals combines the changes of a commit over its tables.
+type totals struct {
+	rows, removed     uint64
+	rollback, horizon uint64 // commit numbers, or 0
+	erased            bool
+}
+
+func totalsOf(c *pb.Commit) (x totals) {
+	for _, t := range c.GetTables() {
+		x.rows += t.EndSeq - t.FirstSeq
+		x.removed += t.Removal.GetRows()
+		x.rollback, x.horizon = max(x.rollback, t.Rollback), max(x.horizon, t.Removal.GetCommit())
+		x.erased = x.erased || t.Removal.GetErased()
+	}
+	return x
+}
+
+// Lineage returns the rows of system.lineage that describe commits.
+func Lineage(ctx context.Context, log commitlog.Log) (list []sysinfo.LineageEntry, _ error) {
+	commits, err := log.Removals(ctx)
+	for _, c := range commits {
+		x := totalsOf(c)
+		d := sysinfo.LineageEntry{
+			Table: strings.Join(log.TableNames(commitlog.Summarize(c).Tables), ", "), Name: strconv.FormatUint(c.Number, 10),
+			Rows: x.rows, Removed: x.removed, Parts: 1, At: time.UnixMicro(c.TimeMicros),
+		}
+		switch {
+		case x.rollback == clusterstate.RollbackToEmpty:
+			d.Kind = "rollback"
+		case x.rollback > 0:
+			d.Kind, d.From, d.To = "rollback", x.rollback, x.rollback
+		case x.erased:
+			d.Kind, d.From, d.To = "erasure", 1, c.Number
+		case x.removed > 0:
+			d.Kind, d.From, d.To = "expiry", 1, c.Number
+		case x.horizon > 0:
+			d.Kind, d.From, d.To = "horizon", x.horizon, c.Number
+		default:
+			continue
+		}
+		list = append(list, d)
+	}
+	return list, err
+}

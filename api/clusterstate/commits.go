@@ -17,11 +17,17 @@ const (
 	CodeNoUniqueKey = http.StatusExpectationFailed
 	// CodeHeadMoved means that an IF HEAD condition failed.
 	CodeHeadMoved = http.StatusPreconditionRequired
+	// CodeKeysMayConflict means that key hashes could not rule out a conflict on a temporal table.
+	// The proposer can compare the keys themselves, and propose again with a later base commit.
+	CodeKeysMayConflict = http.StatusTooEarly
 	// CodeTokenReused means that a different commit has the same idempotency token.
 	CodeTokenReused = http.StatusLocked
 	// CodeDuplicateRequest means that a request with the same pb.RequestKey is already committed.
 	CodeDuplicateRequest = http.StatusAlreadyReported
 )
+
+// MaxCommitKeys is the maximum number of hashes in a pb.CommitKeys.
+const MaxCommitKeys = 4096
 
 // RollbackToEmpty is the rollback target that precedes all commits.
 const RollbackToEmpty = math.MaxUint64

@@ -4046,7 +4046,10 @@ type WriteBlock struct {
 	// (KeepWrites).
 	Data []byte `protobuf:"bytes,13,opt,name=data,proto3" json:"data,omitempty"`
 	// Size of the suffix of the data that describes rejected stream records.
-	RefusedBytes  uint32 `protobuf:"varint,14,opt,name=refused_bytes,json=refusedBytes,proto3" json:"refused_bytes,omitempty"`
+	RefusedBytes uint32 `protobuf:"varint,14,opt,name=refused_bytes,json=refusedBytes,proto3" json:"refused_bytes,omitempty"`
+	// The distinct hashes of a temporal table's keys, ascending; empty if the block has too many rows.
+	// The commit moves them to CommitKeys.
+	KeyHashes     []uint32 `protobuf:"fixed32,60,rep,packed,name=key_hashes,json=keyHashes,proto3" json:"key_hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4177,6 +4180,13 @@ func (x *WriteBlock) GetRefusedBytes() uint32 {
 		return x.RefusedBytes
 	}
 	return 0
+}
+
+func (x *WriteBlock) GetKeyHashes() []uint32 {
+	if x != nil {
+		return x.KeyHashes
+	}
+	return nil
 }
 
 // Commit is one version in the history shared by all temporal tables. Each log entry that writes to
@@ -5003,8 +5013,10 @@ type CommitInfo struct {
 	HasHead bool   `protobuf:"varint,4,opt,name=has_head,json=hasHead,proto3" json:"has_head,omitempty"`
 	IfHead  uint64 `protobuf:"varint,5,opt,name=if_head,json=ifHead,proto3" json:"if_head,omitempty"`
 	// The read set: fail if one of these tables has a commit after base.
-	Base          uint64   `protobuf:"varint,6,opt,name=base,proto3" json:"base,omitempty"`
-	Reads         []uint32 `protobuf:"varint,7,rep,packed,name=reads,proto3" json:"reads,omitempty"`
+	Base  uint64   `protobuf:"varint,6,opt,name=base,proto3" json:"base,omitempty"`
+	Reads []uint32 `protobuf:"varint,7,rep,packed,name=reads,proto3" json:"reads,omitempty"`
+	// Narrows tables in reads to the keys that were read. Command versions before 8 ignore it.
+	ReadKeys      []*CommitKeys `protobuf:"bytes,60,rep,name=read_keys,json=readKeys,proto3" json:"read_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5088,6 +5100,74 @@ func (x *CommitInfo) GetReads() []uint32 {
 	return nil
 }
 
+func (x *CommitInfo) GetReadKeys() []*CommitKeys {
+	if x != nil {
+		return x.ReadKeys
+	}
+	return nil
+}
+
+// CommitKeys lists the keys of a temporal table that a commit wrote, or that were read at a commit.
+type CommitKeys struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	Commit        uint64                 `protobuf:"varint,2,opt,name=commit,proto3" json:"commit,omitempty"`
+	Hashes        []uint32               `protobuf:"fixed32,3,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // ascending; empty if there are too many
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CommitKeys) Reset() {
+	*x = CommitKeys{}
+	mi := &file_pb_cluster_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CommitKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CommitKeys) ProtoMessage() {}
+
+func (x *CommitKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CommitKeys.ProtoReflect.Descriptor instead.
+func (*CommitKeys) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *CommitKeys) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+func (x *CommitKeys) GetCommit() uint64 {
+	if x != nil {
+		return x.Commit
+	}
+	return 0
+}
+
+func (x *CommitKeys) GetHashes() []uint32 {
+	if x != nil {
+		return x.Hashes
+	}
+	return nil
+}
+
 // Writer records a process's recent commit numbers, so that retries are applied only once.
 type Writer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5101,7 +5181,7 @@ type Writer struct {
 
 func (x *Writer) Reset() {
 	*x = Writer{}
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5113,7 +5193,7 @@ func (x *Writer) String() string {
 func (*Writer) ProtoMessage() {}
 
 func (x *Writer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5126,7 +5206,7 @@ func (x *Writer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Writer.ProtoReflect.Descriptor instead.
 func (*Writer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Writer) GetId() string {
@@ -5170,7 +5250,7 @@ type PartitionStop struct {
 
 func (x *PartitionStop) Reset() {
 	*x = PartitionStop{}
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5182,7 +5262,7 @@ func (x *PartitionStop) String() string {
 func (*PartitionStop) ProtoMessage() {}
 
 func (x *PartitionStop) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5195,7 +5275,7 @@ func (x *PartitionStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStop.ProtoReflect.Descriptor instead.
 func (*PartitionStop) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PartitionStop) GetSegment() string {
@@ -5241,7 +5321,7 @@ type PartitionResume struct {
 
 func (x *PartitionResume) Reset() {
 	*x = PartitionResume{}
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5253,7 +5333,7 @@ func (x *PartitionResume) String() string {
 func (*PartitionResume) ProtoMessage() {}
 
 func (x *PartitionResume) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5266,7 +5346,7 @@ func (x *PartitionResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionResume.ProtoReflect.Descriptor instead.
 func (*PartitionResume) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PartitionResume) GetSegment() string {
@@ -5317,7 +5397,7 @@ type PartitionEnd struct {
 
 func (x *PartitionEnd) Reset() {
 	*x = PartitionEnd{}
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5329,7 +5409,7 @@ func (x *PartitionEnd) String() string {
 func (*PartitionEnd) ProtoMessage() {}
 
 func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5342,7 +5422,7 @@ func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionEnd.ProtoReflect.Descriptor instead.
 func (*PartitionEnd) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PartitionEnd) GetNextSequence() uint64 {
@@ -5391,7 +5471,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5403,7 +5483,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5416,7 +5496,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Gap) GetTableId() uint32 {
@@ -5510,7 +5590,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5522,7 +5602,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5535,7 +5615,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *User) GetName() string {
@@ -5627,7 +5707,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5639,7 +5719,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5652,7 +5732,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Membership) GetRole() string {
@@ -5700,7 +5780,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5712,7 +5792,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5725,7 +5805,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *WatchRequest) GetProtocolVersion() uint32 {
@@ -5796,7 +5876,7 @@ type WatchEvent struct {
 
 func (x *WatchEvent) Reset() {
 	*x = WatchEvent{}
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5808,7 +5888,7 @@ func (x *WatchEvent) String() string {
 func (*WatchEvent) ProtoMessage() {}
 
 func (x *WatchEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5821,7 +5901,7 @@ func (x *WatchEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEvent.ProtoReflect.Descriptor instead.
 func (*WatchEvent) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WatchEvent) GetIndex() uint64 {
@@ -5894,7 +5974,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5906,7 +5986,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5919,7 +5999,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Change) GetDeleted() bool {
@@ -6192,7 +6272,7 @@ type SQLObject struct {
 
 func (x *SQLObject) Reset() {
 	*x = SQLObject{}
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6204,7 +6284,7 @@ func (x *SQLObject) String() string {
 func (*SQLObject) ProtoMessage() {}
 
 func (x *SQLObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6217,7 +6297,7 @@ func (x *SQLObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLObject.ProtoReflect.Descriptor instead.
 func (*SQLObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SQLObject) GetId() uint32 {
@@ -6312,7 +6392,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6324,7 +6404,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6337,7 +6417,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Job) GetId() string {
@@ -6477,7 +6557,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +6569,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +6582,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Setting) GetKey() string {
@@ -6529,7 +6609,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6541,7 +6621,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6554,7 +6634,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RegisterRequest) GetProtocolVersion() uint32 {
@@ -6582,7 +6662,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6594,7 +6674,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6607,7 +6687,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RegisterResponse) GetClusterId() string {
@@ -6647,7 +6727,7 @@ type SegmentReport struct {
 
 func (x *SegmentReport) Reset() {
 	*x = SegmentReport{}
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6659,7 +6739,7 @@ func (x *SegmentReport) String() string {
 func (*SegmentReport) ProtoMessage() {}
 
 func (x *SegmentReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6672,7 +6752,7 @@ func (x *SegmentReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentReport.ProtoReflect.Descriptor instead.
 func (*SegmentReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SegmentReport) GetName() string {
@@ -6760,7 +6840,7 @@ type ConsumerReport struct {
 
 func (x *ConsumerReport) Reset() {
 	*x = ConsumerReport{}
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6772,7 +6852,7 @@ func (x *ConsumerReport) String() string {
 func (*ConsumerReport) ProtoMessage() {}
 
 func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6785,7 +6865,7 @@ func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerReport.ProtoReflect.Descriptor instead.
 func (*ConsumerReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ConsumerReport) GetTableId() uint32 {
@@ -6948,7 +7028,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6960,7 +7040,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6973,7 +7053,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *HeartbeatRequest) GetProtocolVersion() uint32 {
@@ -7095,7 +7175,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7107,7 +7187,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7120,7 +7200,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Usage) GetCpu() float64 {
@@ -7170,7 +7250,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7182,7 +7262,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7195,7 +7275,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *HeartbeatResponse) GetLeaseMillis() int64 {
@@ -7239,7 +7319,7 @@ type ProposePartitionsRequest struct {
 
 func (x *ProposePartitionsRequest) Reset() {
 	*x = ProposePartitionsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7251,7 +7331,7 @@ func (x *ProposePartitionsRequest) String() string {
 func (*ProposePartitionsRequest) ProtoMessage() {}
 
 func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7264,7 +7344,7 @@ func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitionsRequest.ProtoReflect.Descriptor instead.
 func (*ProposePartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ProposePartitionsRequest) GetProtocolVersion() uint32 {
@@ -7329,7 +7409,7 @@ type EndSegmentRequest struct {
 
 func (x *EndSegmentRequest) Reset() {
 	*x = EndSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7341,7 +7421,7 @@ func (x *EndSegmentRequest) String() string {
 func (*EndSegmentRequest) ProtoMessage() {}
 
 func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7354,7 +7434,7 @@ func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentRequest.ProtoReflect.Descriptor instead.
 func (*EndSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *EndSegmentRequest) GetProtocolVersion() uint32 {
@@ -7472,7 +7552,7 @@ type EndSegmentResponse struct {
 
 func (x *EndSegmentResponse) Reset() {
 	*x = EndSegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7484,7 +7564,7 @@ func (x *EndSegmentResponse) String() string {
 func (*EndSegmentResponse) ProtoMessage() {}
 
 func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7497,7 +7577,7 @@ func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentResponse.ProtoReflect.Descriptor instead.
 func (*EndSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *EndSegmentResponse) GetEnded() *Segment {
@@ -7537,7 +7617,7 @@ type PublishSegmentRequest struct {
 
 func (x *PublishSegmentRequest) Reset() {
 	*x = PublishSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7549,7 +7629,7 @@ func (x *PublishSegmentRequest) String() string {
 func (*PublishSegmentRequest) ProtoMessage() {}
 
 func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7562,7 +7642,7 @@ func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishSegmentRequest.ProtoReflect.Descriptor instead.
 func (*PublishSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PublishSegmentRequest) GetProtocolVersion() uint32 {
@@ -7678,7 +7758,7 @@ type DurableSegmentRequest struct {
 
 func (x *DurableSegmentRequest) Reset() {
 	*x = DurableSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7690,7 +7770,7 @@ func (x *DurableSegmentRequest) String() string {
 func (*DurableSegmentRequest) ProtoMessage() {}
 
 func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7703,7 +7783,7 @@ func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableSegmentRequest.ProtoReflect.Descriptor instead.
 func (*DurableSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DurableSegmentRequest) GetProtocolVersion() uint32 {
@@ -7764,7 +7844,7 @@ type SegmentResponse struct {
 
 func (x *SegmentResponse) Reset() {
 	*x = SegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7776,7 +7856,7 @@ func (x *SegmentResponse) String() string {
 func (*SegmentResponse) ProtoMessage() {}
 
 func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7789,7 +7869,7 @@ func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentResponse.ProtoReflect.Descriptor instead.
 func (*SegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SegmentResponse) GetSegment() *Segment {
@@ -7812,7 +7892,7 @@ type StopPartitionRequest struct {
 
 func (x *StopPartitionRequest) Reset() {
 	*x = StopPartitionRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7824,7 +7904,7 @@ func (x *StopPartitionRequest) String() string {
 func (*StopPartitionRequest) ProtoMessage() {}
 
 func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7837,7 +7917,7 @@ func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopPartitionRequest.ProtoReflect.Descriptor instead.
 func (*StopPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *StopPartitionRequest) GetProtocolVersion() uint32 {
@@ -7881,7 +7961,7 @@ type ServeSegmentsRequest struct {
 
 func (x *ServeSegmentsRequest) Reset() {
 	*x = ServeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7893,7 +7973,7 @@ func (x *ServeSegmentsRequest) String() string {
 func (*ServeSegmentsRequest) ProtoMessage() {}
 
 func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7906,7 +7986,7 @@ func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*ServeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ServeSegmentsRequest) GetProtocolVersion() uint32 {
@@ -7949,7 +8029,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7961,7 +8041,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7974,7 +8054,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ApplyRequest) GetProtocolVersion() uint32 {
@@ -8003,7 +8083,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8015,7 +8095,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8028,7 +8108,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ApplyResponse) GetIndex() uint64 {
@@ -8069,7 +8149,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8081,7 +8161,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8094,7 +8174,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *StatusRequest) GetLatest() bool {
@@ -8119,7 +8199,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8131,7 +8211,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8144,7 +8224,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StatusResponse) GetLeaderId() string {
@@ -8276,7 +8356,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8288,7 +8368,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8301,7 +8381,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -9262,7 +9342,7 @@ type DrawNumbers struct {
 
 func (x *DrawNumbers) Reset() {
 	*x = DrawNumbers{}
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9274,7 +9354,7 @@ func (x *DrawNumbers) String() string {
 func (*DrawNumbers) ProtoMessage() {}
 
 func (x *DrawNumbers) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9287,7 +9367,7 @@ func (x *DrawNumbers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawNumbers.ProtoReflect.Descriptor instead.
 func (*DrawNumbers) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DrawNumbers) GetObjectId() uint32 {
@@ -9322,7 +9402,7 @@ type CommitWrites struct {
 
 func (x *CommitWrites) Reset() {
 	*x = CommitWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9334,7 +9414,7 @@ func (x *CommitWrites) String() string {
 func (*CommitWrites) ProtoMessage() {}
 
 func (x *CommitWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9347,7 +9427,7 @@ func (x *CommitWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitWrites.ProtoReflect.Descriptor instead.
 func (*CommitWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CommitWrites) GetTables() []*TableWrites {
@@ -9412,7 +9492,7 @@ type RequestKey struct {
 
 func (x *RequestKey) Reset() {
 	*x = RequestKey{}
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9424,7 +9504,7 @@ func (x *RequestKey) String() string {
 func (*RequestKey) ProtoMessage() {}
 
 func (x *RequestKey) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9437,7 +9517,7 @@ func (x *RequestKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestKey.ProtoReflect.Descriptor instead.
 func (*RequestKey) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RequestKey) GetKey() []byte {
@@ -9479,7 +9559,7 @@ type ValidateReads struct {
 
 func (x *ValidateReads) Reset() {
 	*x = ValidateReads{}
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9491,7 +9571,7 @@ func (x *ValidateReads) String() string {
 func (*ValidateReads) ProtoMessage() {}
 
 func (x *ValidateReads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9504,7 +9584,7 @@ func (x *ValidateReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
 func (*ValidateReads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ValidateReads) GetTables() []*TableRead {
@@ -9528,7 +9608,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9540,7 +9620,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9553,7 +9633,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -9608,7 +9688,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9620,7 +9700,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9633,7 +9713,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Lock) GetShared() bool {
@@ -9696,7 +9776,7 @@ type LockOwner struct {
 
 func (x *LockOwner) Reset() {
 	*x = LockOwner{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9708,7 +9788,7 @@ func (x *LockOwner) String() string {
 func (*LockOwner) ProtoMessage() {}
 
 func (x *LockOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9721,7 +9801,7 @@ func (x *LockOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
 func (*LockOwner) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *LockOwner) GetLease() string {
@@ -9751,7 +9831,7 @@ type SessionLocks struct {
 
 func (x *SessionLocks) Reset() {
 	*x = SessionLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9763,7 +9843,7 @@ func (x *SessionLocks) String() string {
 func (*SessionLocks) ProtoMessage() {}
 
 func (x *SessionLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9776,7 +9856,7 @@ func (x *SessionLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
 func (*SessionLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SessionLocks) GetSession() uint64 {
@@ -9822,7 +9902,7 @@ type LockLease struct {
 
 func (x *LockLease) Reset() {
 	*x = LockLease{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9834,7 +9914,7 @@ func (x *LockLease) String() string {
 func (*LockLease) ProtoMessage() {}
 
 func (x *LockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9847,7 +9927,7 @@ func (x *LockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
 func (*LockLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *LockLease) GetId() string {
@@ -9910,7 +9990,7 @@ type UpdateLocks struct {
 
 func (x *UpdateLocks) Reset() {
 	*x = UpdateLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9922,7 +10002,7 @@ func (x *UpdateLocks) String() string {
 func (*UpdateLocks) ProtoMessage() {}
 
 func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9935,7 +10015,7 @@ func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
 func (*UpdateLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *UpdateLocks) GetLease() string {
@@ -10003,7 +10083,7 @@ type UpdateLocksResult struct {
 
 func (x *UpdateLocksResult) Reset() {
 	*x = UpdateLocksResult{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10015,7 +10095,7 @@ func (x *UpdateLocksResult) String() string {
 func (*UpdateLocksResult) ProtoMessage() {}
 
 func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10028,7 +10108,7 @@ func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
 func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *UpdateLocksResult) GetOutcome() LockOutcome {
@@ -10049,7 +10129,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10061,7 +10141,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10074,7 +10154,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -10101,7 +10181,7 @@ type KeepWrites struct {
 
 func (x *KeepWrites) Reset() {
 	*x = KeepWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10113,7 +10193,7 @@ func (x *KeepWrites) String() string {
 func (*KeepWrites) ProtoMessage() {}
 
 func (x *KeepWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10126,7 +10206,7 @@ func (x *KeepWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepWrites.ProtoReflect.Descriptor instead.
 func (*KeepWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *KeepWrites) GetKept() []*KeptWrites {
@@ -10158,7 +10238,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10170,7 +10250,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10183,7 +10263,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -10274,7 +10354,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10286,7 +10366,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10299,7 +10379,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -10358,7 +10438,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10370,7 +10450,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10383,7 +10463,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -10433,7 +10513,7 @@ type DeadRows struct {
 
 func (x *DeadRows) Reset() {
 	*x = DeadRows{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10445,7 +10525,7 @@ func (x *DeadRows) String() string {
 func (*DeadRows) ProtoMessage() {}
 
 func (x *DeadRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10458,7 +10538,7 @@ func (x *DeadRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadRows.ProtoReflect.Descriptor instead.
 func (*DeadRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DeadRows) GetSegment() string {
@@ -10493,7 +10573,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10505,7 +10585,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10518,7 +10598,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -10544,7 +10624,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10556,7 +10636,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10569,7 +10649,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -10588,7 +10668,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10600,7 +10680,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10613,7 +10693,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -10636,7 +10716,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10648,7 +10728,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10661,7 +10741,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -10708,7 +10788,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10720,7 +10800,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10733,7 +10813,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -10755,7 +10835,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10767,7 +10847,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10780,7 +10860,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -10825,7 +10905,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10837,7 +10917,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10850,7 +10930,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -10912,7 +10992,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10924,7 +11004,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10937,7 +11017,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -11056,7 +11136,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11068,7 +11148,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11081,7 +11161,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -11107,7 +11187,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11119,7 +11199,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11132,7 +11212,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -11154,7 +11234,7 @@ type OtherHalf struct {
 
 func (x *OtherHalf) Reset() {
 	*x = OtherHalf{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11166,7 +11246,7 @@ func (x *OtherHalf) String() string {
 func (*OtherHalf) ProtoMessage() {}
 
 func (x *OtherHalf) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11179,7 +11259,7 @@ func (x *OtherHalf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OtherHalf.ProtoReflect.Descriptor instead.
 func (*OtherHalf) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *OtherHalf) GetExpectedVersion() uint32 {
@@ -11215,7 +11295,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11227,7 +11307,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11240,7 +11320,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -11274,7 +11354,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11286,7 +11366,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11299,7 +11379,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -11319,7 +11399,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11331,7 +11411,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11344,7 +11424,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -11373,7 +11453,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11385,7 +11465,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11398,7 +11478,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -11435,7 +11515,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11447,7 +11527,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11460,7 +11540,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -11506,7 +11586,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11518,7 +11598,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11531,7 +11611,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -11581,7 +11661,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11593,7 +11673,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11606,7 +11686,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -11635,7 +11715,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11647,7 +11727,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11660,7 +11740,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -11691,7 +11771,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11703,7 +11783,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11716,7 +11796,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -11772,7 +11852,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11784,7 +11864,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11797,7 +11877,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -11824,7 +11904,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11836,7 +11916,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11849,7 +11929,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -11876,7 +11956,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11888,7 +11968,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11901,7 +11981,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -11931,7 +12011,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11943,7 +12023,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11956,7 +12036,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -12004,7 +12084,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12016,7 +12096,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12029,7 +12109,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -12059,7 +12139,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12071,7 +12151,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12084,7 +12164,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -12122,7 +12202,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12134,7 +12214,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12147,7 +12227,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -12195,7 +12275,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12207,7 +12287,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12220,7 +12300,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -12242,7 +12322,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12254,7 +12334,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12267,7 +12347,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -12309,7 +12389,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12321,7 +12401,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12334,7 +12414,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -12377,7 +12457,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12389,7 +12469,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12402,7 +12482,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -12486,7 +12566,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12498,7 +12578,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12511,7 +12591,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -12539,7 +12619,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12551,7 +12631,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12564,7 +12644,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -12593,7 +12673,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12605,7 +12685,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12618,7 +12698,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -12653,7 +12733,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12665,7 +12745,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12678,7 +12758,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -12705,7 +12785,7 @@ type TidyLoads struct {
 
 func (x *TidyLoads) Reset() {
 	*x = TidyLoads{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12717,7 +12797,7 @@ func (x *TidyLoads) String() string {
 func (*TidyLoads) ProtoMessage() {}
 
 func (x *TidyLoads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12730,7 +12810,7 @@ func (x *TidyLoads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TidyLoads.ProtoReflect.Descriptor instead.
 func (*TidyLoads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *TidyLoads) GetLoads() []uint64 {
@@ -12754,7 +12834,7 @@ type TuneInstance struct {
 
 func (x *TuneInstance) Reset() {
 	*x = TuneInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12766,7 +12846,7 @@ func (x *TuneInstance) String() string {
 func (*TuneInstance) ProtoMessage() {}
 
 func (x *TuneInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12779,7 +12859,7 @@ func (x *TuneInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstance.ProtoReflect.Descriptor instead.
 func (*TuneInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *TuneInstance) GetId() string {
@@ -12827,7 +12907,7 @@ type TuneInstances struct {
 
 func (x *TuneInstances) Reset() {
 	*x = TuneInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12839,7 +12919,7 @@ func (x *TuneInstances) String() string {
 func (*TuneInstances) ProtoMessage() {}
 
 func (x *TuneInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12852,7 +12932,7 @@ func (x *TuneInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstances.ProtoReflect.Descriptor instead.
 func (*TuneInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *TuneInstances) GetInstances() []*TuneInstance {
@@ -12871,7 +12951,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12883,7 +12963,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12896,7 +12976,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *TagList) GetTags() []string {
@@ -12917,7 +12997,7 @@ type DivideInstances struct {
 
 func (x *DivideInstances) Reset() {
 	*x = DivideInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12929,7 +13009,7 @@ func (x *DivideInstances) String() string {
 func (*DivideInstances) ProtoMessage() {}
 
 func (x *DivideInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12942,7 +13022,7 @@ func (x *DivideInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DivideInstances.ProtoReflect.Descriptor instead.
 func (*DivideInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DivideInstances) GetTableId() uint32 {
@@ -12970,7 +13050,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12982,7 +13062,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12995,7 +13075,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -13021,7 +13101,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13033,7 +13113,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13046,7 +13126,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -13110,7 +13190,7 @@ type SteerJob struct {
 
 func (x *SteerJob) Reset() {
 	*x = SteerJob{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13122,7 +13202,7 @@ func (x *SteerJob) String() string {
 func (*SteerJob) ProtoMessage() {}
 
 func (x *SteerJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13135,7 +13215,7 @@ func (x *SteerJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerJob.ProtoReflect.Descriptor instead.
 func (*SteerJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SteerJob) GetId() string {
@@ -13175,7 +13255,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13187,7 +13267,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13200,7 +13280,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -13265,7 +13345,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13277,7 +13357,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13290,7 +13370,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -13331,7 +13411,7 @@ type ForgetJobs struct {
 
 func (x *ForgetJobs) Reset() {
 	*x = ForgetJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13343,7 +13423,7 @@ func (x *ForgetJobs) String() string {
 func (*ForgetJobs) ProtoMessage() {}
 
 func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13356,7 +13436,7 @@ func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetJobs.ProtoReflect.Descriptor instead.
 func (*ForgetJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ForgetJobs) GetJobs() []uint64 {
@@ -13380,7 +13460,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13392,7 +13472,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13405,7 +13485,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Answer) GetKey() string {
@@ -13462,6 +13542,7 @@ type SnapshotRecord struct {
 	//	*SnapshotRecord_CommitRecords
 	//	*SnapshotRecord_LockLease
 	//	*SnapshotRecord_RequestKey
+	//	*SnapshotRecord_CommitKeys
 	//	*SnapshotRecord_Usage
 	//	*SnapshotRecord_UsageMark
 	//	*SnapshotRecord_AuditBlock
@@ -13476,7 +13557,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13488,7 +13569,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13501,7 +13582,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -13628,6 +13709,15 @@ func (x *SnapshotRecord) GetRequestKey() *RequestKey {
 	return nil
 }
 
+func (x *SnapshotRecord) GetCommitKeys() *CommitKeys {
+	if x != nil {
+		if x, ok := x.Body.(*SnapshotRecord_CommitKeys); ok {
+			return x.CommitKeys
+		}
+	}
+	return nil
+}
+
 func (x *SnapshotRecord) GetUsage() *UsageRow {
 	if x != nil {
 		if x, ok := x.Body.(*SnapshotRecord_Usage); ok {
@@ -13747,6 +13837,10 @@ type SnapshotRecord_RequestKey struct {
 	RequestKey *RequestKey `protobuf:"bytes,104,opt,name=request_key,json=requestKey,proto3,oneof"`
 }
 
+type SnapshotRecord_CommitKeys struct {
+	CommitKeys *CommitKeys `protobuf:"bytes,110,opt,name=commit_keys,json=commitKeys,proto3,oneof"`
+}
+
 type SnapshotRecord_Usage struct {
 	Usage *UsageRow `protobuf:"bytes,170,opt,name=usage,proto3,oneof"`
 }
@@ -13801,6 +13895,8 @@ func (*SnapshotRecord_LockLease) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_RequestKey) isSnapshotRecord_Body() {}
 
+func (*SnapshotRecord_CommitKeys) isSnapshotRecord_Body() {}
+
 func (*SnapshotRecord_Usage) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_UsageMark) isSnapshotRecord_Body() {}
@@ -13829,7 +13925,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13841,7 +13937,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13854,7 +13950,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -13910,7 +14006,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13922,7 +14018,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13935,7 +14031,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -13962,7 +14058,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13974,7 +14070,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13987,7 +14083,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -14013,7 +14109,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14025,7 +14121,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14038,7 +14134,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -14057,7 +14153,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14069,7 +14165,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14082,7 +14178,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -14108,7 +14204,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14120,7 +14216,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14133,7 +14229,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -14197,7 +14293,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14209,7 +14305,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14222,7 +14318,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -14266,7 +14362,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14278,7 +14374,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14291,7 +14387,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -14326,7 +14422,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14338,7 +14434,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14351,7 +14447,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -14390,7 +14486,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14402,7 +14498,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14415,7 +14511,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -14480,7 +14576,7 @@ type LeaseUnitsRequest struct {
 
 func (x *LeaseUnitsRequest) Reset() {
 	*x = LeaseUnitsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14492,7 +14588,7 @@ func (x *LeaseUnitsRequest) String() string {
 func (*LeaseUnitsRequest) ProtoMessage() {}
 
 func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14505,7 +14601,7 @@ func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsRequest.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *LeaseUnitsRequest) GetProtocolVersion() uint32 {
@@ -14552,7 +14648,7 @@ type LeaseUnitsResponse struct {
 
 func (x *LeaseUnitsResponse) Reset() {
 	*x = LeaseUnitsResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14564,7 +14660,7 @@ func (x *LeaseUnitsResponse) String() string {
 func (*LeaseUnitsResponse) ProtoMessage() {}
 
 func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14577,7 +14673,7 @@ func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsResponse.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *LeaseUnitsResponse) GetUnits() []*TaskUnit {
@@ -14607,7 +14703,7 @@ type TaskUnit struct {
 
 func (x *TaskUnit) Reset() {
 	*x = TaskUnit{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14619,7 +14715,7 @@ func (x *TaskUnit) String() string {
 func (*TaskUnit) ProtoMessage() {}
 
 func (x *TaskUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14632,7 +14728,7 @@ func (x *TaskUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUnit.ProtoReflect.Descriptor instead.
 func (*TaskUnit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *TaskUnit) GetLoad() uint64 {
@@ -14731,7 +14827,7 @@ type ReportUnitRequest struct {
 
 func (x *ReportUnitRequest) Reset() {
 	*x = ReportUnitRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14743,7 +14839,7 @@ func (x *ReportUnitRequest) String() string {
 func (*ReportUnitRequest) ProtoMessage() {}
 
 func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14756,7 +14852,7 @@ func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitRequest.ProtoReflect.Descriptor instead.
 func (*ReportUnitRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ReportUnitRequest) GetProtocolVersion() uint32 {
@@ -14846,7 +14942,7 @@ type ReportUnitResponse struct {
 
 func (x *ReportUnitResponse) Reset() {
 	*x = ReportUnitResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14858,7 +14954,7 @@ func (x *ReportUnitResponse) String() string {
 func (*ReportUnitResponse) ProtoMessage() {}
 
 func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14871,7 +14967,7 @@ func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitResponse.ProtoReflect.Descriptor instead.
 func (*ReportUnitResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ReportUnitResponse) GetLost() bool {
@@ -14907,7 +15003,7 @@ type DefineRequest struct {
 
 func (x *DefineRequest) Reset() {
 	*x = DefineRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14919,7 +15015,7 @@ func (x *DefineRequest) String() string {
 func (*DefineRequest) ProtoMessage() {}
 
 func (x *DefineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14932,7 +15028,7 @@ func (x *DefineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineRequest.ProtoReflect.Descriptor instead.
 func (*DefineRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *DefineRequest) GetProtocolVersion() uint32 {
@@ -14996,7 +15092,7 @@ type DefineResponse struct {
 
 func (x *DefineResponse) Reset() {
 	*x = DefineResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15008,7 +15104,7 @@ func (x *DefineResponse) String() string {
 func (*DefineResponse) ProtoMessage() {}
 
 func (x *DefineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15021,7 +15117,7 @@ func (x *DefineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineResponse.ProtoReflect.Descriptor instead.
 func (*DefineResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *DefineResponse) GetIndex() uint64 {
@@ -15063,7 +15159,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15075,7 +15171,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15088,7 +15184,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -15128,7 +15224,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15140,7 +15236,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15153,7 +15249,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -15271,7 +15367,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15283,7 +15379,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15296,7 +15392,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -15360,7 +15456,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15372,7 +15468,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15385,7 +15481,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -15421,7 +15517,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15433,7 +15529,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15446,7 +15542,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -15479,7 +15575,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15491,7 +15587,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15504,7 +15600,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -15523,7 +15619,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15535,7 +15631,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15548,7 +15644,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -15578,7 +15674,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15590,7 +15686,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15603,7 +15699,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -15698,7 +15794,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15710,7 +15806,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15723,7 +15819,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -15783,7 +15879,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15795,7 +15891,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15808,7 +15904,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -15866,7 +15962,7 @@ type TendAudit struct {
 
 func (x *TendAudit) Reset() {
 	*x = TendAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15878,7 +15974,7 @@ func (x *TendAudit) String() string {
 func (*TendAudit) ProtoMessage() {}
 
 func (x *TendAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15891,7 +15987,7 @@ func (x *TendAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendAudit.ProtoReflect.Descriptor instead.
 func (*TendAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *TendAudit) GetArchived() *AuditBlock {
@@ -15937,7 +16033,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15949,7 +16045,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15962,7 +16058,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -16018,7 +16114,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16030,7 +16126,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16043,7 +16139,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -16424,7 +16520,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"KeptWrites\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12\x14\n" +
-	"\x05below\x18\x03 \x01(\x04R\x05below\"\x80\x03\n" +
+	"\x05below\x18\x03 \x01(\x04R\x05below\"\x9f\x03\n" +
 	"\n" +
 	"WriteBlock\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
@@ -16442,7 +16538,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"timeMicros\x12\x16\n" +
 	"\x06digest\x18\f \x01(\fR\x06digest\x12\x12\n" +
 	"\x04data\x18\r \x01(\fR\x04data\x12#\n" +
-	"\rrefused_bytes\x18\x0e \x01(\rR\frefusedBytes\"\x81\x02\n" +
+	"\rrefused_bytes\x18\x0e \x01(\rR\frefusedBytes\x12\x1d\n" +
+	"\n" +
+	"key_hashes\x18< \x03(\aR\tkeyHashes\"\x81\x02\n" +
 	"\x06Commit\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1f\n" +
 	"\vtime_micros\x18\x02 \x01(\x03R\n" +
@@ -16510,7 +16608,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x03end\x18\b \x01(\x04R\x03end\"9\n" +
 	"\vCommitBlock\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xb2\x01\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xe8\x01\n" +
 	"\n" +
 	"CommitInfo\x12\x16\n" +
 	"\x06author\x18\x01 \x01(\tR\x06author\x12\x18\n" +
@@ -16519,7 +16617,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\bhas_head\x18\x04 \x01(\bR\ahasHead\x12\x17\n" +
 	"\aif_head\x18\x05 \x01(\x04R\x06ifHead\x12\x12\n" +
 	"\x04base\x18\x06 \x01(\x04R\x04base\x12\x14\n" +
-	"\x05reads\x18\a \x03(\rR\x05reads\"m\n" +
+	"\x05reads\x18\a \x03(\rR\x05reads\x124\n" +
+	"\tread_keys\x18< \x03(\v2\x17.alluvium.v1.CommitKeysR\breadKeys\"W\n" +
+	"\n" +
+	"CommitKeys\x12\x19\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
+	"\x06commit\x18\x02 \x01(\x04R\x06commit\x12\x16\n" +
+	"\x06hashes\x18\x03 \x03(\aR\x06hashes\"m\n" +
 	"\x06Writer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\asettled\x18\x02 \x01(\x04R\asettled\x12\x18\n" +
@@ -17270,7 +17374,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xdd\b\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\x99\t\n" +
 	"\x0eSnapshotRecord\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.alluvium.v1.SnapshotHeaderH\x00R\x06header\x12-\n" +
 	"\x06entity\x18\x02 \x01(\v2\x13.alluvium.v1.ChangeH\x00R\x06entity\x123\n" +
@@ -17286,7 +17390,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"lock_lease\x18g \x01(\v2\x16.alluvium.v1.LockLeaseH\x00R\tlockLease\x12:\n" +
 	"\vrequest_key\x18h \x01(\v2\x17.alluvium.v1.RequestKeyH\x00R\n" +
-	"requestKey\x12.\n" +
+	"requestKey\x12:\n" +
+	"\vcommit_keys\x18n \x01(\v2\x17.alluvium.v1.CommitKeysH\x00R\n" +
+	"commitKeys\x12.\n" +
 	"\x05usage\x18\xaa\x01 \x01(\v2\x15.alluvium.v1.UsageRowH\x00R\x05usage\x128\n" +
 	"\n" +
 	"usage_mark\x18\xab\x01 \x01(\v2\x16.alluvium.v1.UsageMarkH\x00R\tusageMark\x12;\n" +
@@ -17589,7 +17695,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 184)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 185)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.v1.SegmentStatus
@@ -17646,154 +17752,155 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*Removal)(nil),                  // 52: alluvium.v1.Removal
 	(*CommitBlock)(nil),              // 53: alluvium.v1.CommitBlock
 	(*CommitInfo)(nil),               // 54: alluvium.v1.CommitInfo
-	(*Writer)(nil),                   // 55: alluvium.v1.Writer
-	(*PartitionStop)(nil),            // 56: alluvium.v1.PartitionStop
-	(*PartitionResume)(nil),          // 57: alluvium.v1.PartitionResume
-	(*PartitionEnd)(nil),             // 58: alluvium.v1.PartitionEnd
-	(*Gap)(nil),                      // 59: alluvium.v1.Gap
-	(*User)(nil),                     // 60: alluvium.v1.User
-	(*Membership)(nil),               // 61: alluvium.v1.Membership
-	(*WatchRequest)(nil),             // 62: alluvium.v1.WatchRequest
-	(*WatchEvent)(nil),               // 63: alluvium.v1.WatchEvent
-	(*Change)(nil),                   // 64: alluvium.v1.Change
-	(*SQLObject)(nil),                // 65: alluvium.v1.SQLObject
-	(*Job)(nil),                      // 66: alluvium.v1.Job
-	(*Setting)(nil),                  // 67: alluvium.v1.Setting
-	(*RegisterRequest)(nil),          // 68: alluvium.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 69: alluvium.v1.RegisterResponse
-	(*SegmentReport)(nil),            // 70: alluvium.v1.SegmentReport
-	(*ConsumerReport)(nil),           // 71: alluvium.v1.ConsumerReport
-	(*HeartbeatRequest)(nil),         // 72: alluvium.v1.HeartbeatRequest
-	(*Usage)(nil),                    // 73: alluvium.v1.Usage
-	(*HeartbeatResponse)(nil),        // 74: alluvium.v1.HeartbeatResponse
-	(*ProposePartitionsRequest)(nil), // 75: alluvium.v1.ProposePartitionsRequest
-	(*EndSegmentRequest)(nil),        // 76: alluvium.v1.EndSegmentRequest
-	(*EndSegmentResponse)(nil),       // 77: alluvium.v1.EndSegmentResponse
-	(*PublishSegmentRequest)(nil),    // 78: alluvium.v1.PublishSegmentRequest
-	(*DurableSegmentRequest)(nil),    // 79: alluvium.v1.DurableSegmentRequest
-	(*SegmentResponse)(nil),          // 80: alluvium.v1.SegmentResponse
-	(*StopPartitionRequest)(nil),     // 81: alluvium.v1.StopPartitionRequest
-	(*ServeSegmentsRequest)(nil),     // 82: alluvium.v1.ServeSegmentsRequest
-	(*ApplyRequest)(nil),             // 83: alluvium.v1.ApplyRequest
-	(*ApplyResponse)(nil),            // 84: alluvium.v1.ApplyResponse
-	(*StatusRequest)(nil),            // 85: alluvium.v1.StatusRequest
-	(*StatusResponse)(nil),           // 86: alluvium.v1.StatusResponse
-	(*Command)(nil),                  // 87: alluvium.v1.Command
-	(*DrawNumbers)(nil),              // 88: alluvium.v1.DrawNumbers
-	(*CommitWrites)(nil),             // 89: alluvium.v1.CommitWrites
-	(*RequestKey)(nil),               // 90: alluvium.v1.RequestKey
-	(*ValidateReads)(nil),            // 91: alluvium.v1.ValidateReads
-	(*TableRead)(nil),                // 92: alluvium.v1.TableRead
-	(*Lock)(nil),                     // 93: alluvium.v1.Lock
-	(*LockOwner)(nil),                // 94: alluvium.v1.LockOwner
-	(*SessionLocks)(nil),             // 95: alluvium.v1.SessionLocks
-	(*LockLease)(nil),                // 96: alluvium.v1.LockLease
-	(*UpdateLocks)(nil),              // 97: alluvium.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 98: alluvium.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 99: alluvium.v1.ArchiveCommits
-	(*KeepWrites)(nil),               // 100: alluvium.v1.KeepWrites
-	(*TableWrites)(nil),              // 101: alluvium.v1.TableWrites
-	(*KeyWrites)(nil),                // 102: alluvium.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 103: alluvium.v1.WrittenKeys
-	(*DeadRows)(nil),                 // 104: alluvium.v1.DeadRows
-	(*Bootstrap)(nil),                // 105: alluvium.v1.Bootstrap
-	(*PutInstance)(nil),              // 106: alluvium.v1.PutInstance
-	(*RemoveInstance)(nil),           // 107: alluvium.v1.RemoveInstance
-	(*PutSchema)(nil),                // 108: alluvium.v1.PutSchema
-	(*DeleteSchema)(nil),             // 109: alluvium.v1.DeleteSchema
-	(*CreateTable)(nil),              // 110: alluvium.v1.CreateTable
-	(*UpdateTable)(nil),              // 111: alluvium.v1.UpdateTable
-	(*ChangeTable)(nil),              // 112: alluvium.v1.ChangeTable
-	(*PutObject)(nil),                // 113: alluvium.v1.PutObject
-	(*DeleteObject)(nil),             // 114: alluvium.v1.DeleteObject
-	(*OtherHalf)(nil),                // 115: alluvium.v1.OtherHalf
-	(*MoveBoundary)(nil),             // 116: alluvium.v1.MoveBoundary
-	(*Batch)(nil),                    // 117: alluvium.v1.Batch
-	(*DeleteTable)(nil),              // 118: alluvium.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 119: alluvium.v1.ResumePartitions
-	(*PauseTable)(nil),               // 120: alluvium.v1.PauseTable
-	(*DisableTable)(nil),             // 121: alluvium.v1.DisableTable
-	(*CommitSegments)(nil),           // 122: alluvium.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 123: alluvium.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 124: alluvium.v1.OffsetMove
-	(*Placement)(nil),                // 125: alluvium.v1.Placement
-	(*ProposePartitions)(nil),        // 126: alluvium.v1.ProposePartitions
-	(*EndSegment)(nil),               // 127: alluvium.v1.EndSegment
-	(*Assignment)(nil),               // 128: alluvium.v1.Assignment
-	(*AssignSegments)(nil),           // 129: alluvium.v1.AssignSegments
-	(*ServeSegments)(nil),            // 130: alluvium.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 131: alluvium.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 132: alluvium.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 133: alluvium.v1.PutUser
-	(*PutSetting)(nil),               // 134: alluvium.v1.PutSetting
-	(*BeginLoad)(nil),                // 135: alluvium.v1.BeginLoad
-	(*StageSegment)(nil),             // 136: alluvium.v1.StageSegment
-	(*CommitLoad)(nil),               // 137: alluvium.v1.CommitLoad
-	(*AbortLoad)(nil),                // 138: alluvium.v1.AbortLoad
-	(*RevertLoad)(nil),               // 139: alluvium.v1.RevertLoad
-	(*TidyLoads)(nil),                // 140: alluvium.v1.TidyLoads
-	(*TuneInstance)(nil),             // 141: alluvium.v1.TuneInstance
-	(*TuneInstances)(nil),            // 142: alluvium.v1.TuneInstances
-	(*TagList)(nil),                  // 143: alluvium.v1.TagList
-	(*DivideInstances)(nil),          // 144: alluvium.v1.DivideInstances
-	(*BeginJob)(nil),                 // 145: alluvium.v1.BeginJob
-	(*AdvanceJob)(nil),               // 146: alluvium.v1.AdvanceJob
-	(*SteerJob)(nil),                 // 147: alluvium.v1.SteerJob
-	(*BeginSwap)(nil),                // 148: alluvium.v1.BeginSwap
-	(*StageSwap)(nil),                // 149: alluvium.v1.StageSwap
-	(*ForgetJobs)(nil),               // 150: alluvium.v1.ForgetJobs
-	(*Answer)(nil),                   // 151: alluvium.v1.Answer
-	(*SnapshotRecord)(nil),           // 152: alluvium.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 153: alluvium.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 154: alluvium.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 155: alluvium.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 156: alluvium.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 157: alluvium.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 158: alluvium.v1.JoinRequest
-	(*JoinResponse)(nil),             // 159: alluvium.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 160: alluvium.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 161: alluvium.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 162: alluvium.v1.ControllerMember
-	(*LeaseUnitsRequest)(nil),        // 163: alluvium.v1.LeaseUnitsRequest
-	(*LeaseUnitsResponse)(nil),       // 164: alluvium.v1.LeaseUnitsResponse
-	(*TaskUnit)(nil),                 // 165: alluvium.v1.TaskUnit
-	(*ReportUnitRequest)(nil),        // 166: alluvium.v1.ReportUnitRequest
-	(*ReportUnitResponse)(nil),       // 167: alluvium.v1.ReportUnitResponse
-	(*DefineRequest)(nil),            // 168: alluvium.v1.DefineRequest
-	(*DefineResponse)(nil),           // 169: alluvium.v1.DefineResponse
-	(*CommitRecordsRequest)(nil),     // 170: alluvium.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 171: alluvium.v1.UsageCounts
-	(*UsageRow)(nil),                 // 172: alluvium.v1.UsageRow
-	(*RecordUsage)(nil),              // 173: alluvium.v1.RecordUsage
-	(*UsageMark)(nil),                // 174: alluvium.v1.UsageMark
-	(*UsageRequest)(nil),             // 175: alluvium.v1.UsageRequest
-	(*UsageRows)(nil),                // 176: alluvium.v1.UsageRows
-	(*AuditBlock)(nil),               // 177: alluvium.v1.AuditBlock
-	(*AuditHead)(nil),                // 178: alluvium.v1.AuditHead
-	(*RecordAudit)(nil),              // 179: alluvium.v1.RecordAudit
-	(*TendAudit)(nil),                // 180: alluvium.v1.TendAudit
-	(*AuditRequest)(nil),             // 181: alluvium.v1.AuditRequest
-	(*AuditPage)(nil),                // 182: alluvium.v1.AuditPage
-	nil,                              // 183: alluvium.v1.Table.SecretsEntry
-	nil,                              // 184: alluvium.v1.Table.TaskMarksEntry
-	nil,                              // 185: alluvium.v1.User.AttributesEntry
-	nil,                              // 186: alluvium.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 187: alluvium.v1.UpdateTable.SecretsEntry
-	nil,                              // 188: alluvium.v1.ChangeTable.RenamedEntry
-	nil,                              // 189: alluvium.v1.ChangeTable.SecretsEntry
-	nil,                              // 190: alluvium.v1.OtherHalf.SecretsEntry
-	nil,                              // 191: alluvium.v1.AuditHead.SentEntry
+	(*CommitKeys)(nil),               // 55: alluvium.v1.CommitKeys
+	(*Writer)(nil),                   // 56: alluvium.v1.Writer
+	(*PartitionStop)(nil),            // 57: alluvium.v1.PartitionStop
+	(*PartitionResume)(nil),          // 58: alluvium.v1.PartitionResume
+	(*PartitionEnd)(nil),             // 59: alluvium.v1.PartitionEnd
+	(*Gap)(nil),                      // 60: alluvium.v1.Gap
+	(*User)(nil),                     // 61: alluvium.v1.User
+	(*Membership)(nil),               // 62: alluvium.v1.Membership
+	(*WatchRequest)(nil),             // 63: alluvium.v1.WatchRequest
+	(*WatchEvent)(nil),               // 64: alluvium.v1.WatchEvent
+	(*Change)(nil),                   // 65: alluvium.v1.Change
+	(*SQLObject)(nil),                // 66: alluvium.v1.SQLObject
+	(*Job)(nil),                      // 67: alluvium.v1.Job
+	(*Setting)(nil),                  // 68: alluvium.v1.Setting
+	(*RegisterRequest)(nil),          // 69: alluvium.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 70: alluvium.v1.RegisterResponse
+	(*SegmentReport)(nil),            // 71: alluvium.v1.SegmentReport
+	(*ConsumerReport)(nil),           // 72: alluvium.v1.ConsumerReport
+	(*HeartbeatRequest)(nil),         // 73: alluvium.v1.HeartbeatRequest
+	(*Usage)(nil),                    // 74: alluvium.v1.Usage
+	(*HeartbeatResponse)(nil),        // 75: alluvium.v1.HeartbeatResponse
+	(*ProposePartitionsRequest)(nil), // 76: alluvium.v1.ProposePartitionsRequest
+	(*EndSegmentRequest)(nil),        // 77: alluvium.v1.EndSegmentRequest
+	(*EndSegmentResponse)(nil),       // 78: alluvium.v1.EndSegmentResponse
+	(*PublishSegmentRequest)(nil),    // 79: alluvium.v1.PublishSegmentRequest
+	(*DurableSegmentRequest)(nil),    // 80: alluvium.v1.DurableSegmentRequest
+	(*SegmentResponse)(nil),          // 81: alluvium.v1.SegmentResponse
+	(*StopPartitionRequest)(nil),     // 82: alluvium.v1.StopPartitionRequest
+	(*ServeSegmentsRequest)(nil),     // 83: alluvium.v1.ServeSegmentsRequest
+	(*ApplyRequest)(nil),             // 84: alluvium.v1.ApplyRequest
+	(*ApplyResponse)(nil),            // 85: alluvium.v1.ApplyResponse
+	(*StatusRequest)(nil),            // 86: alluvium.v1.StatusRequest
+	(*StatusResponse)(nil),           // 87: alluvium.v1.StatusResponse
+	(*Command)(nil),                  // 88: alluvium.v1.Command
+	(*DrawNumbers)(nil),              // 89: alluvium.v1.DrawNumbers
+	(*CommitWrites)(nil),             // 90: alluvium.v1.CommitWrites
+	(*RequestKey)(nil),               // 91: alluvium.v1.RequestKey
+	(*ValidateReads)(nil),            // 92: alluvium.v1.ValidateReads
+	(*TableRead)(nil),                // 93: alluvium.v1.TableRead
+	(*Lock)(nil),                     // 94: alluvium.v1.Lock
+	(*LockOwner)(nil),                // 95: alluvium.v1.LockOwner
+	(*SessionLocks)(nil),             // 96: alluvium.v1.SessionLocks
+	(*LockLease)(nil),                // 97: alluvium.v1.LockLease
+	(*UpdateLocks)(nil),              // 98: alluvium.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 99: alluvium.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 100: alluvium.v1.ArchiveCommits
+	(*KeepWrites)(nil),               // 101: alluvium.v1.KeepWrites
+	(*TableWrites)(nil),              // 102: alluvium.v1.TableWrites
+	(*KeyWrites)(nil),                // 103: alluvium.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 104: alluvium.v1.WrittenKeys
+	(*DeadRows)(nil),                 // 105: alluvium.v1.DeadRows
+	(*Bootstrap)(nil),                // 106: alluvium.v1.Bootstrap
+	(*PutInstance)(nil),              // 107: alluvium.v1.PutInstance
+	(*RemoveInstance)(nil),           // 108: alluvium.v1.RemoveInstance
+	(*PutSchema)(nil),                // 109: alluvium.v1.PutSchema
+	(*DeleteSchema)(nil),             // 110: alluvium.v1.DeleteSchema
+	(*CreateTable)(nil),              // 111: alluvium.v1.CreateTable
+	(*UpdateTable)(nil),              // 112: alluvium.v1.UpdateTable
+	(*ChangeTable)(nil),              // 113: alluvium.v1.ChangeTable
+	(*PutObject)(nil),                // 114: alluvium.v1.PutObject
+	(*DeleteObject)(nil),             // 115: alluvium.v1.DeleteObject
+	(*OtherHalf)(nil),                // 116: alluvium.v1.OtherHalf
+	(*MoveBoundary)(nil),             // 117: alluvium.v1.MoveBoundary
+	(*Batch)(nil),                    // 118: alluvium.v1.Batch
+	(*DeleteTable)(nil),              // 119: alluvium.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 120: alluvium.v1.ResumePartitions
+	(*PauseTable)(nil),               // 121: alluvium.v1.PauseTable
+	(*DisableTable)(nil),             // 122: alluvium.v1.DisableTable
+	(*CommitSegments)(nil),           // 123: alluvium.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 124: alluvium.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 125: alluvium.v1.OffsetMove
+	(*Placement)(nil),                // 126: alluvium.v1.Placement
+	(*ProposePartitions)(nil),        // 127: alluvium.v1.ProposePartitions
+	(*EndSegment)(nil),               // 128: alluvium.v1.EndSegment
+	(*Assignment)(nil),               // 129: alluvium.v1.Assignment
+	(*AssignSegments)(nil),           // 130: alluvium.v1.AssignSegments
+	(*ServeSegments)(nil),            // 131: alluvium.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 132: alluvium.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 133: alluvium.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 134: alluvium.v1.PutUser
+	(*PutSetting)(nil),               // 135: alluvium.v1.PutSetting
+	(*BeginLoad)(nil),                // 136: alluvium.v1.BeginLoad
+	(*StageSegment)(nil),             // 137: alluvium.v1.StageSegment
+	(*CommitLoad)(nil),               // 138: alluvium.v1.CommitLoad
+	(*AbortLoad)(nil),                // 139: alluvium.v1.AbortLoad
+	(*RevertLoad)(nil),               // 140: alluvium.v1.RevertLoad
+	(*TidyLoads)(nil),                // 141: alluvium.v1.TidyLoads
+	(*TuneInstance)(nil),             // 142: alluvium.v1.TuneInstance
+	(*TuneInstances)(nil),            // 143: alluvium.v1.TuneInstances
+	(*TagList)(nil),                  // 144: alluvium.v1.TagList
+	(*DivideInstances)(nil),          // 145: alluvium.v1.DivideInstances
+	(*BeginJob)(nil),                 // 146: alluvium.v1.BeginJob
+	(*AdvanceJob)(nil),               // 147: alluvium.v1.AdvanceJob
+	(*SteerJob)(nil),                 // 148: alluvium.v1.SteerJob
+	(*BeginSwap)(nil),                // 149: alluvium.v1.BeginSwap
+	(*StageSwap)(nil),                // 150: alluvium.v1.StageSwap
+	(*ForgetJobs)(nil),               // 151: alluvium.v1.ForgetJobs
+	(*Answer)(nil),                   // 152: alluvium.v1.Answer
+	(*SnapshotRecord)(nil),           // 153: alluvium.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 154: alluvium.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 155: alluvium.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 156: alluvium.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 157: alluvium.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 158: alluvium.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 159: alluvium.v1.JoinRequest
+	(*JoinResponse)(nil),             // 160: alluvium.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 161: alluvium.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 162: alluvium.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 163: alluvium.v1.ControllerMember
+	(*LeaseUnitsRequest)(nil),        // 164: alluvium.v1.LeaseUnitsRequest
+	(*LeaseUnitsResponse)(nil),       // 165: alluvium.v1.LeaseUnitsResponse
+	(*TaskUnit)(nil),                 // 166: alluvium.v1.TaskUnit
+	(*ReportUnitRequest)(nil),        // 167: alluvium.v1.ReportUnitRequest
+	(*ReportUnitResponse)(nil),       // 168: alluvium.v1.ReportUnitResponse
+	(*DefineRequest)(nil),            // 169: alluvium.v1.DefineRequest
+	(*DefineResponse)(nil),           // 170: alluvium.v1.DefineResponse
+	(*CommitRecordsRequest)(nil),     // 171: alluvium.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 172: alluvium.v1.UsageCounts
+	(*UsageRow)(nil),                 // 173: alluvium.v1.UsageRow
+	(*RecordUsage)(nil),              // 174: alluvium.v1.RecordUsage
+	(*UsageMark)(nil),                // 175: alluvium.v1.UsageMark
+	(*UsageRequest)(nil),             // 176: alluvium.v1.UsageRequest
+	(*UsageRows)(nil),                // 177: alluvium.v1.UsageRows
+	(*AuditBlock)(nil),               // 178: alluvium.v1.AuditBlock
+	(*AuditHead)(nil),                // 179: alluvium.v1.AuditHead
+	(*RecordAudit)(nil),              // 180: alluvium.v1.RecordAudit
+	(*TendAudit)(nil),                // 181: alluvium.v1.TendAudit
+	(*AuditRequest)(nil),             // 182: alluvium.v1.AuditRequest
+	(*AuditPage)(nil),                // 183: alluvium.v1.AuditPage
+	nil,                              // 184: alluvium.v1.Table.SecretsEntry
+	nil,                              // 185: alluvium.v1.Table.TaskMarksEntry
+	nil,                              // 186: alluvium.v1.User.AttributesEntry
+	nil,                              // 187: alluvium.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 188: alluvium.v1.UpdateTable.SecretsEntry
+	nil,                              // 189: alluvium.v1.ChangeTable.RenamedEntry
+	nil,                              // 190: alluvium.v1.ChangeTable.SecretsEntry
+	nil,                              // 191: alluvium.v1.OtherHalf.SecretsEntry
+	nil,                              // 192: alluvium.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.v1.Instance.role:type_name -> alluvium.v1.Role
 	10,  // 1: alluvium.v1.InstancePartitions.groups:type_name -> alluvium.v1.InstanceGroup
 	21,  // 2: alluvium.v1.Table.column_ids:type_name -> alluvium.v1.ColumnID
 	22,  // 3: alluvium.v1.Table.schema_history:type_name -> alluvium.v1.Schema
-	183, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
+	184, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
 	9,   // 5: alluvium.v1.Table.instance_partitions:type_name -> alluvium.v1.InstancePartitions
 	20,  // 6: alluvium.v1.Table.pause:type_name -> alluvium.v1.TablePause
 	20,  // 7: alluvium.v1.Table.disabled:type_name -> alluvium.v1.TablePause
-	184, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
+	185, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
 	19,  // 9: alluvium.v1.Table.boundary:type_name -> alluvium.v1.TimeBoundary
 	18,  // 10: alluvium.v1.Table.pending:type_name -> alluvium.v1.PendingTable
 	15,  // 11: alluvium.v1.Table.keys:type_name -> alluvium.v1.TableKeys
@@ -17808,7 +17915,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	11,  // 20: alluvium.v1.Manifest.table:type_name -> alluvium.v1.Table
 	39,  // 21: alluvium.v1.Manifest.partitions:type_name -> alluvium.v1.Partition
 	24,  // 22: alluvium.v1.Manifest.segments:type_name -> alluvium.v1.Segment
-	59,  // 23: alluvium.v1.Manifest.gaps:type_name -> alluvium.v1.Gap
+	60,  // 23: alluvium.v1.Manifest.gaps:type_name -> alluvium.v1.Gap
 	25,  // 24: alluvium.v1.Manifest.offline:type_name -> alluvium.v1.Manifest
 	39,  // 25: alluvium.v1.Seal.written:type_name -> alluvium.v1.Partition
 	24,  // 26: alluvium.v1.Seal.next:type_name -> alluvium.v1.Segment
@@ -17821,14 +17928,14 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	3,   // 33: alluvium.v1.Load.status:type_name -> alluvium.v1.LoadStatus
 	38,  // 34: alluvium.v1.Load.ranges:type_name -> alluvium.v1.RereadRange
 	37,  // 35: alluvium.v1.Load.marks:type_name -> alluvium.v1.TaskMark
-	56,  // 36: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
-	57,  // 37: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
-	58,  // 38: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
+	57,  // 36: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
+	58,  // 37: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
+	59,  // 38: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
 	42,  // 39: alluvium.v1.Partition.kept:type_name -> alluvium.v1.KeptWrites
 	40,  // 40: alluvium.v1.Partition.fed:type_name -> alluvium.v1.FedPartition
 	40,  // 41: alluvium.v1.FedRange.from:type_name -> alluvium.v1.FedPartition
 	40,  // 42: alluvium.v1.FedRange.to:type_name -> alluvium.v1.FedPartition
-	59,  // 43: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
+	60,  // 43: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
 	51,  // 44: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
 	46,  // 45: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
 	48,  // 46: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
@@ -17836,238 +17943,240 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	44,  // 48: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
 	53,  // 49: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
 	52,  // 50: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
-	61,  // 51: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
-	185, // 52: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
-	8,   // 53: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
-	64,  // 54: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
-	8,   // 55: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
-	11,  // 56: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
-	24,  // 57: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
-	39,  // 58: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
-	59,  // 59: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
-	60,  // 60: alluvium.v1.Change.user:type_name -> alluvium.v1.User
-	22,  // 61: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
-	67,  // 62: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
-	66,  // 63: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
-	23,  // 64: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
-	43,  // 65: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
-	65,  // 66: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
-	34,  // 67: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
-	44,  // 68: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
-	45,  // 69: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
-	4,   // 70: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
-	8,   // 71: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
-	70,  // 72: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
-	71,  // 73: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
-	186, // 74: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
-	73,  // 75: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
-	39,  // 76: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
-	59,  // 77: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
-	24,  // 78: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
-	24,  // 79: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
-	24,  // 80: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
-	72,  // 81: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
-	105, // 82: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
-	106, // 83: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
-	107, // 84: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
-	108, // 85: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
-	109, // 86: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
-	110, // 87: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
-	118, // 88: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
-	126, // 89: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
-	127, // 90: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
-	78,  // 91: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
-	79,  // 92: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
-	129, // 93: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
-	131, // 94: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
-	132, // 95: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
-	133, // 96: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
-	134, // 97: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
-	135, // 98: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
-	136, // 99: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
-	137, // 100: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
-	138, // 101: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
-	140, // 102: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
-	111, // 103: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
-	81,  // 104: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
-	119, // 105: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
-	130, // 106: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
-	145, // 107: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
-	146, // 108: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
-	147, // 109: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
-	142, // 110: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
-	144, // 111: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
-	112, // 112: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
-	120, // 113: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
-	122, // 114: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
-	123, // 115: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
-	117, // 116: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
-	148, // 117: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
-	149, // 118: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
-	37,  // 119: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
-	150, // 120: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
-	116, // 121: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
-	121, // 122: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
-	139, // 123: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
-	89,  // 124: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
-	100, // 125: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
-	99,  // 126: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
-	91,  // 127: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
-	97,  // 128: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
-	113, // 129: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
-	114, // 130: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
-	88,  // 131: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
-	173, // 132: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
-	179, // 133: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
-	180, // 134: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
-	27,  // 135: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
-	29,  // 136: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
-	30,  // 137: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
-	31,  // 138: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
-	32,  // 139: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
-	33,  // 140: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
-	101, // 141: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
-	54,  // 142: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
-	94,  // 143: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
-	90,  // 144: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
-	92,  // 145: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
-	93,  // 146: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
-	93,  // 147: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
-	95,  // 148: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
-	95,  // 149: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
-	5,   // 150: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
-	45,  // 151: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
-	42,  // 152: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
-	104, // 153: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
-	43,  // 154: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
-	102, // 155: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
-	104, // 156: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
-	41,  // 157: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
-	13,  // 158: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
-	60,  // 159: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
-	8,   // 160: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
-	22,  // 161: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
-	15,  // 162: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
-	11,  // 163: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
-	22,  // 164: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
-	187, // 165: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
-	15,  // 166: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
-	188, // 167: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
-	189, // 168: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
-	15,  // 169: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
-	115, // 170: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
-	65,  // 171: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
-	190, // 172: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
-	19,  // 173: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
-	19,  // 174: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
-	87,  // 175: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
-	124, // 176: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
-	75,  // 177: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
-	125, // 178: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
-	76,  // 179: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
-	125, // 180: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
-	128, // 181: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
-	60,  // 182: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
-	60,  // 183: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
-	2,   // 184: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
-	24,  // 185: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
-	143, // 186: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
-	141, // 187: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
-	9,   // 188: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
-	66,  // 189: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
-	4,   // 190: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
-	4,   // 191: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
-	37,  // 192: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
-	24,  // 193: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
-	153, // 194: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
-	64,  // 195: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
-	134, // 196: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
-	151, // 197: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
-	24,  // 198: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
-	155, // 199: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
-	36,  // 200: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
-	154, // 201: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
-	55,  // 202: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
-	103, // 203: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
-	49,  // 204: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
-	96,  // 205: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
-	90,  // 206: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
-	172, // 207: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
-	174, // 208: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
-	177, // 209: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
-	174, // 210: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
-	178, // 211: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
-	26,  // 212: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
-	32,  // 213: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
-	162, // 214: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
-	165, // 215: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
-	11,  // 216: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
-	24,  // 217: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
-	24,  // 218: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
-	11,  // 219: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
-	6,   // 220: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
-	24,  // 221: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
-	87,  // 222: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
-	87,  // 223: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
-	101, // 224: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
-	87,  // 225: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
-	64,  // 226: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
-	7,   // 227: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
-	171, // 228: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
-	172, // 229: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
-	172, // 230: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
-	191, // 231: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
-	177, // 232: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
-	177, // 233: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
-	168, // 234: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
-	68,  // 235: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
-	72,  // 236: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
-	62,  // 237: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
-	75,  // 238: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
-	76,  // 239: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
-	78,  // 240: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
-	79,  // 241: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
-	83,  // 242: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
-	83,  // 243: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
-	85,  // 244: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
-	158, // 245: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
-	160, // 246: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
-	132, // 247: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
-	81,  // 248: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
-	156, // 249: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
-	82,  // 250: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
-	163, // 251: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
-	166, // 252: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
-	170, // 253: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
-	175, // 254: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
-	181, // 255: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
-	169, // 256: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
-	69,  // 257: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
-	74,  // 258: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
-	63,  // 259: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
-	84,  // 260: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
-	77,  // 261: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
-	80,  // 262: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
-	80,  // 263: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
-	84,  // 264: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
-	84,  // 265: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
-	86,  // 266: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
-	159, // 267: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
-	161, // 268: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
-	84,  // 269: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
-	84,  // 270: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
-	157, // 271: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
-	84,  // 272: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
-	164, // 273: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
-	167, // 274: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
-	49,  // 275: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
-	176, // 276: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
-	182, // 277: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
-	256, // [256:278] is the sub-list for method output_type
-	234, // [234:256] is the sub-list for method input_type
-	234, // [234:234] is the sub-list for extension type_name
-	234, // [234:234] is the sub-list for extension extendee
-	0,   // [0:234] is the sub-list for field type_name
+	55,  // 51: alluvium.v1.CommitInfo.read_keys:type_name -> alluvium.v1.CommitKeys
+	62,  // 52: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
+	186, // 53: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
+	8,   // 54: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
+	65,  // 55: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
+	8,   // 56: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
+	11,  // 57: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
+	24,  // 58: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
+	39,  // 59: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
+	60,  // 60: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
+	61,  // 61: alluvium.v1.Change.user:type_name -> alluvium.v1.User
+	22,  // 62: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
+	68,  // 63: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
+	67,  // 64: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
+	23,  // 65: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
+	43,  // 66: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
+	66,  // 67: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
+	34,  // 68: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
+	44,  // 69: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
+	45,  // 70: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
+	4,   // 71: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
+	8,   // 72: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
+	71,  // 73: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
+	72,  // 74: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
+	187, // 75: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
+	74,  // 76: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
+	39,  // 77: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
+	60,  // 78: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
+	24,  // 79: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
+	24,  // 80: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
+	24,  // 81: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
+	73,  // 82: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
+	106, // 83: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
+	107, // 84: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
+	108, // 85: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
+	109, // 86: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
+	110, // 87: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
+	111, // 88: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
+	119, // 89: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
+	127, // 90: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
+	128, // 91: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
+	79,  // 92: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
+	80,  // 93: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
+	130, // 94: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
+	132, // 95: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
+	133, // 96: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
+	134, // 97: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
+	135, // 98: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
+	136, // 99: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
+	137, // 100: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
+	138, // 101: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
+	139, // 102: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
+	141, // 103: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
+	112, // 104: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
+	82,  // 105: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
+	120, // 106: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
+	131, // 107: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
+	146, // 108: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
+	147, // 109: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
+	148, // 110: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
+	143, // 111: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
+	145, // 112: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
+	113, // 113: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
+	121, // 114: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
+	123, // 115: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
+	124, // 116: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
+	118, // 117: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
+	149, // 118: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
+	150, // 119: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
+	37,  // 120: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
+	151, // 121: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
+	117, // 122: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
+	122, // 123: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
+	140, // 124: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
+	90,  // 125: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
+	101, // 126: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
+	100, // 127: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
+	92,  // 128: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
+	98,  // 129: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
+	114, // 130: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
+	115, // 131: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
+	89,  // 132: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
+	174, // 133: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
+	180, // 134: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
+	181, // 135: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
+	27,  // 136: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
+	29,  // 137: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
+	30,  // 138: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
+	31,  // 139: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
+	32,  // 140: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
+	33,  // 141: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
+	102, // 142: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
+	54,  // 143: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
+	95,  // 144: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
+	91,  // 145: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
+	93,  // 146: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
+	94,  // 147: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
+	94,  // 148: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
+	96,  // 149: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
+	96,  // 150: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
+	5,   // 151: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
+	45,  // 152: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
+	42,  // 153: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
+	105, // 154: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
+	43,  // 155: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
+	103, // 156: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
+	105, // 157: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
+	41,  // 158: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
+	13,  // 159: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
+	61,  // 160: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
+	8,   // 161: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
+	22,  // 162: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
+	15,  // 163: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
+	11,  // 164: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
+	22,  // 165: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
+	188, // 166: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
+	15,  // 167: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
+	189, // 168: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
+	190, // 169: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
+	15,  // 170: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
+	116, // 171: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
+	66,  // 172: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
+	191, // 173: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
+	19,  // 174: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
+	19,  // 175: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
+	88,  // 176: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
+	125, // 177: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
+	76,  // 178: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
+	126, // 179: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
+	77,  // 180: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
+	126, // 181: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
+	129, // 182: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
+	61,  // 183: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
+	61,  // 184: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
+	2,   // 185: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
+	24,  // 186: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
+	144, // 187: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
+	142, // 188: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
+	9,   // 189: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
+	67,  // 190: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
+	4,   // 191: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
+	4,   // 192: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
+	37,  // 193: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
+	24,  // 194: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
+	154, // 195: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
+	65,  // 196: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
+	135, // 197: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
+	152, // 198: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
+	24,  // 199: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
+	156, // 200: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
+	36,  // 201: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
+	155, // 202: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
+	56,  // 203: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
+	104, // 204: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
+	49,  // 205: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
+	97,  // 206: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
+	91,  // 207: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
+	55,  // 208: alluvium.v1.SnapshotRecord.commit_keys:type_name -> alluvium.v1.CommitKeys
+	173, // 209: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
+	175, // 210: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
+	178, // 211: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
+	175, // 212: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
+	179, // 213: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
+	26,  // 214: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
+	32,  // 215: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
+	163, // 216: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
+	166, // 217: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
+	11,  // 218: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
+	24,  // 219: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
+	24,  // 220: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
+	11,  // 221: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
+	6,   // 222: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
+	24,  // 223: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
+	88,  // 224: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
+	88,  // 225: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
+	102, // 226: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
+	88,  // 227: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
+	65,  // 228: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
+	7,   // 229: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
+	172, // 230: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
+	173, // 231: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
+	173, // 232: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
+	192, // 233: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
+	178, // 234: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
+	178, // 235: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
+	169, // 236: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
+	69,  // 237: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
+	73,  // 238: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
+	63,  // 239: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
+	76,  // 240: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
+	77,  // 241: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
+	79,  // 242: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
+	80,  // 243: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
+	84,  // 244: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
+	84,  // 245: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
+	86,  // 246: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
+	159, // 247: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
+	161, // 248: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
+	133, // 249: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
+	82,  // 250: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
+	157, // 251: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
+	83,  // 252: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
+	164, // 253: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
+	167, // 254: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
+	171, // 255: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
+	176, // 256: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
+	182, // 257: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
+	170, // 258: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
+	70,  // 259: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
+	75,  // 260: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
+	64,  // 261: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
+	85,  // 262: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
+	78,  // 263: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
+	81,  // 264: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
+	81,  // 265: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
+	85,  // 266: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
+	85,  // 267: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
+	87,  // 268: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
+	160, // 269: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
+	162, // 270: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
+	85,  // 271: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
+	85,  // 272: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
+	158, // 273: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
+	85,  // 274: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
+	165, // 275: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
+	168, // 276: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
+	49,  // 277: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
+	177, // 278: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
+	183, // 279: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
+	258, // [258:280] is the sub-list for method output_type
+	236, // [236:258] is the sub-list for method input_type
+	236, // [236:236] is the sub-list for extension type_name
+	236, // [236:236] is the sub-list for extension extendee
+	0,   // [0:236] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -18075,7 +18184,7 @@ func file_pb_cluster_proto_init() {
 	if File_pb_cluster_proto != nil {
 		return
 	}
-	file_pb_cluster_proto_msgTypes[56].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[57].OneofWrappers = []any{
 		(*Change_Instance)(nil),
 		(*Change_Table)(nil),
 		(*Change_Segment)(nil),
@@ -18092,8 +18201,8 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[65].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[79].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[66].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[80].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),
 		(*Command_RemoveInstance)(nil),
@@ -18154,8 +18263,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[133].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[144].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[134].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[145].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -18169,6 +18278,7 @@ func file_pb_cluster_proto_init() {
 		(*SnapshotRecord_CommitRecords)(nil),
 		(*SnapshotRecord_LockLease)(nil),
 		(*SnapshotRecord_RequestKey)(nil),
+		(*SnapshotRecord_CommitKeys)(nil),
 		(*SnapshotRecord_Usage)(nil),
 		(*SnapshotRecord_UsageMark)(nil),
 		(*SnapshotRecord_AuditBlock)(nil),
@@ -18183,7 +18293,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   184,
+			NumMessages:   185,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

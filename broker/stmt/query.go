@@ -62,7 +62,7 @@ func (env *Env) Query(r *Execution, p *Prepared, params []column.Value) (rel.Row
 	if err != nil {
 		inner.Stop()
 	} else if p.locking != nil {
-		rows = &lockingRows{rows, r, p.locking}
+		rows = &lockingRows{rows, r, p.locking, nil}
 	}
 	return rows, err
 }
@@ -142,10 +142,9 @@ func (env *Env) RunQuery(ctx context.Context, r *Execution, p *Prepared, params 
 		return err
 	}
 	env.BeginWithRunner(ctx, r, p.Text(), false)
-	if p.locking != nil {
-		if err := p.locking.lockTemporal(env, r); err != nil {
-			return err
-		}
+	reads, err := p.locking.lockTemporal(env, r)
+	if err != nil {
+		return err
 	}
 	root, err := env.BindAndAdmit(r, p, params)
 	if err != nil {
@@ -156,7 +155,7 @@ func (env *Env) RunQuery(ctx context.Context, r *Execution, p *Prepared, params 
 		return err
 	}
 	if p.locking != nil {
-		r.Rows = &lockingRows{r.Rows, r, p.locking}
+		r.Rows = &lockingRows{r.Rows, r, p.locking, reads}
 	}
 	r.Rows = &outputRows{Rows: r.Rows, ctx: r.FnCtx, memory: resource.Reservation{Account: r.Memory}}
 	return nil

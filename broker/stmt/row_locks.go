@@ -29,7 +29,7 @@ import (
 // also lists the rows, and fails if one of them is no longer where it was locked.
 
 // lockingPlan describes a query with a locking clause. The query has two extra output columns for
-// each locked table: the segment and the row number.
+// each locked table: the segment and the row number. The keys of temporal tables follow.
 type lockingPlan struct {
 	parsed   *sql.Statement // with the extra columns
 	tables   []lockedTable
@@ -45,6 +45,9 @@ type lockedTable struct {
 	*schema.Table
 	mode   locks.RowMode
 	policy pg.LockWaitPolicy
+	// keyColumns is the number of output columns with the key of a temporal table. It is 0 if the
+	// query cannot return the stored keys.
+	keyColumns int
 }
 
 // checkLockable rejects a query in a transaction block whose locking clauses would lock nothing.
@@ -61,18 +64,36 @@ func (env *Env) checkLockable(p *Prepared) error {
 
 // lockTemporal locks the temporal tables that a query is about to read. Their rows have no stable
 // positions, so each table is locked as a whole. The lock only excludes other locking clauses; a
-// write by another session makes this transaction's commit fail.
-func (h *lockingPlan) lockTemporal(env *Env, r *Execution) error {
-	if !env.Txn.IsOpen() {
-		return nil
+// write to a returned key makes this transaction's commit fail. The result has a read for each table.
+func (h *lockingPlan) lockTemporal(env *Env, r *Execution) (reads []*txn.TemporalRead, _ error) {
+	if h == nil || !env.Txn.IsOpen() {
+		return nil, nil
 	}
 	for _, t := range h.temporal {
 		if err := env.lockRows(r, t, []locks.Rows{{Table: t.ID, Mode: t.mode}}); err != nil {
-			return err
+			return nil, err
 		}
-		env.Txn.TemporalReads = append(env.Txn.TemporalReads, txn.Change{Table: t.ID, HasBase: true, Base: env.Txn.BaseCommit()})
+		read := env.Txn.NewTemporalRead(t.Table)
+		if t.keyColumns == 0 {
+			read.AddWholeTable()
+		}
+		reads, env.Txn.TemporalReads = append(reads, read), append(env.Txn.TemporalReads, read)
 	}
-	return nil
+	return reads, nil
+}
+
+// temporalKeyOutputs returns the outputs for the key of a locked temporal table, or nil if the key
+// columns may be masked, forbidden or renamed.
+func (env *Env) temporalKeyOutputs(parsed *sql.Statement, r *pg.RangeVar, t *schema.Table) (outputs []*pg.Node) {
+	o, _ := env.Catalog().Protected(catalog.OID(t.ID))
+	times := parsed.TimesOf(r)
+	if !env.Authz.Rights().ReadsAll(o) || len(r.Alias.GetColnames()) > 0 || times != nil && times.System != nil || env.Settings.Parsed().SystemTime != nil {
+		return nil
+	}
+	for _, name := range t.Temporal().Key {
+		outputs = append(outputs, syntax.ResTarget(syntax.InternalColumn(syntax.AliasOrName(r), name)))
+	}
+	return outputs
 }
 
 // lockRows locks rows of one table until the transaction ends.
@@ -100,7 +121,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	own := &pg.SelectStmt{}
 	syntax.CopySelect(own, parsed.Node.GetSelectStmt())
 	h := &lockingPlan{}
-	var more []*pg.Node
+	var more, keys []*pg.Node
 	for _, r := range lockedTables(own, h) {
 		table, err := env.lockableTable(ctx, own, parsed, r, h)
 		if err != nil {
@@ -112,6 +133,8 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		t := lockedTable{Table: table}
 		t.mode, t.policy = lockingOf(own, r)
 		if t.Model() == schema.ModelTemporal { // has no stable row positions
+			outputs := env.temporalKeyOutputs(parsed, r, table)
+			t.keyColumns, keys = len(outputs), append(keys, outputs...)
 			h.temporal = append(h.temporal, t)
 			continue
 		}
@@ -122,6 +145,7 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		h.tables = append(h.tables, t)
 		more = append(more, syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row")))
 	}
+	more = append(more, keys...)
 	own.TargetList = append(slices.Clone(own.TargetList), more...)
 	if len(own.DistinctClause)+len(own.GroupClause)+len(own.ValuesLists) > 0 || own.HavingClause != nil || own.Larg != nil {
 		more = nil // the planner rejects these forms
@@ -219,8 +243,9 @@ func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *s
 // lockingRows locks each batch of rows and removes the extra columns.
 type lockingRows struct {
 	rel.Rows
-	r  *Execution
-	of *lockingPlan
+	r     *Execution
+	of    *lockingPlan
+	reads []*txn.TemporalRead // from lockTemporal
 }
 
 // Next implements rel.Rows.
@@ -233,6 +258,12 @@ func (h *lockingRows) Next() (*column.Batch, error) {
 		if err := h.lock(t, b.Cols[h.of.width+2*i], b.Cols[h.of.width+2*i+1]); err != nil {
 			return nil, err
 		}
+	}
+	keys := b.Cols[h.of.width+2*len(h.of.tables):]
+	for i, read := range h.reads {
+		n := h.of.temporal[i].keyColumns
+		read.AddKeys(&column.Batch{N: b.N, Cols: keys[:n]})
+		keys = keys[n:]
 	}
 	return &column.Batch{N: b.N, Cols: b.Cols[:h.of.width:h.of.width]}, nil
 }

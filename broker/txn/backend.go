@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -55,6 +56,8 @@ type CommitLog interface {
 	Log() commitlog.Log
 	// Commits iterates over all commits, until one cannot be read.
 	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
+	// AwaitCommit waits a limited time for a cluster state that has a commit.
+	AwaitCommit(ctx context.Context, number uint64) (*clusterview.State, error)
 	// OwnCommits returns a predicate that reports whether a commit to table id belongs to the
 	// history of table. The IDs can differ if table is a clone.
 	OwnCommits(table uint32) func(id uint32, commit uint64) bool

@@ -30,17 +30,7 @@ func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range slices.Concat(t.changes, tx.TemporalReads) {
-		if !c.HasBase {
-			continue
-		}
-		if len(info.Reads) == 0 || c.Base < info.Base {
-			info.Base = c.Base
-		}
-		if !slices.Contains(info.Reads, c.Table) {
-			info.Reads = append(info.Reads, c.Table)
-		}
-	}
+	tx.addTemporalReads(t, info)
 	found := false
 	for _, cmd := range cmds {
 		switch w := cmd.GetCommitWrites(); {
@@ -50,7 +40,7 @@ func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
 				w.Info = &pb.CommitInfo{Author: info.Author, Message: info.Message}
 			}
 		case w != nil && len(info.Reads) > 0: // writes no temporal table, but depends on one
-			w.Info = &pb.CommitInfo{Base: info.Base, Reads: info.Reads}
+			w.Info = &pb.CommitInfo{Base: info.Base, Reads: info.Reads, ReadKeys: info.ReadKeys}
 		}
 	}
 	if c := tx.CommitClause; !found && c != nil {
@@ -90,7 +80,7 @@ func (tx *Txn) commit(ctx context.Context, t *WriteSet) error {
 	if t.empty() {
 		return nil
 	}
-	err := tx.sendCommit(ctx, t)
+	err := tx.sendCommitWithRebases(ctx, t)
 	switch {
 	case err == nil:
 		t.changes = nil

@@ -44,6 +44,8 @@ type Txn struct {
 	// It is only a lower bound: DML inside EXPLAIN ANALYZE or COPY keeps an older value, which at worst
 	// causes a redundant conflict check.
 	WriteIndex uint64
+	// SearchKeys must be set before the first write to a temporal table.
+	SearchKeys KeySearch
 	// Locks is nil until the session requests a lock. Expressions can do so from other goroutines.
 	Locks atomic.Pointer[locks.Holder]
 }
@@ -55,8 +57,9 @@ type current struct {
 	Writes  WriteSet
 	buffers []*writeBuffer // one for each table; logically after Writes
 	ReadSet ReadSet
-	// TemporalReads are the temporal tables that were read FOR UPDATE.
-	TemporalReads []Change
+	// TemporalReads are the keys of temporal tables that were read FOR UPDATE.
+	TemporalReads []*TemporalRead
+	readKeyBytes  int64 // see maxReadKeyBytes
 	// inAtomic is true while Atomically runs outside a transaction.
 	inAtomic bool
 	// Snapshot is shared by the statements of a REPEATABLE READ or SERIALIZABLE transaction, and is

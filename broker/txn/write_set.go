@@ -19,10 +19,9 @@ type Change struct {
 	Keys         *pb.KeyWrites // key hashes of the whole statement, with its first Block or alone
 	Read         *pb.TableRead // with Keys: the commit fails if the table has changed since this version
 
-	// HasBase is true if the change depends on a read of a temporal table at commit Base. Rollback
-	// is the commit whose state to restore, or clusterstate.RollbackToEmpty with Truncate.
-	HasBase  bool
-	Base     uint64
+	// DependsOn, if not nil, is the read of a temporal table from which the change derives.
+	DependsOn *TemporalRead
+	// Rollback is the commit whose state to restore, or clusterstate.RollbackToEmpty with Truncate.
 	Rollback uint64
 	// Horizon is the table's new retention horizon.
 	Horizon *pb.Horizon

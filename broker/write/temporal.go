@@ -37,6 +37,13 @@ func (w *Writer) Log() commitlog.Log {
 // Commits implements txn.CommitLog.
 func (w *Writer) Commits(ctx context.Context) iter.Seq2[*pb.Commit, error] { return w.Log().All(ctx) }
 
+// AwaitCommit implements txn.CommitLog.
+func (w *Writer) AwaitCommit(ctx context.Context, number uint64) (*clusterview.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, visibilityTimeout)
+	defer cancel()
+	return w.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Head() >= number })
+}
+
 // OwnCommits implements txn.CommitLog.
 func (w *Writer) OwnCommits(table uint32) func(id uint32, commit uint64) bool {
 	if t := w.view.State().Tables[table]; t != nil {

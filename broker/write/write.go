@@ -116,6 +116,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	}
 	if t.Model() == schema.ModelTemporal {
 		b.Digest = rowblock.Digest(rows)
+		b.KeyHashes = rowblock.KeyHashes(rowblock.TemporalKeys(t, rows), clusterstate.MaxCommitKeys)
 	}
 	if known := w.view.State().Tables[t.ID]; known == nil || known.Def == nil || known.Def.Schema.Version != t.Schema.Version {
 		if b.Schema, err = json.Marshal(t.Schema); err != nil {
@@ -274,6 +275,8 @@ func controllerError(err error) error {
 	switch e.Code {
 	case clusterstate.CodeHeadMoved:
 		return sqlerr.New(sqlerr.HeadMoved, "%w", err).WithHint("Review the newer commits in system.commits, and retry the transaction.")
+	case clusterstate.CodeKeysMayConflict:
+		return txn.ErrKeysMayConflict
 	case clusterstate.CodeTokenReused:
 		return sqlerr.New(sqlerr.TokenReused, "%w", err).WithHint("Use a unique token for each commit. Reuse a token only to retry a commit with the same rows.")
 	case clusterstate.CodeDuplicateRequest:

@@ -78,10 +78,8 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 			}
 		}
 	}
-	for _, id := range info.Reads {
-		if last := t.commits.LastChange(id); last > info.Base {
-			return false, apierr.Conflict("table %q was modified concurrently by commit %d", t.Table(id).GetName(), last)
-		}
+	if err := t.commits.CheckReads(t.entry(), info, t.Table); err != nil {
+		return false, err
 	}
 	t.newCommit.Author, t.newCommit.Message, t.newCommit.Token, t.newCommit.Streamed = info.Author, info.Message, info.Token, fromStream(c) && t.cmd.Version >= cmdversion.WithHorizons
 	return false, nil

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"errors"
+	"net/http"
 	"slices"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // history is a state with two temporal tables that take rows.
@@ -187,4 +189,55 @@ func TestHistoryStays(t *testing.T) {
 	if err := checkRowsPreserved(h.st.Table(h.a), false, []*pb.Segment{sealed}, []*pb.Segment{{Rows: 4, Purged: 1}}); err == nil {
 		t.Error("a task was allowed to remove rows from a temporal table")
 	}
+}
+
+// TestCommitKeys checks that key hashes clear a read only if they cover every later change.
+func TestCommitKeys(t *testing.T) {
+	h := newHistory(t)
+	version := uint32(cmdversion.WithCommitKeys)
+	apply := func(info *pb.CommitInfo, w *pb.TableWrites) error {
+		cmd := h.command(1, info, w)
+		cmd.Version = version
+		return h.apply(cmd).Err()
+	}
+	write := func(table uint32, rollback uint64, hashes ...uint32) {
+		t.Helper()
+		w := h.writes(table, 1, "x")
+		w.Rollback, w.Blocks[0].KeyHashes = rollback, hashes
+		if err := apply(nil, w); err != nil {
+			t.Fatal(err)
+		}
+	}
+	read := func(base uint64, want int, hashes ...uint32) {
+		t.Helper()
+		info := &pb.CommitInfo{Base: base, Reads: []uint32{h.a}, ReadKeys: []*pb.CommitKeys{{TableId: h.a, Commit: base, Hashes: hashes}}}
+		got := &api.Error{}
+		if err := apply(info, &pb.TableWrites{TableId: h.a}); err != nil && !errors.As(err, &got) || got.Code != want {
+			t.Errorf("read of %v at commit %d: %v, want code %d", hashes, base, err, want)
+		}
+	}
+	const unsure = clusterstate.CodeKeysMayConflict
+	write(h.a, 0, 1, 5)
+	write(h.b, 0)
+	write(h.a, 0, 7)
+	var err error
+	if h.st, err = Read(bytes.NewReader(snapshotOf(t, h.st))); err != nil {
+		t.Fatal(err)
+	}
+	read(0, 0, 2, 6)
+	read(0, unsure, 2, 5)
+	read(1, 0, 2, 5)
+	read(1, unsure)
+	read(3, 0)
+	write(h.a, 0) // too many keys
+	read(3, unsure, 2)
+	write(h.a, 1, 7)
+	read(4, unsure, 2)
+	for range 300 {
+		write(h.a, 0, 7)
+	}
+	read(5, unsure, 2)
+	read(100, 0, 2)
+	version--
+	read(100, http.StatusConflict, 2)
 }

@@ -191,6 +191,8 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 		s.locks.Restore(b.LockLease)
 	case *pb.SnapshotRecord_WrittenKeys:
 		s.keys.Restore(b.WrittenKeys)
+	case *pb.SnapshotRecord_CommitKeys:
+		s.commits.AddKeys(b.CommitKeys)
 	case *pb.SnapshotRecord_CommitRecords:
 		s.commits.Restore(b.CommitRecords)
 	case *pb.SnapshotRecord_Usage, *pb.SnapshotRecord_UsageMark:

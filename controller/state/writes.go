@@ -115,6 +115,9 @@ func (t *tx) write(w *pb.TableWrites) error {
 		}
 		b := clone(in)
 		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, p.Written, t.cmd.TimeMicros
+		if t.cmd.Version >= cmdversion.WithCommitKeys {
+			b.KeyHashes = nil // the commit log retains them
+		}
 		p.Written += b.Rows
 		if t.own == nil {
 			t.own = map[uint32]uint64{}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 	"sort"
 
@@ -339,3 +340,11 @@ func (t *Table) Erasures(after uint64) []uint64 {
 
 // Rollbacks returns the table's rollbacks in ascending order.
 func (t *Table) Rollbacks() []Rollback { return t.past.rollbacks }
+
+// OnlyAppendedSince reports whether the rows written after a commit are all still stored, and are
+// the only change to the table since then.
+func (t *Table) OnlyAppendedSince(commit uint64) bool {
+	rollbacks := t.past.rollbacks
+	return (len(rollbacks) == 0 || rollbacks[len(rollbacks)-1].Commit <= commit) && len(t.Erasures(commit)) == 0 &&
+		t.SchemaAt(commit) == t.SchemaAt(math.MaxUint64) && t.RowsAt(t.Horizon().GetCommit()) <= t.RowsAt(commit)
+}

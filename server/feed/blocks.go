@@ -27,9 +27,10 @@ const (
 
 // encodedBlock is a block of rows that has not been staged yet.
 type encodedBlock struct {
-	data   []byte
-	digest []byte
-	rows   int
+	data      []byte
+	digest    []byte
+	rows      int
+	keyHashes []uint32 // see pb.WriteBlock
 }
 
 func newFeedID() string {
@@ -90,7 +91,7 @@ func flatten(rows []column.Encoded, n int) *column.Batch {
 // stage encodes parts as blocks, in row order, and stores them durably. If mayInline is true, small
 // blocks may be inlined in the commit instead.
 func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, mayInline bool) ([]*pb.WriteBlock, error) {
-	list, err := coalesce(parts)
+	list, err := coalesce(f.table, parts)
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
@@ -107,7 +108,7 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 	for i, x := range list {
 		f.blockCount++
 		b := &pb.WriteBlock{Id: clusterstate.BlockID(f.id, uint64(f.blockCount), f.table.ID), TableId: f.table.ID, Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
-			Crc: crc32c.Sum(x.data), SchemaVersion: f.table.Schema.Version, StagedMicros: now.UnixMicro(), Digest: x.digest}
+			Crc: crc32c.Sum(x.data), SchemaVersion: f.table.Schema.Version, StagedMicros: now.UnixMicro(), Digest: x.digest, KeyHashes: x.keyHashes}
 		out[i], files[i] = b, blocks.Block{ID: b.Id, Staged: now, Data: x.data, Sum: b.Crc}
 		size += len(x.data)
 	}
@@ -129,13 +130,16 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 }
 
 // coalesce returns the blocks of parts, merging consecutive small parts.
-func coalesce(parts []*feedPart) (out []*encodedBlock, err error) {
+func coalesce(t *schema.Table, parts []*feedPart) (out []*encodedBlock, err error) {
 	var few *column.Batch
 	flush := func() error {
 		if few == nil {
 			return nil
 		}
 		list, err := encodeRows(few)
+		if len(list) == 1 && t.Temporal() != nil {
+			list[0].keyHashes = rowblock.KeyHashes(rowblock.TemporalKeys(t, few), clusterstate.MaxCommitKeys)
+		}
 		out, few = append(out, list...), nil
 		return err
 	}

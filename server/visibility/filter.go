@@ -62,6 +62,8 @@ func (f *Filters) For(leaf *plan.Leaf) (early, late Filter) {
 	switch {
 	case leaf.Temporal != nil: // nil if the leaf reads the stored events of a temporal table
 		return f.events, f.temporal
+	case leaf.Table.Model() == schema.ModelTemporal:
+		return chain{sequencePruner{}, f.rows}, f.none
 	case leaf.Table.Model() == schema.ModelUpsert:
 		return f.upserts, f.none
 	}

@@ -22,7 +22,7 @@ import (
 // Temporal tables are append-only. PUT INTO and COPY are blind writes: a row overrides earlier
 // versions in its period. INSERT first checks for overlaps, and UPDATE and DELETE derive new
 // versions from stored ones. These three record the commit at which they read, and conflict with
-// any later commit to the table.
+// any later commit that writes one of their keys.
 
 // checkPut rejects PUT INTO for tables that keep no history.
 func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {

@@ -56,11 +56,11 @@ type versionApplier struct {
 	inserted *column.Batch // must not overlap the stored versions of a temporal table
 }
 
-// begin makes the commit fail after a concurrent SQL write: to the table if it is temporal, and
-// otherwise to the same keys. The comparison columns resolve conflicts with the stream.
+// begin makes the commit fail after a concurrent write to the same keys. In an upsert table, only SQL
+// writes count, because the comparison columns resolve conflicts with the stream.
 func (a *versionApplier) begin(verb string, _ []string) {
 	k, t := a.k, a.k.table
-	if k.setBase(); !k.hasBase {
+	if k.setBase(); k.read == nil {
 		k.keysUnchecked = true
 		k.keys = constraint.NewKeyCollector(t, a.r.FnCtx.Memory)
 		k.keys.Written = k.env.Txn.Writer.Written(t.ID)
@@ -68,7 +68,7 @@ func (a *versionApplier) begin(verb string, _ []string) {
 	}
 	if verb == "MERGE" {
 		a.deletes, a.matched, a.inserted = newTableWriter(k.ctx, k.env, t), newPeriodIndex(t, emptyRows(t)), emptyRows(t)
-		a.deletes.op, a.deletes.hasBase, a.deletes.base = schema.OpDelete, k.hasBase, k.base
+		a.deletes.op, a.deletes.read = schema.OpDelete, k.read
 	}
 }
 
@@ -91,7 +91,7 @@ func (a *versionApplier) writeMerged(c mergeClause, rows *column.Batch) (err err
 }
 
 func (a *versionApplier) validate() error {
-	if a.inserted == nil || !a.k.hasBase {
+	if a.inserted == nil || a.k.read == nil {
 		return nil
 	}
 	return checkNoOverlap(a.k.env, a.r, a.k.table, a.inserted)

@@ -49,11 +49,10 @@ type tableWriter struct {
 	// bufferOnly keeps all rows in memory, because a conflict action has yet to decide which are
 	// written.
 	bufferOnly bool
-	// op is the operation of rows in a temporal table. hasBase is true if the rows derive from a
-	// read of that table at commit base.
-	op      schema.Op
-	hasBase bool
-	base    uint64
+	// op is the operation of rows in a temporal table. read is set if the rows derive from a read of
+	// that table, and collects their keys.
+	op   schema.Op
+	read *txn.TemporalRead
 	// keysUnchecked is true for an update of an upsert table. Its keys exist already, and are
 	// collected only for conflict detection at commit.
 	keysUnchecked bool
@@ -97,6 +96,7 @@ func (k *tableWriter) add(b *column.Batch) error {
 		k.spare = nil
 	}
 	k.rows.Extend(b)
+	k.read.AddRows(b)
 	if k.keys != nil && !(k.keysUnchecked && k.keys.Len() > txn.MaxListedKeys) { // beyond this limit, the commit does not list keys
 		if err := k.keys.Add(b); err != nil {
 			return err
@@ -153,7 +153,7 @@ func (k *tableWriter) check(b *column.Batch) error {
 
 // addOwned is like add, but takes ownership of b to avoid a copy.
 func (k *tableWriter) addOwned(b *column.Batch) error {
-	if k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil {
+	if k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil || k.read != nil {
 		err := k.add(b)
 		k.spare = b
 		return err
@@ -175,7 +175,7 @@ func (k *tableWriter) addOwned(b *column.Batch) error {
 
 // addBorrowed is like add for immutable rows. It stages a large batch without copying it.
 func (k *tableWriter) addBorrowed(b *column.Batch) error {
-	if b.N < txn.MaxBufferedRows || k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil {
+	if b.N < txn.MaxBufferedRows || k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil || k.read != nil {
 		return k.add(b)
 	}
 	b, err := k.applyPrivacy(b)
@@ -277,13 +277,15 @@ func (k *tableWriter) finish() error {
 // ownCommit reports whether the rows must bypass group commit and the write buffer, because a
 // temporal commit has one author and one base.
 func (k *tableWriter) ownCommit() bool {
-	return k.hasBase || k.table.Model() == schema.ModelTemporal && !k.env.Txn.DefersCommit()
+	return k.read != nil || k.table.Model() == schema.ModelTemporal && !k.env.Txn.DefersCommit()
 }
 
-// setBase makes a commit to a temporal table conflict with any commit after the one that the
-// statement is about to read.
+// setBase makes a commit to a temporal table fail if the key of one of its rows is written after the
+// commit that the statement is about to read.
 func (k *tableWriter) setBase() {
-	k.hasBase, k.base = k.table.Model() == schema.ModelTemporal, k.env.Txn.BaseCommit()
+	if k.table.Model() == schema.ModelTemporal {
+		k.read = k.env.Txn.NewTemporalRead(k.table)
+	}
 }
 
 // collectKeys makes k collect the unique and foreign keys of its rows for checkKeys. If set is not
@@ -320,7 +322,7 @@ func (k *tableWriter) takeChanges() []txn.Change {
 		k.keyWrites = k.keys.KeyWrites()
 	}
 	if len(staged) > 0 {
-		staged[0].Keys, staged[0].HasBase, staged[0].Base = k.keyWrites, k.hasBase, k.base
+		staged[0].Keys, staged[0].DependsOn = k.keyWrites, k.read
 	}
 	return append(staged, k.more...)
 }

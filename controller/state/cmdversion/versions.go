@@ -69,6 +69,9 @@ const WithLocks = 8
 // WithRequestKeys is the version that adds client-supplied idempotency keys to commits.
 const WithRequestKeys = 8
 
+// WithCommitKeys is the version that detects conflicts on temporal tables per key.
+const WithCommitKeys = 8
+
 // WithLoadAborts is the version in which a schema change that depends on all rows aborts open loads.
 const WithLoadAborts = 8
 
@@ -315,6 +318,11 @@ var fields = map[protoreflect.FullName]uint32{
 
 	"alluvium.v1.Partition.purged_index":       WithErasure,
 	"alluvium.v1.Partition.staged_from_micros": WithErasure,
+
+	// commit_writes ignores the hashes unless it has version WithCommitKeys, so proposers need no gate.
+	"alluvium.v1.WriteBlock.key_hashes":      0,
+	"alluvium.v1.CommitInfo.read_keys":       0,
+	"alluvium.v1.SnapshotRecord.commit_keys": WithCommitKeys,
 
 	"alluvium.v1.SnapshotRecord.lock_lease": WithLocks,
 	"alluvium.v1.CommitWrites.lock_owner":   WithLocks,

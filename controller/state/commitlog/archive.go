@@ -130,8 +130,11 @@ func (l *Log) Archive(e logentry.Entry, c *pb.ArchiveCommits) (proto.Message, er
 	return nil, nil
 }
 
-// Snapshot emits the inline records of runs. The rest of the log is in Entities.
+// Snapshot emits the key hashes and the inline records of runs. The rest of the log is in Entities.
 func (l *Log) Snapshot(put func(*pb.SnapshotRecord) bool) {
+	for k := range sortedmap.Values(l.keys, "") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitKeys{CommitKeys: k}})
+	}
 	for r := range sortedmap.Values(l.packed, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitRecords{CommitRecords: r}})
 	}

@@ -23,6 +23,7 @@ type Log struct {
 	commits sortedmap.Map[*pb.Commit]        // unarchived commits, by number
 	runs    sortedmap.Map[*pb.CommitRun]     // archived commits, by last number
 	packed  sortedmap.Map[*pb.CommitRecords] // inline records of runs, by first number
+	keys    sortedmap.Map[*pb.CommitKeys]    // key hashes of recent commits, by number and table
 	tokens  sortedmap.Map[uint64]            // commit numbers by idempotency token
 	touched sortedmap.Map[uint64]            // latest commit by table ID
 	head    uint64
@@ -50,6 +51,7 @@ func (l *Log) Append(e logentry.Entry, c *pb.Commit) {
 	c.TimeMicros = max(e.Command.TimeMicros, last.GetTimeMicros()+1)
 	c.Hash = clusterstate.CommitHash(last.GetHash(), c)
 	l.Add(c)
+	l.recordKeys(e, c)
 	e.Emit(commitEntity(c))
 }
 

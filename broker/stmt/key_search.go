@@ -1,0 +1,59 @@
+package stmt
+
+import (
+	"context"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// SearchKeys implements txn.KeySearch. It reads the committed events, regardless of the session's
+// snapshot, writes and privileges. It bypasses admission, because the statement that commits may
+// already hold a slot.
+func (env *Env) SearchKeys(ctx context.Context, t *schema.Table, keys *column.Batch, within clusterview.SeqRange) (bool, error) {
+	var b sql.Builder
+	table := b.Alias("table")
+	v, where := KeyRelation(&b, t, table, t.Temporal().Key, &keys)
+	events := sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, Current: true}}
+	seq := syntax.InternalColumn(table, "_seq")
+	sel := sql.Select{
+		Columns: []*pg.Node{seq},
+		From:    sql.From(b.WithTimes(sql.Table("", table, table), events), VirtualRef(v.Name)),
+		Where: append(where, sql.Op(seq, ">=", AddColumn(&b, v, schema.Int64)),
+			sql.Op(seq, ">=", sql.Int(int64(within.From))), sql.Op(seq, "<", sql.Int(int64(within.To)))),
+		Limit: sql.Int(1),
+	}
+	q, err := env.PlanIn(ctx, syntax.Unguarded(b.Statement(sel.Node())), nil, true, WithVirtual(plan.OneTable{Table: t}, v))
+	if err != nil {
+		return false, err
+	}
+	ctx, done, err := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
+	if err != nil {
+		return false, err
+	}
+	defer done()
+	r := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
+	r.Runner = env.NewRunner(leaf.Options{QueryID: env.Txn.NewID(), User: env.Authz.User, NoExchange: true})
+	root, err := q.Bind(r.FnCtx, nil)
+	if err != nil {
+		return false, err
+	}
+	rows, err := env.RunPlan(r, &Prepared{Query: q, keyLookup: true}, root, rel.Env{})
+	if err != nil {
+		return false, err
+	}
+	defer rows.Close()
+	for {
+		if b, err := rows.Next(); err != nil || b == nil || b.N > 0 {
+			return b != nil, err
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// A transaction conflicts with a commit that writes a key of a temporal table after the transaction
+// has read that key in order to change it. The check has two steps:
+//
+//  1. The controllers compare key hashes, which they have for small, recent commits.
+//  2. If that is inconclusive, the broker searches the rows written since the read for the keys. If
+//     it finds none, the read is also valid at the latest commit, so the broker rebases the read to
+//     that commit and returns to step 1.
+//
+// Large commits therefore pay nothing, and a hash collision never aborts a transaction.
+
+const (
+	// maxReadKeyBytes bounds the keys that a transaction retains. Further reads depend on their whole
+	// table.
+	maxReadKeyBytes = 32 << 20
+	// maxRebases bounds step 2, which repeats if another large commit arrives in the meantime.
+	maxRebases = 32
+)
+
+// ErrKeysMayConflict is the error of Writer.Publish for clusterstate.CodeKeysMayConflict.
+var ErrKeysMayConflict = sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: a temporal table was modified concurrently").
+	WithHint("The transaction might succeed if retried.")
+
+// KeySearch reports whether any stored row of a temporal table in the range rows has one of the keys.
+// keys has the key columns, followed by the first sequence number that counts for each key.
+type KeySearch func(ctx context.Context, t *schema.Table, keys *column.Batch, rows clusterview.SeqRange) (bool, error)
+
+// TemporalRead is a statement's dependency on keys of a temporal table.
+type TemporalRead struct {
+	table *schema.Table
+	base  uint64        // the keys were read at this commit or a later one
+	keys  *column.Batch // nil if the statement depends on the whole table
+	bytes *int64        // size of the keys of all reads of the transaction
+}
+
+// NewTemporalRead returns a read without keys. Call it before the statement queries the table.
+func (tx *Txn) NewTemporalRead(t *schema.Table) *TemporalRead {
+	r := &TemporalRead{table: t, base: tx.BaseCommit(), keys: &column.Batch{}, bytes: new(int64)}
+	if tx.open {
+		r.bytes = &tx.readKeyBytes
+	}
+	for _, name := range t.Temporal().Key {
+		r.keys.Cols = append(r.keys.Cols, column.New(t.Schema.Fields[t.Schema.Index(name)].Type, 0))
+	}
+	return r
+}
+
+// AddRows adds the keys of rows that have the table's columns. r may be nil.
+func (r *TemporalRead) AddRows(rows *column.Batch) {
+	if r != nil {
+		r.AddKeys(rowblock.TemporalKeys(r.table, rows))
+	}
+}
+
+// AddKeys adds a batch of the key columns.
+func (r *TemporalRead) AddKeys(keys *column.Batch) {
+	if r.keys == nil {
+		return
+	}
+	before := BatchSize(r.keys)
+	r.keys.Extend(keys)
+	if *r.bytes += BatchSize(r.keys) - before; *r.bytes > maxReadKeyBytes {
+		r.AddWholeTable()
+	}
+}
+
+// AddWholeTable makes the read conflict with every later commit to the table.
+func (r *TemporalRead) AddWholeTable() { r.keys = nil }
+
+// tableReads are the reads of one table. The list is not empty.
+type tableReads []*TemporalRead
+
+// temporalReads groups the reads that a commit of t depends on by table.
+func (tx *Txn) temporalReads(t *WriteSet) (tables []tableReads) {
+	reads := slices.Clone(tx.TemporalReads)
+	for i := range t.changes {
+		if r := t.changes[i].DependsOn; r != nil {
+			reads = append(reads, r)
+		}
+	}
+	for _, r := range slices.Compact(reads) {
+		if r.keys != nil && r.keys.N == 0 {
+			continue
+		}
+		i := slices.IndexFunc(tables, func(reads tableReads) bool { return reads[0].table.ID == r.table.ID })
+		if i < 0 {
+			i, tables = len(tables), append(tables, nil)
+		}
+		tables[i] = append(tables[i], r)
+	}
+	return tables
+}
+
+func (reads tableReads) base() uint64 {
+	return slices.MinFunc(reads, func(a, b *TemporalRead) int { return cmp.Compare(a.base, b.base) }).base
+}
+
+// keysOf returns the keys of all reads, or nil if they depend on the whole table. That includes
+// reads with a schema other than the committed one, whose keys may have other types.
+func (tx *Txn) keysOf(reads tableReads) *column.Batch {
+	t := tx.Writer.Log().State.Tables[reads[0].table.ID]
+	if t == nil || t.Def == nil || slices.ContainsFunc(reads, func(r *TemporalRead) bool {
+		return r.keys == nil || r.table.Schema.Version != t.Def.Schema.Version
+	}) {
+		return nil
+	}
+	keys := reads[0].keys.EmptyLike(0)
+	for _, r := range reads {
+		keys.Extend(r.keys)
+	}
+	return keys
+}
+
+// addTemporalReads sets the read set of a commit.
+func (tx *Txn) addTemporalReads(t *WriteSet, info *pb.CommitInfo) {
+	for i, reads := range tx.temporalReads(t) {
+		id, base := reads[0].table.ID, reads.base()
+		if info.Reads = append(info.Reads, id); i == 0 || base < info.Base {
+			info.Base = base
+		}
+		if keys := tx.keysOf(reads); keys != nil {
+			info.ReadKeys = append(info.ReadKeys, &pb.CommitKeys{TableId: id, Commit: base, Hashes: rowblock.KeyHashes(keys, clusterstate.MaxCommitKeys)})
+		}
+	}
+}
+
+// sendCommitWithRebases calls sendCommit until the conflict check is conclusive.
+func (tx *Txn) sendCommitWithRebases(ctx context.Context, t *WriteSet) error {
+	for rebases := 0; ; rebases++ {
+		err := tx.sendCommit(ctx, t)
+		if !errors.Is(err, ErrKeysMayConflict) || rebases == maxRebases {
+			return err
+		}
+		tables := tx.temporalReads(t)
+		st, waitErr := tx.Writer.AwaitCommit(ctx, slices.Concat(tables...).base()+1)
+		if waitErr != nil {
+			return err
+		}
+		for _, reads := range tables {
+			if err := tx.rebase(ctx, st, reads); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// rebase advances reads to the latest commit of st, or fails if one of their keys has changed.
+func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableReads) error {
+	def, base, keys := reads[0].table, reads.base(), tx.keysOf(reads)
+	t := st.Tables[def.ID]
+	if t == nil || !t.OnlyAppendedSince(base) {
+		return concurrentUpdateError(def)
+	}
+	if rows := (clusterview.SeqRange{From: t.RowsAt(base), To: t.RowsAt(st.Head())}); rows.From < rows.To {
+		if keys == nil {
+			return concurrentUpdateError(def)
+		}
+		unseen := column.New(schema.Int64, keys.N)
+		for _, r := range reads {
+			first := column.IntValue(schema.Int64, int64(t.RowsAt(r.base)))
+			for range r.keys.N {
+				unseen.Append(first)
+			}
+		}
+		keys.Cols = append(keys.Cols, unseen)
+		found, err := tx.SearchKeys(ctx, def, keys, rows)
+		if err != nil {
+			return err
+		}
+		// The search reads the latest state, in which some of the rows may have expired.
+		if t = tx.Writer.Log().State.Tables[def.ID]; found || t == nil || !t.OnlyAppendedSince(base) {
+			return concurrentUpdateError(def)
+		}
+	}
+	for _, r := range reads {
+		r.base = st.Head()
+	}
+	return nil
+}
+
+func concurrentUpdateError(t *schema.Table) error {
+	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update of table %q", t.Name).
+		WithHint("The transaction might succeed if retried.")
+}

@@ -1,0 +1,108 @@
+package commitlog
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/logentry"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+)
+
+// keyWindow is the number of recent commits whose key hashes are retained. It bounds both the state
+// and the work of CheckReads. Brokers check older commits against the stored rows.
+const keyWindow = 256
+
+func keysID(commit uint64, table uint32) string {
+	return sortedmap.Key64(commit) + sortedmap.Key32(table)
+}
+
+// AddKeys stores the key hashes of a commit.
+func (l *Log) AddKeys(k *pb.CommitKeys) { l.keys.Set(keysID(k.GetCommit(), k.GetTableId()), k) }
+
+// recordKeys stores the key hashes of a new commit, and drops those that leave the window.
+//
+// INVARIANT: hashes are stored only if the commit did nothing to the table but add rows with these
+// keys. A batch may contain DDL, so it stores none.
+func (l *Log) recordKeys(e logentry.Entry, c *pb.Commit) {
+	if c.Number > keyWindow {
+		for _, k := range slices.Collect(sortedmap.Values(l.keys, sortedmap.Key64(c.Number-keyWindow))) {
+			l.keys.Delete(keysID(k.Commit, k.TableId))
+		}
+	}
+	for _, t := range c.Tables {
+		if e.Command.Version < cmdversion.WithCommitKeys || t.Rollback > 0 || t.Removal != nil {
+			continue
+		}
+		if hashes := writtenKeys(e.Command.GetCommitWrites(), t.TableId); len(hashes) > 0 {
+			l.AddKeys(&pb.CommitKeys{TableId: t.TableId, Commit: c.Number, Hashes: hashes})
+		}
+	}
+}
+
+// writtenKeys returns the hashes of all keys written to a table, or nil if some are unknown or
+// there are too many.
+func writtenKeys(c *pb.CommitWrites, table uint32) (hashes []uint32) {
+	for _, w := range c.GetTables() {
+		if w.TableId != table {
+			continue
+		}
+		for _, b := range w.Blocks {
+			if hashes = append(hashes, b.KeyHashes...); len(b.KeyHashes) == 0 || len(hashes) > clusterstate.MaxCommitKeys {
+				return nil
+			}
+		}
+	}
+	slices.Sort(hashes)
+	return slices.Compact(hashes)
+}
+
+// CheckReads fails if a commit may have changed what a transaction read from temporal tables.
+func (l *Log) CheckReads(e logentry.Entry, info *pb.CommitInfo, table func(id uint32) *pb.Table) error {
+	const message = "table %q was modified concurrently by commit %d"
+	for _, id := range info.Reads {
+		i := slices.IndexFunc(info.ReadKeys, func(k *pb.CommitKeys) bool { return k.TableId == id })
+		switch last := l.LastChange(id); {
+		case last <= info.Base:
+		case i < 0 || e.Command.Version < cmdversion.WithCommitKeys:
+			return apierr.Conflict(message, table(id).GetName(), last)
+		case l.mayConflict(info.ReadKeys[i], last):
+			return api.Errorf(clusterstate.CodeKeysMayConflict, message, table(id).GetName(), last)
+		}
+	}
+	return nil
+}
+
+// mayConflict reports whether a commit in (read.Commit, last] may have changed one of the keys.
+func (l *Log) mayConflict(read *pb.CommitKeys, last uint64) bool {
+	for n := last; n > read.Commit; n-- {
+		c := l.Commit(n)
+		if c == nil || l.head-n >= keyWindow || len(read.Hashes) == 0 {
+			return true
+		}
+		if !slices.ContainsFunc(c.Tables, func(t *pb.TableCommit) bool { return t.TableId == read.TableId && !onlyExpires(t) }) {
+			continue
+		}
+		if written, ok := l.keys.Get(keysID(n, read.TableId)); !ok || intersects(written.Hashes, read.Hashes) {
+			return true
+		}
+	}
+	return false
+}
+
+func intersects(a, b []uint32) bool {
+	for len(a) > 0 && len(b) > 0 {
+		switch {
+		case a[0] < b[0]:
+			a = a[1:]
+		case a[0] > b[0]:
+			b = b[1:]
+		default:
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,65 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+)
+
+// TestTemporalKeyConflicts commits a transaction after another session has written to its table.
+// Large commits have no key hashes, so they take the path that searches the stored rows.
+func TestTemporalKeyConflicts(t *testing.T) {
+	t.Parallel()
+	n := start(t, testConfig(t))
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, "CREATE TABLE px (id numeric, venue char(3), price int, day date, KEY (id, venue), VALID_TIME FORWARD (day)) WITH SYSTEM VERSIONING",
+		"CREATE TABLE notes (n int)")
+	put := func(from, to int) string {
+		return fmt.Sprintf("PUT INTO px SELECT i + 0.00, 'X', 0, '2024-01-01' FROM generate_series(%d, %d) i", from, to)
+	}
+	const conflict, update = "40001", "UPDATE px SET price = price + 1 WHERE id = 10"
+	commit := func(want string, what ...string) {
+		t.Helper()
+		if _, err := a.Exec(t.Context(), "COMMIT"); sqlState(err) != want {
+			t.Errorf("%q: %v, want SQLSTATE %q", what, err, want)
+		}
+	}
+	f := func(mine, other, want string) {
+		t.Helper()
+		script(t, a, "DELETE FROM px WHERE id = 10; PUT INTO px VALUES (10, 'X', 0, '2024-01-01')", "BEGIN", mine)
+		script(t, b, other)
+		commit(want, mine, other)
+	}
+	for _, mine := range []string{
+		update,
+		"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; DELETE FROM px WHERE id = 10",
+		"INSERT INTO px VALUES (10, 'X', 1, '2024-02-01')",
+		"INSERT INTO px VALUES (10, 'X', 1, '2024-01-01') ON CONFLICT (id, venue) DO UPDATE SET price = px.price + 1",
+		"MERGE INTO px USING (VALUES (10)) v (id) ON px.id = v.id WHEN MATCHED THEN DELETE",
+		"SELECT price FROM px p WHERE id = 10 FOR UPDATE; INSERT INTO notes VALUES (1)",
+	} {
+		f(mine, put(11, 12), "")
+		f(mine, put(10, 11), conflict)
+		f(mine, put(11, 4200), "")
+		f(mine, put(10, 4200), conflict)
+	}
+	post(t, n, "/tables/px/forceCommit", "")
+	f(update, "PUT INTO px VALUES (10, 'Y', 0, '2024-01-01')", "")
+	f(update, "DELETE FROM px WHERE id = 10", conflict)
+	f("UPDATE px SET price = 1", put(1, 1), "")
+	f("UPDATE px SET price = 1", put(4200, 4200), conflict)
+	f("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; "+update, put(11, 11), conflict)
+	f(update, "TRUNCATE px; "+put(11, 11), conflict)
+
+	// A statement does not conflict with a commit that it has seen.
+	script(t, a, put(10, 11), "BEGIN", update)
+	script(t, b, "UPDATE px SET price = 5 WHERE id = 11")
+	script(t, a, "UPDATE px SET price = price + 1 WHERE id = 11")
+	commit("")
+	awaitTextRows(t, a, "SELECT price FROM px ORDER BY id", "1", "6")
+
+	// The search sees rows that a policy hides from the user.
+	script(t, a, "CREATE ROLE clerk", "GRANT ALL ON px TO clerk", "ALTER TABLE px ENABLE ROW LEVEL SECURITY", "CREATE POLICY cheap ON px USING (price < 9)")
+	f("SET LOCAL ROLE clerk; "+update, put(11, 4200), "")
+	f("SET LOCAL ROLE clerk; "+update, "UPDATE px SET price = 100", conflict)
+	f(update, "ALTER TABLE px ADD COLUMN note text", conflict)
+}

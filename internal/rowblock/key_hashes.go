@@ -1,0 +1,59 @@
+package rowblock
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// TemporalKeys returns the key columns of rows of a temporal table, without copying them.
+func TemporalKeys(t *schema.Table, rows *column.Batch) *column.Batch {
+	keys := &column.Batch{N: rows.N}
+	for _, name := range t.Temporal().Key {
+		keys.Cols = append(keys.Cols, rows.Cols[t.Schema.Index(name)])
+	}
+	return keys
+}
+
+// KeyHashes returns the distinct hashes of keys in ascending order, or nil if there are more than
+// limit rows. Equal keys have equal hashes. Nodes of different releases compare these hashes, so the
+// function must not change.
+func KeyHashes(keys *column.Batch, limit int) []uint32 {
+	if keys.N > limit {
+		return nil
+	}
+	hashes := make([]uint32, keys.N)
+	var key []byte
+	for i := range hashes {
+		key = key[:0]
+		for _, v := range keys.Cols {
+			key = appendHashInput(key, v.Value(i))
+		}
+		hashes[i] = crc32c.Sum(key)
+	}
+	slices.Sort(hashes)
+	return slices.Compact(hashes)
+}
+
+// appendHashInput omits whatever can differ between equal values. Omissions only add collisions.
+func appendHashInput(dst []byte, v column.Value) []byte {
+	switch v.Type.Kind() {
+	case schema.KindBool, schema.KindInt32, schema.KindInt64:
+		return binary.LittleEndian.AppendUint64(dst, uint64(v.I))
+	case schema.KindBytes:
+		return append(append(dst, bytes.TrimRight(v.B, " ")...), 0)
+	case schema.KindDecimal:
+		return append(dst, strings.Trim(v.D.String(), "0.-")...)
+	case schema.KindFloat32, schema.KindFloat64:
+		if v.F != 0 && !math.IsNaN(v.F) {
+			return binary.LittleEndian.AppendUint64(dst, math.Float64bits(v.F))
+		}
+	}
+	return dst
+}

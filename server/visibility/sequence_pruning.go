@@ -1,0 +1,41 @@
+package visibility
+
+import (
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/pruning"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// sequencePruner drops the segments that a predicate on _seq excludes, so that a search of a
+// temporal table's latest events does not scan its whole history. The executor knows only the first
+// sequence number of a segment, because it also runs on views.
+type sequencePruner struct{}
+
+func (sequencePruner) Apply(_ context.Context, in Scan) (Scan, error) {
+	in.Segments = slices.DeleteFunc(slices.Clone(in.Segments), func(seg segment.Segment) bool {
+		return !isUncommitted(seg) && !pruning.CanMatch(in.Leaf, func(c *plan.LeafCol) pruning.Range {
+			if c.Pseudo != segment.SeqColumnName {
+				return pruning.Unbounded
+			}
+			return sequenceRange(seg)
+		})
+	})
+	return in, nil
+}
+
+func sequenceRange(seg segment.Segment) pruning.Range {
+	m := seg.Metadata()
+	if c := m.Column(segment.SeqColumnID); c != nil && c.HasRange {
+		return pruning.Range{Type: schema.Int64, HasRange: true, Min: c.Min, Max: c.Max}
+	}
+	if stored, err := seg.Column(segment.SeqColumnID); stored != nil || err != nil || !m.Streamed {
+		return pruning.Unbounded
+	}
+	first := int64(m.FirstSeq)
+	return pruning.Range{Type: schema.Int64, HasRange: true, Min: column.IntValue(schema.Int64, first), Max: column.IntValue(schema.Int64, first+int64(seg.NumDocs()))}
+}

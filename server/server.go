@@ -126,6 +126,7 @@ func New(cfg Config) (*Server, error) {
 	s.fragments = executor.New(env, s.segments, s.peers, s.writes, s.consumers, s.sealed, executor.Config{
 		Engine: engine, Filters: visibility.NewFilters(env, s.segments, s.keys, temporalCache), Memory: cfg.Memory, Spill: cfg.Spill,
 	})
+	s.feeds.Execute = s.fragments.Execute
 	if cfg.Registerer != nil {
 		cfg.Registerer.MustRegister(newCacheMetrics(engine, temporalCache), pkindex.NewCollector(s.keys), streams.NewUsageCollector(cfg.StreamUsage))
 		s.sealed.RegisterMetrics(cfg.Registerer)

@@ -35,6 +35,8 @@ func newIngestionFeature(t *schema.Table) string {
 	case t.Config.Ingestion.Avro != schema.AvroResolution{}:
 		return "Avro aliases and defaults"
 	case s == nil:
+	case t.Temporal() != nil && t.Config.ReadsChanges():
+		return "the debezium decoder in a temporal table"
 	case s.Format.Wrapped():
 		return "compressed records and the Glue Schema Registry"
 	case s.Decoder != "debezium" && s.Decoder != "protobuf" && slices.ContainsFunc(t.Schema.Fields, isJSONB):

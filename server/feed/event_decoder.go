@@ -24,6 +24,9 @@ type eventRules struct {
 	needed []int // columns that a PUT must not leave NULL
 }
 
+// noField is the path of a column that must not take its value from the record.
+const noField = "__no_field"
+
 func newEventRules(t *schema.Table) (*eventRules, error) {
 	x, full := t.Config.Temporal, t.Schema
 	if x == nil {
@@ -41,6 +44,8 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 	for i := range own.Fields {
 		f := &own.Fields[i]
 		switch {
+		case f.ID == schema.OpColumnID && t.Config.ReadsChanges():
+			f.Path = noField // the envelope has the operation, and a source column may be named op
 		case f.ID == schema.OpColumnID:
 			f.Path = t.Config.Stream.Commits.Op
 			if f.Path == "" {
@@ -48,6 +53,10 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 			}
 		case i == r.from || x.InKey(f.Name):
 			f.NotNull = true
+		case t.Config.ReadsChanges() && i == r.to:
+			f.Path, f.NotNull = noField, false // a version lasts until the next event
+		case t.Config.ReadsChanges(): // the pipeline exempts deletes and omitted values
+			f.NotNull = f.NotNull || f.Name == t.Config.TimeColumn
 		case f.NotNull || f.Name == t.Config.TimeColumn:
 			f.NotNull = false
 			if i != r.to {

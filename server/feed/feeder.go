@@ -86,6 +86,8 @@ type feeder struct {
 	resets     uint32     // offsetResets at the start of the session
 	staging    sync.Mutex // serializes stage
 	blockCount int        // number of blocks created; guarded by staging
+
+	committedIndex uint64 // log index of the session's last commit; owned by runCommits
 }
 
 // runSession runs one feeder session with the given table definition.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -58,6 +59,9 @@ func (c *microBatch) add(p *feedPart) {
 	c.ranges = append(c.ranges, &pb.FedRange{From: p.from, To: p.to, Gaps: p.gaps})
 }
 
+// truncates reports whether the commit empties the table before it adds its rows.
+func (c *microBatch) truncates() bool { return c.all[0].truncates }
+
 // gather groups the readers' parts into micro-batches, which close after a time or a row count. If
 // the stream has commit markers, each partition has its own micro-batches, which close at a marker.
 func (f *feeder) gather() error {
@@ -92,16 +96,20 @@ func (f *feeder) gather() error {
 				key = p.to.Partition
 			}
 			c := open[key]
+			if c != nil && p.startsCommit {
+				ready, c = append(ready, c), nil
+			}
 			if c == nil {
 				c = &microBatch{}
 				open[key] = c
 			}
 			c.add(p)
-			if p.ends {
+			full := c.bytes >= f.svc.MaxBufferedBytes/int64(len(open))
+			if p.ends || full && f.capturesChanges() { // rows with omitted values cannot be spilled
 				c.message = p.message
 				ready = append(ready, c)
 				delete(open, key)
-			} else if c.bytes < f.svc.MaxBufferedBytes/int64(len(open)) {
+			} else if !full {
 				continue
 			} else if err := f.spill(c); err != nil {
 				return err
@@ -131,7 +139,7 @@ func (f *feeder) timeLeft(c *microBatch) time.Duration {
 		return 0
 	case limits.Time == 0:
 		return time.Hour
-	case c.rows == 0:
+	case c.rows == 0 && !c.truncates():
 		limits.Time = max(limits.Time, emptyBatchDelay)
 	}
 	return time.Until(c.begun.Add(limits.Time))
@@ -165,6 +173,10 @@ func (f *feeder) runCommits() error {
 
 func (f *feeder) commit(c *microBatch) error {
 	begun := time.Now()
+	info := &pb.CommitInfo{Author: commitAuthor(f.table), Message: c.message, Token: formatRanges(c.ranges)}
+	if err := f.restoreOmitted(c, info); err != nil {
+		return err
+	}
 	rejected := f.feed.status.pendingRejected(c.rejected)
 	f.staging.Lock()
 	list, err := f.stage(c.parts, rejected, len(c.staged) == 0)
@@ -172,10 +184,11 @@ func (f *feeder) commit(c *microBatch) error {
 	if err != nil {
 		return err
 	}
-	all := append(c.staged, list...)
-	cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: f.table.ID, Blocks: all, Fed: c.ranges}},
-		Info: &pb.CommitInfo{Author: commitAuthor(f.table), Message: c.message, Token: formatRanges(c.ranges)}}
-	if _, err := f.propose(cmd); err != nil {
+	w := &pb.TableWrites{TableId: f.table.ID, Blocks: append(c.staged, list...), Fed: c.ranges}
+	if c.truncates() {
+		w.Truncate, w.Rollback = true, clusterstate.RollbackToEmpty
+	}
+	if f.committedIndex, err = f.propose(&pb.CommitWrites{Tables: []*pb.TableWrites{w}, Info: info}); err != nil {
 		if errors.Is(err, api.ErrConflict) { // another feeder has committed, or the schema has changed
 			retry.Sleep(f.ctx, f.svc.ElectionInterval/4)
 		}

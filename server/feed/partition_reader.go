@@ -33,7 +33,8 @@ type partitionReader struct {
 	reader      streams.Reader
 	switchTimer streams.SwitchTimer
 	ended       atomic.Bool // the partition has no more records
-	unmatched   int         // number of the decoder's unmatched fields already reported to FieldUsage
+	versions    versionTracker
+	unmatched   int // number of the decoder's unmatched fields already reported to FieldUsage
 }
 
 // feedPart holds the rows decoded from consecutive records of one partition.
@@ -50,6 +51,7 @@ type feedPart struct {
 	message  string
 	arrival  int64 // timestamp of the newest record, µs
 	behind   bool
+	changeEvents
 	// The lag and the high watermark when the records were fetched.
 	lag, lagMillis int64
 	high           string
@@ -182,6 +184,7 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 		mark = r.at.Mark
 	}
 	p.to = r.position(next, mark)
+	var leading []*feedPart // the parts that were split off the start of p
 	work := func() error {
 		begun := time.Now()
 		rows, n, rejected := r.dec.decode(b.Records[from:to])
@@ -196,7 +199,12 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 			}
 		}
 		r.unmatched = r.f.feed.Fields.Observe(r.f.table.Schema, &r.dec.out, r.unmatched, time.Now())
-		err := p.setRows(rows, n)
+		var err error
+		if r.f.capturesChanges() {
+			leading = r.splitChanges(p, b, from, flatten(rows, n))
+		} else {
+			err = p.setRows(rows, n)
+		}
 		r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
 		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // the consumer meters the rows when it appends them
 		return err
@@ -221,6 +229,12 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 		return fmt.Errorf("partition %s at offset %s: %w", r.part.Name, r.at.OffsetText, err)
 	}
 	r.report.recordFetch(r.f, p, b)
+	for _, part := range leading {
+		part.behind, part.lag, part.lagMillis = p.behind, p.lag, p.lagMillis
+		if err := r.send(part); err != nil {
+			return err
+		}
+	}
 	return r.send(p)
 }
 

@@ -12,10 +12,14 @@
 package feed
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/peer"
@@ -28,6 +32,9 @@ type Service struct {
 	// These default to the constants of the same names. Tests lower them before the start.
 	MaxBufferedBytes                                 int64
 	ElectionInterval, FailoverAfter, RecheckInterval time.Duration
+
+	// Execute runs a fragment on this server. It must be set before the first feed starts.
+	Execute func(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 
 	// Sessions is the number of running sessions, which a draining server waits for.
 	Sessions atomic.Int32

@@ -17,17 +17,20 @@ import (
 //
 // An event can also omit unchanged values. The pipeline maps them to the table's columns and leaves
 // it to the upsert merger to restore them.
+//
+// The same holds for a temporal table, whose feeder applies the markers and restores the values.
 type changeRules struct {
-	key     []int // columns of the primary key
-	deleted int   // the delete column, -1 unless deletes become markers
+	key     []int // columns of the primary key, or of the key and the valid-time start
+	deleted int   // the delete column, or -1
 	compare int   // the comparison column if it comes from the source row, else -1
 
 	time       int            // the time column if it can be set to the commit time, else -1
 	commitTime *decode.Filler // converts the commit time for the time column
 
+	temporal        bool
 	upsert, partial bool
-	merges          bool // as schema.TableConfig.MergesChanges
-	truncates       bool // as schema.Table.AppliesTruncate
+	merges          bool // omitted values are restored
+	truncates       bool // TRUNCATE empties the table
 	// ignoresDeletes is true if an upsert table has no column that could show a delete.
 	ignoresDeletes bool
 	// filtersMarkers is true if the filter uses event metadata, as in __op = 'd'.
@@ -42,6 +45,14 @@ func (c *compiler) changeRules() *changeRules {
 		truncates: (&schema.Table{Config: cfg, Schema: s}).AppliesTruncate()}
 	for _, name := range s.PrimaryKey {
 		r.key = append(r.key, s.Index(name))
+	}
+	if t := cfg.Temporal; t != nil {
+		r.temporal, r.merges, r.truncates, r.key = true, true, true, nil
+		for col := range s.Fields {
+			if name := s.Fields[col].Name; t.InKey(name) || name == t.ValidFrom {
+				r.key = append(r.key, col)
+			}
+		}
 	}
 	fromRow := func(col int) bool {
 		return col >= 0 && !slices.Contains(r.key, col) && !p.columns[col].usesMetadata()
@@ -92,7 +103,7 @@ func (v *value) availability(omitted []*value) availability {
 
 // isMarker reports whether a row of the current batch becomes a marker. r may be nil.
 func (r *changeRules) isMarker(record uint32) bool {
-	if r == nil || r.deleted < 0 {
+	if r == nil || r.deleted < 0 && !r.temporal {
 		return false
 	}
 	op := r.batch[record].Op
@@ -131,7 +142,7 @@ func (r *changeRules) begin(p *pipeline, changes []ingest.Change) {
 			if c.Unchanged = nil; c.Op == ingest.ChangeDelete && r.compare >= 0 {
 				c.Unchanged = []int{r.compare}
 			}
-		case len(c.Unchanged) > 0 && r.upsert:
+		case len(c.Unchanged) > 0 && (r.upsert || r.temporal):
 			var reason string
 			if c.Unchanged, reason = r.unchangedColumns(p, c.Unchanged); reason != "" {
 				p.reject(record, reason)

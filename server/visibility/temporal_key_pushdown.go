@@ -86,13 +86,18 @@ func onlyColumn(e plan.Expr) int {
 // not evaluate cond.
 func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *temporalTable, key int) (column.Bitmap, error) {
 	keys, typ := t.Keys(), leaf.Cols[at].Type
-	if v, ok := equalTo(cond, typ); ok {
-		code, found := keys.Code(key, v)
-		if !found {
-			return column.Bitmap{}, nil
+	if values := equalTo(cond, typ); values != nil {
+		var codes []int
+		size := 0
+		for _, v := range values {
+			if code, found := keys.Code(key, v); found {
+				codes, size = append(codes, int(code)), max(size, int(code)+1)
+			}
 		}
-		set := column.NewBitmap(int(code) + 1)
-		set.Set(int(code))
+		set := make(column.Bitmap, column.Words(size))
+		for _, code := range codes {
+			set.Set(code)
+		}
 		return set, nil
 	}
 	if keys.Len() > maxEvaluatedKeys {
@@ -114,17 +119,25 @@ func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *
 	return set, nil
 }
 
-// equalTo returns the constant of a "column = constant" predicate, if equal values of type t share
-// one code.
-func equalTo(cond plan.Expr, t schema.Type) (column.Value, bool) {
-	c, ok := cond.(*plan.Call)
-	if !ok || c.Fn.Name != "=" || len(c.Args) != 2 {
-		return column.Value{}, false
+// equalTo returns the constants of "column = constant" or "column IN (constants)", if equal values
+// of type t share one code. Otherwise it returns nil.
+func equalTo(cond plan.Expr, t schema.Type) (values []column.Value) {
+	var arg plan.Expr
+	switch c := cond.(type) {
+	case *plan.In:
+		for i := 0; i < c.List.N && !c.Negated; i++ {
+			arg, values = c.Arg, append(values, c.List.Value(i))
+		}
+	case *plan.Call:
+		if c.Fn.Name != "=" || len(c.Args) != 2 {
+			return nil
+		}
+		if k, ok := c.Args[1].(*plan.Const); ok && !k.Value.Null {
+			arg, values = c.Args[0], []column.Value{k.Value}
+		}
 	}
-	_, isCol := c.Args[0].(*plan.ColRef)
-	k, isConst := c.Args[1].(*plan.Const)
-	if !isCol || !isConst || k.Value.Null || !scan.SameValues(t, k.Value.Type) || t.ID == schema.TypeChar {
-		return column.Value{}, false
+	if _, isCol := arg.(*plan.ColRef); !isCol || !scan.SameValues(t, values[0].Type) || t.ID == schema.TypeChar {
+		return nil
 	}
-	return k.Value, true
+	return values
 }

@@ -1,8 +1,10 @@
 package pinotconf
 
 import (
+	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -72,6 +74,9 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 	v.columns("temporalConfig.keyColumns", t.Key)
 	v.columns("temporalConfig", valid)
 	v.partitionBy(t)
+	if cfg.ReadsChanges() {
+		v.temporalChanges(cfg)
+	}
 	seen := map[string]bool{}
 	for _, name := range slices.Concat(t.Key, valid, system) {
 		if seen[name] {
@@ -100,7 +105,7 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 	}
 	for what, is := range map[string]bool{
 		"uniqueKey": cfg.UniqueKey, "upsertConfig": cfg.Upsert != nil, "dedupConfig": cfg.Dedup != nil,
-		"the debezium decoder": cfg.Stream != nil && cfg.Stream.Decoder == "debezium", "segmentsConfig.retentionTimeValue": cfg.Retention > 0, "task": len(cfg.Tasks) > 0,
+		"segmentsConfig.retentionTimeValue": cfg.Retention > 0, "task": len(cfg.Tasks) > 0,
 		"tableIndexConfig.sortedColumn": cfg.Indexing.SortedColumn != "",
 		"a UNIQUE constraint":           len(v.schema.Uniques)+len(v.schema.UniqueIndexes) > 0, "a FOREIGN KEY": len(v.schema.ForeignKeys) > 0,
 	} {
@@ -182,5 +187,24 @@ func (v *validator) partitionBy(t *schema.Temporal) {
 		case term.Unit != 0 && term.Unit < schema.GranularityDay && at >= 0 && v.schema.Fields[at].Type.ID == schema.TypeDate:
 			v.fail("%s: %q is a date and cannot be truncated to %s", path, term.Column, term.Unit)
 		}
+	}
+}
+
+// temporalChanges validates a temporal table that ingests change events. An event replaces the one
+// current row of its key, so the source row cannot choose its own period or become several rows.
+func (v *validator) temporalChanges(cfg *schema.TableConfig) {
+	const prefix, sourceTime = "temporalConfig: with the debezium decoder, ", "__source_ts_ms"
+	if i := v.schema.Index(cfg.Temporal.ValidFrom); i >= 0 {
+		f := &v.schema.Fields[i]
+		if cfg.Temporal.Forward || f.Type.ID == schema.TypeDate || strings.TrimPrefix(cmp.Or(f.Path, f.Name), "$.") != sourceTime {
+			v.fail(prefix+"the table must have either no valid time, or a period of timestamps whose start column reads %s", sourceTime)
+		}
+	}
+	if c := cfg.Stream.Commits; c.Op != "" || c.Marker != "" {
+		v.fail(prefix + "stream.op and stream.commit_marker are not supported")
+	}
+	unnests := func(f schema.Field) bool { return strings.Contains(f.Path, "[*]") }
+	if c := cfg.Ingestion.Complex; c != nil && len(c.Unnest) > 0 || slices.ContainsFunc(v.schema.Fields, unnests) {
+		v.fail(prefix + "arrays cannot be unnested into rows")
 	}
 }

@@ -1,0 +1,149 @@
+package feed
+
+import (
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/server/writelog"
+)
+
+// With change data capture into a temporal table, an insert or update event becomes a PUT, a delete
+// event a DELETE, and a TRUNCATE event a rollback to the empty table. Each event has one row at most.
+
+// changeEvents is what a feedPart adds for change events. Such a part always holds unencoded rows.
+type changeEvents struct {
+	startsCommit bool       // the rows must not share a commit with earlier rows
+	truncates    bool       // a TRUNCATE precedes the rows; implies startsCommit
+	omissions    []omission // in row order
+}
+
+// omission describes a row whose event lacks the values that did not change.
+type omission struct {
+	row     int
+	columns []int
+	// keyChange is true for the insert that follows the delete of the row's previous key.
+	keyChange bool
+	rejection segment.RowError // reported if the previous version is unknown
+}
+
+func (f *feeder) capturesChanges() bool {
+	return f.table.Temporal() != nil && f.table.Config.ReadsChanges()
+}
+
+// maxTrackedKeys bounds the memory of a versionTracker.
+const maxTrackedKeys = 1 << 16
+
+// versionTracker decides where commits must end. A version that is replaced within its own commit is
+// visible at no system time, so the history would lack it.
+type versionTracker struct {
+	validFrom map[string]int64 // latest event of each key since the last forced commit
+}
+
+// add records an event, and reports whether it must start a commit. A later valid time preserves
+// the previous version by itself. A delete starts a commit regardless, because restoreOmitted looks
+// up the deleted row as of the previous commit.
+func (t *versionTracker) add(key string, validFrom int64, deletes bool) (startsCommit bool) {
+	previous, seen := t.validFrom[key]
+	startsCommit = seen && (deletes || validFrom <= previous) || len(t.validFrom) == maxTrackedKeys
+	if startsCommit || t.validFrom == nil {
+		t.validFrom = map[string]int64{}
+	}
+	t.validFrom[key] = validFrom
+	return startsCommit
+}
+
+// splitChanges divides the rows decoded from b.Records[first:] at commit boundaries. It leaves the
+// last piece in last, and returns the pieces before it.
+func (r *partitionReader) splitChanges(last *feedPart, b *ingest.RawBatch, first int, rows *column.Batch) (leading []*feedPart) {
+	if rows.N == 0 {
+		return nil
+	}
+	table, rules, out := r.f.table, r.f.rules, &r.dec.out
+	keys, row, ordered := rowblock.TemporalKeys(table, rows), -1, r.f.hasOnePartition()
+	rowError := func(record int, reason string) segment.RowError {
+		return r.reader.RowError(table, b, ingest.Rejected{Record: first + record, Reason: reason})
+	}
+	startCommit := func(record int) {
+		if record > 0 {
+			at := r.position(b.Offset(first+record), r.at.Mark)
+			leading = append(leading, &feedPart{from: last.from, to: at, rows: last.rows, n: last.n, changeEvents: last.changeEvents})
+			last.from, last.rows, last.n = at, nil, 0
+		}
+		last.changeEvents = changeEvents{startsCommit: true}
+	}
+	for record, change := range out.Changes {
+		if out.RecordRows != nil && out.RecordRows[record] == 0 {
+			continue
+		}
+		row++
+		if reason := needsTotalOrder(change); reason != "" && !ordered {
+			last.rejected.Add(rejectOne(rowError(record, reason)))
+			continue
+		}
+		if change.Op == ingest.ChangeTruncate {
+			startCommit(record)
+			last.truncates, r.versions = true, versionTracker{}
+			continue
+		}
+		validFrom, deletes := int64(0), change.Op == ingest.ChangeDelete
+		if rules.from >= 0 {
+			validFrom = rows.Cols[rules.from].Value(row).I
+		}
+		if r.versions.add(encodeKey(keys, row), validFrom, deletes) {
+			startCommit(record)
+		}
+		if deletes {
+			rows.Cols[rules.op].Int32s[row] = schema.OpDelete
+		} else if len(change.Unchanged) > 0 {
+			reason := table.Schema.Fields[change.Unchanged[0]].Name + ": the event omits this unchanged value, and the table has no previous version of the row" + replicaIdentityHint
+			last.omissions = append(last.omissions, omission{last.n, change.Unchanged, change.Op == ingest.ChangeInsert, rowError(record, reason)})
+		}
+		last.appendRow(rows, row)
+	}
+	return leading
+}
+
+const replicaIdentityHint = "; set REPLICA IDENTITY FULL on the source table"
+
+// needsTotalOrder returns why an event cannot be applied to a stream with several partitions, or "".
+func needsTotalOrder(c ingest.Change) string {
+	switch {
+	case c.Op == ingest.ChangeTruncate:
+		return "TRUNCATE is not supported for a stream with more than one partition"
+	case c.Op == ingest.ChangeInsert && len(c.Unchanged) > 0:
+		return "a key change that omits values is not supported for a stream with more than one partition" + replicaIdentityHint
+	}
+	return ""
+}
+
+func (f *feeder) hasOnePartition() bool {
+	t := f.env.View.State().Tables[f.table.ID]
+	return t != nil && len(t.Partitions[clusterstate.WritePartition].GetFed()) == 1
+}
+
+func (p *feedPart) appendRow(rows *column.Batch, row int) {
+	if p.rows == nil {
+		p.rows = rows.EmptyLike(0)
+	}
+	for i, v := range rows.Cols {
+		p.rows.Cols[i].AppendFrom(v, row)
+	}
+	p.rows.N++
+	p.n++
+}
+
+func rejectOne(e segment.RowError) writelog.RejectedRecords {
+	return writelog.RejectedRecords{Count: 1, List: []segment.RowError{e}}
+}
+
+func encodeKey(keys *column.Batch, row int) string {
+	key := make([]byte, 0, 64)
+	for _, v := range keys.Cols {
+		key = kernel.AppendKey(key, v, row)
+	}
+	return string(key)
+}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
 	"github.com/jackc/pgx/v5"
 )
 

@@ -23,6 +23,8 @@ type TemporalOptions struct {
 	// corrections add another 10% of rows, followed by one small commit.
 	Instruments, Periods int
 	Runs                 int // per query
+	// Commits is the length of the long history in measureCommitGrowth; 0 skips that measurement.
+	Commits int
 	// Python and Peers are as in Options.
 	Python, Peers string
 	// Only names the peers that take part; empty means all.
@@ -76,7 +78,10 @@ func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 			return err
 		}
 	}
-	return report.WriteAll(w, t.report())
+	if err := report.WriteAll(w, t.report()); err != nil || o.Commits <= fewCommits {
+		return err
+	}
+	return measureCommitGrowth(ctx, w, &o)
 }
 
 // temporalRun holds the state of one run of Temporal across all engines.

@@ -38,7 +38,7 @@ var temporalQueries = []temporalQuery{
 		Events: "SELECT * FROM ev WHERE instrument = {{.Instrument}} ORDER BY seq",
 	}, {
 		// Peers compare a single day. DIFF compares all days, and also reports the commits.
-		Name: "e difference of a commit of 1,000 changes", Wanted: "20",
+		Name: "e difference of a commit of 1,000 changes", Wanted: "10",
 		Own: "SELECT * FROM DIFF(px, VERSION {{.Before}}, VERSION {{.Last}})",
 		Events: "SELECT * FROM (SELECT instrument, arg_max(price, seq) FILTER (WHERE c < {{.Last}}) AS was, arg_max(price, seq) AS later FROM ev" +
 			" WHERE instrument IN (SELECT instrument FROM ev WHERE c = {{.Last}}) AND vf <= DATE '{{.Day}}' AND vt > DATE '{{.Day}}' GROUP BY instrument) AS s WHERE was <> later",

@@ -12,7 +12,9 @@ import (
 	"os/signal"
 	"syscall"
 	_ "time/tzdata" // for systems without a time zone database
+
 	"github.com/spf13/cobra"
+
 	"github.com/alluviumdb/alluvium/internal/settings"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )

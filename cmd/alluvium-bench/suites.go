@@ -218,6 +218,7 @@ func benchTemporal() *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&o.Instruments, "instruments", 50_000, "number of distinct keys")
 	f.IntVar(&o.Periods, "periods", 70, "periods per key; corrections add another 10%")
+	f.IntVar(&o.Commits, "commits", 1_000_000, "compare query times after this many commits with those after 100; 0 skips the comparison")
 	f.IntVar(&o.Runs, "runs", 40, "runs of each query")
 	f.StringVar(&o.Python, "python", "python3", "Python interpreter with duckdb, chdb, deltalake and pyarrow installed (see bench/scripts/peers.sh)")
 	f.StringVar(&o.Peers, "peers", "bench/peers", "directory of the scripts that run the other engines")

@@ -187,3 +187,12 @@ func TestPlainErrors(t *testing.T) {
 	f("the server closes", "the server closes")
 	f("keepalive ping failed to receive ACK within timeout", "not responding")
 }
+
+func TestEveryErrorCodeCrossesGRPC(t *testing.T) {
+	for code := 200; code < 600; code++ {
+		sent := Errorf(code, "message")
+		if got := FromStatus(ToStatus(sent)); !errors.Is(got, sent) || got.Error() != sent.Error() {
+			t.Fatalf("code %d became %v", code, got)
+		}
+	}
+}

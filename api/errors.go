@@ -9,10 +9,11 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
 // Error is a controller error with an HTTP-like code. errors.Is compares it with the sentinels
-// below by code. ToStatus and FromStatus carry the codes in codePairs across gRPC.
+// below by code. ToStatus and FromStatus carry the code across gRPC.
 type Error struct {
 	Code    int
 	Message string
@@ -77,7 +78,12 @@ func ToStatus(err error) error {
 			return status.Error(p.grpc, e.Message)
 		}
 	}
-	return status.Error(codes.Unknown, e.Message)
+	// A code without a gRPC counterpart travels as a detail, which older releases ignore.
+	s := status.New(codes.Unknown, e.Message)
+	if detailed, err := s.WithDetails(wrapperspb.Int32(int32(e.Code))); err == nil {
+		s = detailed
+	}
+	return s.Err()
 }
 
 // FromStatus is the inverse of ToStatus. Errors without a matching code, such as a canceled
@@ -90,6 +96,11 @@ func FromStatus(err error) error {
 	for _, p := range codePairs {
 		if p.grpc == s.Code() {
 			return &Error{Code: p.http, Message: plain(s.Message())}
+		}
+	}
+	for _, detail := range s.Details() {
+		if code, ok := detail.(*wrapperspb.Int32Value); ok {
+			return &Error{Code: int(code.Value), Message: s.Message()}
 		}
 	}
 	return err

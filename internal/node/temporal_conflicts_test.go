@@ -57,9 +57,9 @@ func TestTemporalKeyConflicts(t *testing.T) {
 	commit("")
 	awaitTextRows(t, a, "SELECT price FROM px ORDER BY id", "1", "6")
 
-	// The search sees rows that a policy hides from the user.
-	script(t, a, "CREATE ROLE clerk", "GRANT ALL ON px TO clerk", "ALTER TABLE px ENABLE ROW LEVEL SECURITY", "CREATE POLICY cheap ON px USING (price < 9)")
+	// The search does not need privileges on the key. FOR UPDATE then depends on the whole table.
+	script(t, a, "CREATE ROLE clerk", "GRANT SELECT (id, price), UPDATE ON px TO clerk", "GRANT INSERT ON notes TO clerk")
 	f("SET LOCAL ROLE clerk; "+update, put(11, 4200), "")
-	f("SET LOCAL ROLE clerk; "+update, "UPDATE px SET price = 100", conflict)
+	f("SET LOCAL ROLE clerk; SELECT price FROM px WHERE id = 10 FOR UPDATE; INSERT INTO notes VALUES (1)", put(11, 11), conflict)
 	f(update, "ALTER TABLE px ADD COLUMN note text", conflict)
 }

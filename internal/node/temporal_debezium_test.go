@@ -101,7 +101,7 @@ func TestDebeziumHistory(t *testing.T) {
 			s.change(rng)
 		}
 		check()
-		c.do("POST", "/tables/notes/forceCommit", nil, nil)
+		c.try("POST", "/tables/notes/forceCommit", nil)
 	}
 
 	// A restart separates the two events of a key change.

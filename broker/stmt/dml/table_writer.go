@@ -283,8 +283,14 @@ func (k *tableWriter) ownCommit() bool {
 // setBase makes a commit to a temporal table fail if the key of one of its rows is written after the
 // commit that the statement is about to read.
 func (k *tableWriter) setBase() {
-	if k.table.Model() == schema.ModelTemporal {
-		k.read = k.env.Txn.NewTemporalRead(k.table)
+	if k.table.Model() != schema.ModelTemporal {
+		return
+	}
+	k.read = k.env.Txn.NewTemporalRead(k.table)
+	if k.inFlight != nil || len(k.staged) > 0 { // the keys of staged rows are no longer known
+		k.read.AddWholeTable()
+	} else if k.rows != nil {
+		k.read.AddRows(k.rows)
 	}
 }
 

@@ -45,6 +45,7 @@ func PackCommits(before []byte, list []*pb.Commit) (*pb.CommitRun, []byte, error
 		for _, t := range c.Tables {
 			addToRun(r, c.Number, t)
 		}
+		r.Definitions = append(r.Definitions, c.Definitions...)
 		if c.Token != "" && !c.Streamed {
 			r.Tokens = append(r.Tokens, &pb.CommitToken{Token: c.Token, Number: c.Number, Content: CommitContent(c.Tables)})
 		}
@@ -81,8 +82,8 @@ func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
 	t.Last, t.EndSeq = number, c.EndSeq
 }
 
-// UnpackCommits decodes a run's records and verifies their hash chain against the run.
-func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
+// DecodeCommits decodes a run's records without verifying them. The commits have no hashes.
+func DecodeCommits(records []byte) (*pb.PackedCommits, error) {
 	z, err := commitUnpacker()
 	if err != nil {
 		return nil, err
@@ -94,6 +95,43 @@ func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCommitRecords, err)
+	}
+	return packed, nil
+}
+
+// AllCommits iterates over the commits of runs, whose records read supplies, and then over recent.
+// It stops after the first error.
+func AllCommits(runs []*pb.CommitRun, recent iter.Seq[*pb.Commit], read func(*pb.CommitRun) ([]byte, error)) iter.Seq2[*pb.Commit, error] {
+	return func(yield func(*pb.Commit, error) bool) {
+		for _, r := range runs {
+			var list []*pb.Commit
+			records, err := read(r)
+			if err == nil {
+				list, err = UnpackCommits(r, records)
+			}
+			if err != nil {
+				yield(nil, fmt.Errorf("could not read commits %d to %d: %w", r.First, r.Last, err))
+				return
+			}
+			for _, c := range list {
+				if !yield(c, nil) {
+					return
+				}
+			}
+		}
+		for c := range recent {
+			if !yield(c, nil) {
+				return
+			}
+		}
+	}
+}
+
+// UnpackCommits decodes a run's records and verifies their hash chain against the run.
+func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
+	packed, err := DecodeCommits(records)
+	if err != nil {
+		return nil, err
 	}
 	before := packed.Before
 	for _, c := range packed.Commits {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"net/http"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 )
@@ -26,42 +27,104 @@ const (
 // RollbackToEmpty is the rollback target that precedes all commits.
 const RollbackToEmpty = math.MaxUint64
 
+// HashFormat is the format of commit hashes once every node has been upgraded.
+const HashFormat = 2
+
+// HashInput builds the input of a hash. docs/security/hash-format.md specifies the encoding.
+type HashInput []byte
+
+// Number appends an integer as eight big-endian bytes.
+func (h *HashInput) Number(n uint64) { *h = binary.BigEndian.AppendUint64(*h, n) }
+
+// Text appends a string after its length.
+func (h *HashInput) Text(s string) {
+	h.Number(uint64(len(s)))
+	*h = append(*h, s...)
+}
+
+// Bytes appends bytes after their length.
+func (h *HashInput) Bytes(b []byte) { h.Text(string(b)) }
+
+// Sum returns the SHA-256 of the input.
+func (h *HashInput) Sum() []byte {
+	sum := sha256.Sum256(*h)
+	return sum[:]
+}
+
 // CommitHash returns the SHA-256 of c chained to the previous commit's hash, which is nil for the
-// first commit. The latest hash therefore authenticates the whole history.
+// first commit. The latest hash therefore authenticates the whole history. A chain can mix the two
+// formats that docs/security/hash-format.md specifies.
 func CommitHash(before []byte, c *pb.Commit) []byte {
-	var b []byte
-	number := func(n uint64) { b = binary.BigEndian.AppendUint64(b, n) }
-	text := func(s string) { number(uint64(len(s))); b = append(b, s...) }
-	text(string(before))
-	number(c.GetNumber())
-	number(uint64(c.GetTimeMicros()))
-	number(c.GetIndex())
-	text(c.GetAuthor())
-	text(c.GetMessage())
-	text(c.GetToken())
-	for _, t := range c.GetTables() {
-		number(uint64(t.GetTableId()))
-		number(t.GetFirstSeq())
-		number(t.GetEndSeq())
-		number(uint64(t.GetSchemaVersion()))
-		number(t.GetRollback())
-		number(uint64(len(t.GetBlocks())))
-		for _, block := range t.GetBlocks() {
-			number(block.GetRows())
-			text(string(block.GetDigest()))
+	// Format 1 does not cover the newer fields, so adding one to an old commit must change its format.
+	extended := c.GetHashFormat() != 0 || len(c.GetDefinitions()) > 0 ||
+		slices.ContainsFunc(c.GetTables(), func(t *pb.TableCommit) bool { return len(t.GetRemoval().GetRemainders()) > 0 })
+	var h HashInput
+	if extended {
+		h.Text("alluvium commit")
+		h.Number(uint64(c.HashFormat))
+	}
+	h.Bytes(before)
+	h.Number(c.GetNumber())
+	h.Number(uint64(c.GetTimeMicros()))
+	h.Number(c.GetIndex())
+	h.Text(c.GetAuthor())
+	h.Text(c.GetMessage())
+	h.Text(c.GetToken())
+	if extended {
+		h.Number(flag(c.Streamed))
+		h.Number(uint64(len(c.Definitions)))
+		for _, d := range c.Definitions {
+			h.Number(d.Commit)
+			h.Number(uint64(d.Id))
+			h.Text(d.Kind)
+			h.Text(d.Name)
+			h.Bytes(d.Body)
+			h.Number(flag(d.Dropped))
 		}
-		if r := t.GetRemoval(); r != nil {
-			number(r.Commit)
-			number(flag(r.HasValid)<<1 | flag(r.Erased))
-			number(uint64(r.Valid))
-			number(r.Rows)
-			text(string(r.Digest))
-			text(string(r.Rest))
-			number(r.End)
+		h.Number(uint64(len(c.Tables)))
+	}
+	for _, t := range c.GetTables() {
+		h.rowRange(t, extended)
+	}
+	return h.Sum()
+}
+
+func (h *HashInput) rowRange(t *pb.TableCommit, extended bool) {
+	h.Number(uint64(t.GetTableId()))
+	if extended {
+		h.Number(0) // the bucket; every table has a single bucket
+	}
+	h.Number(t.GetFirstSeq())
+	h.Number(t.GetEndSeq())
+	h.Number(uint64(t.GetSchemaVersion()))
+	h.Number(t.GetRollback())
+	h.Number(uint64(len(t.GetBlocks())))
+	for _, block := range t.GetBlocks() {
+		h.Number(block.GetRows())
+		h.Bytes(block.GetDigest())
+	}
+	r := t.GetRemoval()
+	if extended {
+		h.Number(flag(r != nil))
+	}
+	if r == nil {
+		return
+	}
+	h.Number(r.Commit)
+	h.Number(flag(r.HasValid)<<1 | flag(r.Erased))
+	h.Number(uint64(r.Valid))
+	h.Number(r.Rows)
+	h.Bytes(r.Digest)
+	h.Bytes(r.Rest)
+	h.Number(r.End)
+	if extended {
+		h.Number(uint64(len(r.Remainders)))
+		for _, x := range r.Remainders {
+			h.Number(x.First)
+			h.Number(x.Last)
+			h.Bytes(x.Digest)
 		}
 	}
-	sum := sha256.Sum256(b)
-	return sum[:]
 }
 
 func flag(on bool) uint64 {

@@ -206,12 +206,18 @@ func Retains(h *pb.Horizon, commit uint64) (valid int64, ok bool) {
 	return valid, ok
 }
 
+// RemovalRejected begins the error of a task that found rows that do not match their commit. Such a
+// task is not retried.
+const RemovalRejected = "no rows were removed because verification failed"
+
 // Removed is a task's report on the rows that it physically removed from a temporal table. Digest
 // covers the removed rows, and Rest the remaining rows of their blocks.
 type Removed struct {
 	Rows   uint64 `json:"rows"`
 	Digest []byte `json:"digest"`
 	Rest   []byte `json:"rest"`
+	// Remainders covers the same rows as Rest, by commit.
+	Remainders []*pb.Remainder `json:"remainders,omitempty"`
 	// End is one past the last sequence number examined.
 	End uint64 `json:"end"`
 	// Holds lists the IDs of the legal holds against which an erasure was checked.

@@ -4193,7 +4193,9 @@ type Commit struct {
 	Hash       []byte                 `protobuf:"bytes,8,opt,name=hash,proto3" json:"hash,omitempty"` // SHA-256 of the previous commit's hash and the fields above
 	// The rows came from a stream. The token describes their offsets and is not used for
 	// deduplication.
-	Streamed      bool `protobuf:"varint,9,opt,name=streamed,proto3" json:"streamed,omitempty"`
+	Streamed      bool          `protobuf:"varint,9,opt,name=streamed,proto3" json:"streamed,omitempty"`
+	HashFormat    uint32        `protobuf:"varint,40,opt,name=hash_format,json=hashFormat,proto3" json:"hash_format,omitempty"` // see clusterstate.CommitHash; 0 means format 1
+	Definitions   []*Definition `protobuf:"bytes,41,rep,name=definitions,proto3" json:"definitions,omitempty"`                  // in the order in which they apply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4291,6 +4293,167 @@ func (x *Commit) GetStreamed() bool {
 	return false
 }
 
+func (x *Commit) GetHashFormat() uint32 {
+	if x != nil {
+		return x.HashFormat
+	}
+	return 0
+}
+
+func (x *Commit) GetDefinitions() []*Definition {
+	if x != nil {
+		return x.Definitions
+	}
+	return nil
+}
+
+// Definition records in the hash chain that a temporal table or a SQL object was created, changed
+// or dropped.
+type Definition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Commit        uint64                 `protobuf:"varint,1,opt,name=commit,proto3" json:"commit,omitempty"`
+	Id            uint32                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"` // table, view, function, tag or hold
+	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Body          []byte                 `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"` // see clusterstate.CoveredDefinitions
+	Dropped       bool                   `protobuf:"varint,6,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Definition) Reset() {
+	*x = Definition{}
+	mi := &file_pb_cluster_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Definition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Definition) ProtoMessage() {}
+
+func (x *Definition) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Definition.ProtoReflect.Descriptor instead.
+func (*Definition) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Definition) GetCommit() uint64 {
+	if x != nil {
+		return x.Commit
+	}
+	return 0
+}
+
+func (x *Definition) GetId() uint32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Definition) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Definition) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Definition) GetBody() []byte {
+	if x != nil {
+		return x.Body
+	}
+	return nil
+}
+
+func (x *Definition) GetDropped() bool {
+	if x != nil {
+		return x.Dropped
+	}
+	return false
+}
+
+// Remainder is the digest of the remaining rows of the commits in [first, last] that have lost rows.
+type Remainder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	Digest        []byte                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Remainder) Reset() {
+	*x = Remainder{}
+	mi := &file_pb_cluster_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Remainder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Remainder) ProtoMessage() {}
+
+func (x *Remainder) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Remainder.ProtoReflect.Descriptor instead.
+func (*Remainder) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *Remainder) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Remainder) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *Remainder) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
 // CommitRun summarizes consecutive archived commits for time travel. The full CommitRecords are in
 // the deep store, or in the state if there is none.
 type CommitRun struct {
@@ -4305,14 +4468,15 @@ type CommitRun struct {
 	Times         []byte         `protobuf:"bytes,6,opt,name=times,proto3" json:"times,omitempty"`
 	Tables        []*TableRun    `protobuf:"bytes,7,rep,name=tables,proto3" json:"tables,omitempty"`
 	Tokens        []*CommitToken `protobuf:"bytes,8,rep,name=tokens,proto3" json:"tokens,omitempty"`
-	Object        string         `protobuf:"bytes,9,opt,name=object,proto3" json:"object,omitempty"` // key of the records in the deep store
+	Object        string         `protobuf:"bytes,9,opt,name=object,proto3" json:"object,omitempty"`            // key of the records in the deep store
+	Definitions   []*Definition  `protobuf:"bytes,40,rep,name=definitions,proto3" json:"definitions,omitempty"` // of all commits of the run, in order
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CommitRun) Reset() {
 	*x = CommitRun{}
-	mi := &file_pb_cluster_proto_msgTypes[37]
+	mi := &file_pb_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4324,7 +4488,7 @@ func (x *CommitRun) String() string {
 func (*CommitRun) ProtoMessage() {}
 
 func (x *CommitRun) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[37]
+	mi := &file_pb_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4337,7 +4501,7 @@ func (x *CommitRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRun.ProtoReflect.Descriptor instead.
 func (*CommitRun) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{37}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CommitRun) GetFirst() uint64 {
@@ -4403,6 +4567,13 @@ func (x *CommitRun) GetObject() string {
 	return ""
 }
 
+func (x *CommitRun) GetDefinitions() []*Definition {
+	if x != nil {
+		return x.Definitions
+	}
+	return nil
+}
+
 // TableRun summarizes the changes of a CommitRun to one table.
 type TableRun struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -4420,7 +4591,7 @@ type TableRun struct {
 
 func (x *TableRun) Reset() {
 	*x = TableRun{}
-	mi := &file_pb_cluster_proto_msgTypes[38]
+	mi := &file_pb_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4432,7 +4603,7 @@ func (x *TableRun) String() string {
 func (*TableRun) ProtoMessage() {}
 
 func (x *TableRun) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[38]
+	mi := &file_pb_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4445,7 +4616,7 @@ func (x *TableRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRun.ProtoReflect.Descriptor instead.
 func (*TableRun) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{38}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TableRun) GetTableId() uint32 {
@@ -4511,7 +4682,7 @@ type CommitMark struct {
 
 func (x *CommitMark) Reset() {
 	*x = CommitMark{}
-	mi := &file_pb_cluster_proto_msgTypes[39]
+	mi := &file_pb_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4523,7 +4694,7 @@ func (x *CommitMark) String() string {
 func (*CommitMark) ProtoMessage() {}
 
 func (x *CommitMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[39]
+	mi := &file_pb_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4536,7 +4707,7 @@ func (x *CommitMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMark.ProtoReflect.Descriptor instead.
 func (*CommitMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{39}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CommitMark) GetNumber() uint64 {
@@ -4586,7 +4757,7 @@ type CommitToken struct {
 
 func (x *CommitToken) Reset() {
 	*x = CommitToken{}
-	mi := &file_pb_cluster_proto_msgTypes[40]
+	mi := &file_pb_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4598,7 +4769,7 @@ func (x *CommitToken) String() string {
 func (*CommitToken) ProtoMessage() {}
 
 func (x *CommitToken) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[40]
+	mi := &file_pb_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4611,7 +4782,7 @@ func (x *CommitToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitToken.ProtoReflect.Descriptor instead.
 func (*CommitToken) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{40}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CommitToken) GetToken() string {
@@ -4647,7 +4818,7 @@ type CommitRecords struct {
 
 func (x *CommitRecords) Reset() {
 	*x = CommitRecords{}
-	mi := &file_pb_cluster_proto_msgTypes[41]
+	mi := &file_pb_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4659,7 +4830,7 @@ func (x *CommitRecords) String() string {
 func (*CommitRecords) ProtoMessage() {}
 
 func (x *CommitRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[41]
+	mi := &file_pb_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4672,7 +4843,7 @@ func (x *CommitRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecords.ProtoReflect.Descriptor instead.
 func (*CommitRecords) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{41}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CommitRecords) GetFirst() uint64 {
@@ -4699,7 +4870,7 @@ type PackedCommits struct {
 
 func (x *PackedCommits) Reset() {
 	*x = PackedCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[42]
+	mi := &file_pb_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4711,7 +4882,7 @@ func (x *PackedCommits) String() string {
 func (*PackedCommits) ProtoMessage() {}
 
 func (x *PackedCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[42]
+	mi := &file_pb_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4724,7 +4895,7 @@ func (x *PackedCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedCommits.ProtoReflect.Descriptor instead.
 func (*PackedCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{42}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PackedCommits) GetBefore() []byte {
@@ -4759,7 +4930,7 @@ type TableCommit struct {
 
 func (x *TableCommit) Reset() {
 	*x = TableCommit{}
-	mi := &file_pb_cluster_proto_msgTypes[43]
+	mi := &file_pb_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +4942,7 @@ func (x *TableCommit) String() string {
 func (*TableCommit) ProtoMessage() {}
 
 func (x *TableCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[43]
+	mi := &file_pb_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +4955,7 @@ func (x *TableCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCommit.ProtoReflect.Descriptor instead.
 func (*TableCommit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{43}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TableCommit) GetTableId() uint32 {
@@ -4847,16 +5018,18 @@ type Removal struct {
 	Rows   uint64 `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
 	Digest []byte `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
 	// The digest of the remaining rows of blocks that lost rows in this or an earlier commit.
-	Rest          []byte `protobuf:"bytes,6,opt,name=rest,proto3" json:"rest,omitempty"`
-	Erased        bool   `protobuf:"varint,7,opt,name=erased,proto3" json:"erased,omitempty"` // removed by ERASE, regardless of retention
-	End           uint64 `protobuf:"varint,8,opt,name=end,proto3" json:"end,omitempty"`       // rest covers only rows below this sequence number
+	Rest   []byte `protobuf:"bytes,6,opt,name=rest,proto3" json:"rest,omitempty"`
+	Erased bool   `protobuf:"varint,7,opt,name=erased,proto3" json:"erased,omitempty"` // removed by ERASE, regardless of retention
+	End    uint64 `protobuf:"varint,8,opt,name=end,proto3" json:"end,omitempty"`       // rest covers only rows below this sequence number
+	// The same rows as rest, by commit, so that verification can name a commit that was altered.
+	Remainders    []*Remainder `protobuf:"bytes,40,rep,name=remainders,proto3" json:"remainders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_pb_cluster_proto_msgTypes[44]
+	mi := &file_pb_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4868,7 +5041,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[44]
+	mi := &file_pb_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4881,7 +5054,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{44}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Removal) GetCommit() uint64 {
@@ -4940,6 +5113,13 @@ func (x *Removal) GetEnd() uint64 {
 	return 0
 }
 
+func (x *Removal) GetRemainders() []*Remainder {
+	if x != nil {
+		return x.Remainders
+	}
+	return nil
+}
+
 // CommitBlock is a range of a commit's rows, with the digest that VERIFY checks.
 type CommitBlock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4951,7 +5131,7 @@ type CommitBlock struct {
 
 func (x *CommitBlock) Reset() {
 	*x = CommitBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[45]
+	mi := &file_pb_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4963,7 +5143,7 @@ func (x *CommitBlock) String() string {
 func (*CommitBlock) ProtoMessage() {}
 
 func (x *CommitBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[45]
+	mi := &file_pb_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4976,7 +5156,7 @@ func (x *CommitBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitBlock.ProtoReflect.Descriptor instead.
 func (*CommitBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{45}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CommitBlock) GetRows() uint64 {
@@ -5011,7 +5191,7 @@ type CommitInfo struct {
 
 func (x *CommitInfo) Reset() {
 	*x = CommitInfo{}
-	mi := &file_pb_cluster_proto_msgTypes[46]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5023,7 +5203,7 @@ func (x *CommitInfo) String() string {
 func (*CommitInfo) ProtoMessage() {}
 
 func (x *CommitInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[46]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5036,7 +5216,7 @@ func (x *CommitInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitInfo.ProtoReflect.Descriptor instead.
 func (*CommitInfo) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{46}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CommitInfo) GetAuthor() string {
@@ -5101,7 +5281,7 @@ type Writer struct {
 
 func (x *Writer) Reset() {
 	*x = Writer{}
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5113,7 +5293,7 @@ func (x *Writer) String() string {
 func (*Writer) ProtoMessage() {}
 
 func (x *Writer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5126,7 +5306,7 @@ func (x *Writer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Writer.ProtoReflect.Descriptor instead.
 func (*Writer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Writer) GetId() string {
@@ -5170,7 +5350,7 @@ type PartitionStop struct {
 
 func (x *PartitionStop) Reset() {
 	*x = PartitionStop{}
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5182,7 +5362,7 @@ func (x *PartitionStop) String() string {
 func (*PartitionStop) ProtoMessage() {}
 
 func (x *PartitionStop) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5195,7 +5375,7 @@ func (x *PartitionStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStop.ProtoReflect.Descriptor instead.
 func (*PartitionStop) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PartitionStop) GetSegment() string {
@@ -5241,7 +5421,7 @@ type PartitionResume struct {
 
 func (x *PartitionResume) Reset() {
 	*x = PartitionResume{}
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5253,7 +5433,7 @@ func (x *PartitionResume) String() string {
 func (*PartitionResume) ProtoMessage() {}
 
 func (x *PartitionResume) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5266,7 +5446,7 @@ func (x *PartitionResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionResume.ProtoReflect.Descriptor instead.
 func (*PartitionResume) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PartitionResume) GetSegment() string {
@@ -5317,7 +5497,7 @@ type PartitionEnd struct {
 
 func (x *PartitionEnd) Reset() {
 	*x = PartitionEnd{}
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5329,7 +5509,7 @@ func (x *PartitionEnd) String() string {
 func (*PartitionEnd) ProtoMessage() {}
 
 func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5342,7 +5522,7 @@ func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionEnd.ProtoReflect.Descriptor instead.
 func (*PartitionEnd) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PartitionEnd) GetNextSequence() uint64 {
@@ -5391,7 +5571,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5403,7 +5583,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5416,7 +5596,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Gap) GetTableId() uint32 {
@@ -5510,7 +5690,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5522,7 +5702,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5535,7 +5715,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *User) GetName() string {
@@ -5627,7 +5807,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5639,7 +5819,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5652,7 +5832,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Membership) GetRole() string {
@@ -5700,7 +5880,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5712,7 +5892,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5725,7 +5905,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WatchRequest) GetProtocolVersion() uint32 {
@@ -5796,7 +5976,7 @@ type WatchEvent struct {
 
 func (x *WatchEvent) Reset() {
 	*x = WatchEvent{}
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5808,7 +5988,7 @@ func (x *WatchEvent) String() string {
 func (*WatchEvent) ProtoMessage() {}
 
 func (x *WatchEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5821,7 +6001,7 @@ func (x *WatchEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEvent.ProtoReflect.Descriptor instead.
 func (*WatchEvent) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WatchEvent) GetIndex() uint64 {
@@ -5894,7 +6074,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5906,7 +6086,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5919,7 +6099,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Change) GetDeleted() bool {
@@ -6192,7 +6372,7 @@ type SQLObject struct {
 
 func (x *SQLObject) Reset() {
 	*x = SQLObject{}
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6204,7 +6384,7 @@ func (x *SQLObject) String() string {
 func (*SQLObject) ProtoMessage() {}
 
 func (x *SQLObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6217,7 +6397,7 @@ func (x *SQLObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLObject.ProtoReflect.Descriptor instead.
 func (*SQLObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SQLObject) GetId() uint32 {
@@ -6312,7 +6492,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6324,7 +6504,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6337,7 +6517,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Job) GetId() string {
@@ -6477,7 +6657,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +6669,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +6682,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Setting) GetKey() string {
@@ -6529,7 +6709,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6541,7 +6721,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6554,7 +6734,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RegisterRequest) GetProtocolVersion() uint32 {
@@ -6582,7 +6762,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6594,7 +6774,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6607,7 +6787,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RegisterResponse) GetClusterId() string {
@@ -6647,7 +6827,7 @@ type SegmentReport struct {
 
 func (x *SegmentReport) Reset() {
 	*x = SegmentReport{}
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6659,7 +6839,7 @@ func (x *SegmentReport) String() string {
 func (*SegmentReport) ProtoMessage() {}
 
 func (x *SegmentReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6672,7 +6852,7 @@ func (x *SegmentReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentReport.ProtoReflect.Descriptor instead.
 func (*SegmentReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SegmentReport) GetName() string {
@@ -6760,7 +6940,7 @@ type ConsumerReport struct {
 
 func (x *ConsumerReport) Reset() {
 	*x = ConsumerReport{}
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6772,7 +6952,7 @@ func (x *ConsumerReport) String() string {
 func (*ConsumerReport) ProtoMessage() {}
 
 func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6785,7 +6965,7 @@ func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerReport.ProtoReflect.Descriptor instead.
 func (*ConsumerReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ConsumerReport) GetTableId() uint32 {
@@ -6948,7 +7128,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6960,7 +7140,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6973,7 +7153,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *HeartbeatRequest) GetProtocolVersion() uint32 {
@@ -7095,7 +7275,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7107,7 +7287,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7120,7 +7300,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Usage) GetCpu() float64 {
@@ -7170,7 +7350,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7182,7 +7362,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7195,7 +7375,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *HeartbeatResponse) GetLeaseMillis() int64 {
@@ -7239,7 +7419,7 @@ type ProposePartitionsRequest struct {
 
 func (x *ProposePartitionsRequest) Reset() {
 	*x = ProposePartitionsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7251,7 +7431,7 @@ func (x *ProposePartitionsRequest) String() string {
 func (*ProposePartitionsRequest) ProtoMessage() {}
 
 func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7264,7 +7444,7 @@ func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitionsRequest.ProtoReflect.Descriptor instead.
 func (*ProposePartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ProposePartitionsRequest) GetProtocolVersion() uint32 {
@@ -7329,7 +7509,7 @@ type EndSegmentRequest struct {
 
 func (x *EndSegmentRequest) Reset() {
 	*x = EndSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7341,7 +7521,7 @@ func (x *EndSegmentRequest) String() string {
 func (*EndSegmentRequest) ProtoMessage() {}
 
 func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7354,7 +7534,7 @@ func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentRequest.ProtoReflect.Descriptor instead.
 func (*EndSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *EndSegmentRequest) GetProtocolVersion() uint32 {
@@ -7472,7 +7652,7 @@ type EndSegmentResponse struct {
 
 func (x *EndSegmentResponse) Reset() {
 	*x = EndSegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7484,7 +7664,7 @@ func (x *EndSegmentResponse) String() string {
 func (*EndSegmentResponse) ProtoMessage() {}
 
 func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7497,7 +7677,7 @@ func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentResponse.ProtoReflect.Descriptor instead.
 func (*EndSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *EndSegmentResponse) GetEnded() *Segment {
@@ -7537,7 +7717,7 @@ type PublishSegmentRequest struct {
 
 func (x *PublishSegmentRequest) Reset() {
 	*x = PublishSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7549,7 +7729,7 @@ func (x *PublishSegmentRequest) String() string {
 func (*PublishSegmentRequest) ProtoMessage() {}
 
 func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7562,7 +7742,7 @@ func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishSegmentRequest.ProtoReflect.Descriptor instead.
 func (*PublishSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PublishSegmentRequest) GetProtocolVersion() uint32 {
@@ -7678,7 +7858,7 @@ type DurableSegmentRequest struct {
 
 func (x *DurableSegmentRequest) Reset() {
 	*x = DurableSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7690,7 +7870,7 @@ func (x *DurableSegmentRequest) String() string {
 func (*DurableSegmentRequest) ProtoMessage() {}
 
 func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7703,7 +7883,7 @@ func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableSegmentRequest.ProtoReflect.Descriptor instead.
 func (*DurableSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DurableSegmentRequest) GetProtocolVersion() uint32 {
@@ -7764,7 +7944,7 @@ type SegmentResponse struct {
 
 func (x *SegmentResponse) Reset() {
 	*x = SegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7776,7 +7956,7 @@ func (x *SegmentResponse) String() string {
 func (*SegmentResponse) ProtoMessage() {}
 
 func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7789,7 +7969,7 @@ func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentResponse.ProtoReflect.Descriptor instead.
 func (*SegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SegmentResponse) GetSegment() *Segment {
@@ -7812,7 +7992,7 @@ type StopPartitionRequest struct {
 
 func (x *StopPartitionRequest) Reset() {
 	*x = StopPartitionRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7824,7 +8004,7 @@ func (x *StopPartitionRequest) String() string {
 func (*StopPartitionRequest) ProtoMessage() {}
 
 func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7837,7 +8017,7 @@ func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopPartitionRequest.ProtoReflect.Descriptor instead.
 func (*StopPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *StopPartitionRequest) GetProtocolVersion() uint32 {
@@ -7881,7 +8061,7 @@ type ServeSegmentsRequest struct {
 
 func (x *ServeSegmentsRequest) Reset() {
 	*x = ServeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7893,7 +8073,7 @@ func (x *ServeSegmentsRequest) String() string {
 func (*ServeSegmentsRequest) ProtoMessage() {}
 
 func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7906,7 +8086,7 @@ func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*ServeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ServeSegmentsRequest) GetProtocolVersion() uint32 {
@@ -7949,7 +8129,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7961,7 +8141,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7974,7 +8154,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ApplyRequest) GetProtocolVersion() uint32 {
@@ -8003,7 +8183,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8015,7 +8195,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8028,7 +8208,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ApplyResponse) GetIndex() uint64 {
@@ -8069,7 +8249,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8081,7 +8261,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8094,7 +8274,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StatusRequest) GetLatest() bool {
@@ -8119,7 +8299,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8131,7 +8311,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8144,7 +8324,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *StatusResponse) GetLeaderId() string {
@@ -8208,6 +8388,9 @@ type Command struct {
 	User       string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`       // requesting user; "" for internal commands
 	// The owner of the table or object that the command creates; "" if an administrator creates it.
 	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Record changed definitions in the hash chain, and use hash format 2. The leader sets this field
+	// once every node has been upgraded.
+	ChainDefinitions bool `protobuf:"varint,400,opt,name=chain_definitions,json=chainDefinitions,proto3" json:"chain_definitions,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_Bootstrap
@@ -8276,7 +8459,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8288,7 +8471,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8301,7 +8484,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -8351,6 +8534,13 @@ func (x *Command) GetOwner() string {
 		return x.Owner
 	}
 	return ""
+}
+
+func (x *Command) GetChainDefinitions() bool {
+	if x != nil {
+		return x.ChainDefinitions
+	}
+	return false
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -9262,7 +9452,7 @@ type DrawNumbers struct {
 
 func (x *DrawNumbers) Reset() {
 	*x = DrawNumbers{}
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9274,7 +9464,7 @@ func (x *DrawNumbers) String() string {
 func (*DrawNumbers) ProtoMessage() {}
 
 func (x *DrawNumbers) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9287,7 +9477,7 @@ func (x *DrawNumbers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawNumbers.ProtoReflect.Descriptor instead.
 func (*DrawNumbers) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DrawNumbers) GetObjectId() uint32 {
@@ -9322,7 +9512,7 @@ type CommitWrites struct {
 
 func (x *CommitWrites) Reset() {
 	*x = CommitWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9334,7 +9524,7 @@ func (x *CommitWrites) String() string {
 func (*CommitWrites) ProtoMessage() {}
 
 func (x *CommitWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9347,7 +9537,7 @@ func (x *CommitWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitWrites.ProtoReflect.Descriptor instead.
 func (*CommitWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CommitWrites) GetTables() []*TableWrites {
@@ -9412,7 +9602,7 @@ type RequestKey struct {
 
 func (x *RequestKey) Reset() {
 	*x = RequestKey{}
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9424,7 +9614,7 @@ func (x *RequestKey) String() string {
 func (*RequestKey) ProtoMessage() {}
 
 func (x *RequestKey) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9437,7 +9627,7 @@ func (x *RequestKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestKey.ProtoReflect.Descriptor instead.
 func (*RequestKey) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RequestKey) GetKey() []byte {
@@ -9479,7 +9669,7 @@ type ValidateReads struct {
 
 func (x *ValidateReads) Reset() {
 	*x = ValidateReads{}
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9491,7 +9681,7 @@ func (x *ValidateReads) String() string {
 func (*ValidateReads) ProtoMessage() {}
 
 func (x *ValidateReads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9504,7 +9694,7 @@ func (x *ValidateReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
 func (*ValidateReads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ValidateReads) GetTables() []*TableRead {
@@ -9528,7 +9718,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9540,7 +9730,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9553,7 +9743,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -9608,7 +9798,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9620,7 +9810,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9633,7 +9823,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Lock) GetShared() bool {
@@ -9696,7 +9886,7 @@ type LockOwner struct {
 
 func (x *LockOwner) Reset() {
 	*x = LockOwner{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9708,7 +9898,7 @@ func (x *LockOwner) String() string {
 func (*LockOwner) ProtoMessage() {}
 
 func (x *LockOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9721,7 +9911,7 @@ func (x *LockOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
 func (*LockOwner) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *LockOwner) GetLease() string {
@@ -9751,7 +9941,7 @@ type SessionLocks struct {
 
 func (x *SessionLocks) Reset() {
 	*x = SessionLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9763,7 +9953,7 @@ func (x *SessionLocks) String() string {
 func (*SessionLocks) ProtoMessage() {}
 
 func (x *SessionLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9776,7 +9966,7 @@ func (x *SessionLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
 func (*SessionLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SessionLocks) GetSession() uint64 {
@@ -9822,7 +10012,7 @@ type LockLease struct {
 
 func (x *LockLease) Reset() {
 	*x = LockLease{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9834,7 +10024,7 @@ func (x *LockLease) String() string {
 func (*LockLease) ProtoMessage() {}
 
 func (x *LockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9847,7 +10037,7 @@ func (x *LockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
 func (*LockLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *LockLease) GetId() string {
@@ -9910,7 +10100,7 @@ type UpdateLocks struct {
 
 func (x *UpdateLocks) Reset() {
 	*x = UpdateLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9922,7 +10112,7 @@ func (x *UpdateLocks) String() string {
 func (*UpdateLocks) ProtoMessage() {}
 
 func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9935,7 +10125,7 @@ func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
 func (*UpdateLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *UpdateLocks) GetLease() string {
@@ -10003,7 +10193,7 @@ type UpdateLocksResult struct {
 
 func (x *UpdateLocksResult) Reset() {
 	*x = UpdateLocksResult{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10015,7 +10205,7 @@ func (x *UpdateLocksResult) String() string {
 func (*UpdateLocksResult) ProtoMessage() {}
 
 func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10028,7 +10218,7 @@ func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
 func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *UpdateLocksResult) GetOutcome() LockOutcome {
@@ -10049,7 +10239,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10061,7 +10251,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10074,7 +10264,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -10101,7 +10291,7 @@ type KeepWrites struct {
 
 func (x *KeepWrites) Reset() {
 	*x = KeepWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10113,7 +10303,7 @@ func (x *KeepWrites) String() string {
 func (*KeepWrites) ProtoMessage() {}
 
 func (x *KeepWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10126,7 +10316,7 @@ func (x *KeepWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepWrites.ProtoReflect.Descriptor instead.
 func (*KeepWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *KeepWrites) GetKept() []*KeptWrites {
@@ -10158,7 +10348,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10170,7 +10360,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10183,7 +10373,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -10274,7 +10464,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10286,7 +10476,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10299,7 +10489,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -10358,7 +10548,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10370,7 +10560,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10383,7 +10573,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -10433,7 +10623,7 @@ type DeadRows struct {
 
 func (x *DeadRows) Reset() {
 	*x = DeadRows{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10445,7 +10635,7 @@ func (x *DeadRows) String() string {
 func (*DeadRows) ProtoMessage() {}
 
 func (x *DeadRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10458,7 +10648,7 @@ func (x *DeadRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadRows.ProtoReflect.Descriptor instead.
 func (*DeadRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DeadRows) GetSegment() string {
@@ -10493,7 +10683,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10505,7 +10695,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10518,7 +10708,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -10544,7 +10734,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10556,7 +10746,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10569,7 +10759,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -10588,7 +10778,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10600,7 +10790,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10613,7 +10803,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -10636,7 +10826,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10648,7 +10838,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10661,7 +10851,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -10708,7 +10898,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10720,7 +10910,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10733,7 +10923,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -10755,7 +10945,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10767,7 +10957,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10780,7 +10970,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -10825,7 +11015,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10837,7 +11027,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10850,7 +11040,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -10912,7 +11102,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10924,7 +11114,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10937,7 +11127,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -11056,7 +11246,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11068,7 +11258,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11081,7 +11271,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -11107,7 +11297,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11119,7 +11309,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11132,7 +11322,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -11154,7 +11344,7 @@ type OtherHalf struct {
 
 func (x *OtherHalf) Reset() {
 	*x = OtherHalf{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11166,7 +11356,7 @@ func (x *OtherHalf) String() string {
 func (*OtherHalf) ProtoMessage() {}
 
 func (x *OtherHalf) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11179,7 +11369,7 @@ func (x *OtherHalf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OtherHalf.ProtoReflect.Descriptor instead.
 func (*OtherHalf) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *OtherHalf) GetExpectedVersion() uint32 {
@@ -11215,7 +11405,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11227,7 +11417,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11240,7 +11430,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -11274,7 +11464,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11286,7 +11476,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11299,7 +11489,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -11319,7 +11509,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11331,7 +11521,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11344,7 +11534,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -11373,7 +11563,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11385,7 +11575,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11398,7 +11588,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -11435,7 +11625,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11447,7 +11637,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11460,7 +11650,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -11506,7 +11696,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11518,7 +11708,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11531,7 +11721,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -11581,7 +11771,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11593,7 +11783,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11606,7 +11796,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -11635,7 +11825,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11647,7 +11837,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11660,7 +11850,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -11691,7 +11881,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11703,7 +11893,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11716,7 +11906,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -11772,7 +11962,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11784,7 +11974,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11797,7 +11987,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -11824,7 +12014,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11836,7 +12026,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11849,7 +12039,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -11876,7 +12066,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11888,7 +12078,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11901,7 +12091,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -11931,7 +12121,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11943,7 +12133,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11956,7 +12146,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -12004,7 +12194,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12016,7 +12206,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12029,7 +12219,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -12059,7 +12249,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12071,7 +12261,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12084,7 +12274,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -12122,7 +12312,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12134,7 +12324,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12147,7 +12337,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -12195,7 +12385,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12207,7 +12397,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12220,7 +12410,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -12242,7 +12432,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12254,7 +12444,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12267,7 +12457,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -12309,7 +12499,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12321,7 +12511,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12334,7 +12524,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -12377,7 +12567,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12389,7 +12579,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12402,7 +12592,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -12486,7 +12676,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12498,7 +12688,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12511,7 +12701,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -12539,7 +12729,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12551,7 +12741,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12564,7 +12754,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -12593,7 +12783,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12605,7 +12795,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12618,7 +12808,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -12653,7 +12843,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12665,7 +12855,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12678,7 +12868,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -12705,7 +12895,7 @@ type TidyLoads struct {
 
 func (x *TidyLoads) Reset() {
 	*x = TidyLoads{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12717,7 +12907,7 @@ func (x *TidyLoads) String() string {
 func (*TidyLoads) ProtoMessage() {}
 
 func (x *TidyLoads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12730,7 +12920,7 @@ func (x *TidyLoads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TidyLoads.ProtoReflect.Descriptor instead.
 func (*TidyLoads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *TidyLoads) GetLoads() []uint64 {
@@ -12754,7 +12944,7 @@ type TuneInstance struct {
 
 func (x *TuneInstance) Reset() {
 	*x = TuneInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12766,7 +12956,7 @@ func (x *TuneInstance) String() string {
 func (*TuneInstance) ProtoMessage() {}
 
 func (x *TuneInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12779,7 +12969,7 @@ func (x *TuneInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstance.ProtoReflect.Descriptor instead.
 func (*TuneInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *TuneInstance) GetId() string {
@@ -12827,7 +13017,7 @@ type TuneInstances struct {
 
 func (x *TuneInstances) Reset() {
 	*x = TuneInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12839,7 +13029,7 @@ func (x *TuneInstances) String() string {
 func (*TuneInstances) ProtoMessage() {}
 
 func (x *TuneInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12852,7 +13042,7 @@ func (x *TuneInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstances.ProtoReflect.Descriptor instead.
 func (*TuneInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *TuneInstances) GetInstances() []*TuneInstance {
@@ -12871,7 +13061,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12883,7 +13073,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12896,7 +13086,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *TagList) GetTags() []string {
@@ -12917,7 +13107,7 @@ type DivideInstances struct {
 
 func (x *DivideInstances) Reset() {
 	*x = DivideInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12929,7 +13119,7 @@ func (x *DivideInstances) String() string {
 func (*DivideInstances) ProtoMessage() {}
 
 func (x *DivideInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12942,7 +13132,7 @@ func (x *DivideInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DivideInstances.ProtoReflect.Descriptor instead.
 func (*DivideInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *DivideInstances) GetTableId() uint32 {
@@ -12970,7 +13160,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12982,7 +13172,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12995,7 +13185,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -13021,7 +13211,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13033,7 +13223,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13046,7 +13236,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -13110,7 +13300,7 @@ type SteerJob struct {
 
 func (x *SteerJob) Reset() {
 	*x = SteerJob{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13122,7 +13312,7 @@ func (x *SteerJob) String() string {
 func (*SteerJob) ProtoMessage() {}
 
 func (x *SteerJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13135,7 +13325,7 @@ func (x *SteerJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerJob.ProtoReflect.Descriptor instead.
 func (*SteerJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SteerJob) GetId() string {
@@ -13175,7 +13365,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13187,7 +13377,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13200,7 +13390,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -13265,7 +13455,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13277,7 +13467,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13290,7 +13480,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -13331,7 +13521,7 @@ type ForgetJobs struct {
 
 func (x *ForgetJobs) Reset() {
 	*x = ForgetJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13343,7 +13533,7 @@ func (x *ForgetJobs) String() string {
 func (*ForgetJobs) ProtoMessage() {}
 
 func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13356,7 +13546,7 @@ func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetJobs.ProtoReflect.Descriptor instead.
 func (*ForgetJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ForgetJobs) GetJobs() []uint64 {
@@ -13380,7 +13570,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13392,7 +13582,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13405,7 +13595,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Answer) GetKey() string {
@@ -13476,7 +13666,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13488,7 +13678,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13501,7 +13691,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -13829,7 +14019,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13841,7 +14031,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13854,7 +14044,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -13910,7 +14100,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13922,7 +14112,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13935,7 +14125,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -13962,7 +14152,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13974,7 +14164,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13987,7 +14177,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -14013,7 +14203,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14025,7 +14215,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14038,7 +14228,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -14057,7 +14247,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14069,7 +14259,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14082,7 +14272,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -14108,7 +14298,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14120,7 +14310,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14133,7 +14323,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -14197,7 +14387,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14209,7 +14399,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14222,7 +14412,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -14266,7 +14456,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14278,7 +14468,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14291,7 +14481,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -14326,7 +14516,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14338,7 +14528,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14351,7 +14541,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -14390,7 +14580,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14402,7 +14592,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14415,7 +14605,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -14480,7 +14670,7 @@ type LeaseUnitsRequest struct {
 
 func (x *LeaseUnitsRequest) Reset() {
 	*x = LeaseUnitsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14492,7 +14682,7 @@ func (x *LeaseUnitsRequest) String() string {
 func (*LeaseUnitsRequest) ProtoMessage() {}
 
 func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14505,7 +14695,7 @@ func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsRequest.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *LeaseUnitsRequest) GetProtocolVersion() uint32 {
@@ -14552,7 +14742,7 @@ type LeaseUnitsResponse struct {
 
 func (x *LeaseUnitsResponse) Reset() {
 	*x = LeaseUnitsResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14564,7 +14754,7 @@ func (x *LeaseUnitsResponse) String() string {
 func (*LeaseUnitsResponse) ProtoMessage() {}
 
 func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14577,7 +14767,7 @@ func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsResponse.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *LeaseUnitsResponse) GetUnits() []*TaskUnit {
@@ -14607,7 +14797,7 @@ type TaskUnit struct {
 
 func (x *TaskUnit) Reset() {
 	*x = TaskUnit{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14619,7 +14809,7 @@ func (x *TaskUnit) String() string {
 func (*TaskUnit) ProtoMessage() {}
 
 func (x *TaskUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14632,7 +14822,7 @@ func (x *TaskUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUnit.ProtoReflect.Descriptor instead.
 func (*TaskUnit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *TaskUnit) GetLoad() uint64 {
@@ -14731,7 +14921,7 @@ type ReportUnitRequest struct {
 
 func (x *ReportUnitRequest) Reset() {
 	*x = ReportUnitRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14743,7 +14933,7 @@ func (x *ReportUnitRequest) String() string {
 func (*ReportUnitRequest) ProtoMessage() {}
 
 func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14756,7 +14946,7 @@ func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitRequest.ProtoReflect.Descriptor instead.
 func (*ReportUnitRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ReportUnitRequest) GetProtocolVersion() uint32 {
@@ -14846,7 +15036,7 @@ type ReportUnitResponse struct {
 
 func (x *ReportUnitResponse) Reset() {
 	*x = ReportUnitResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14858,7 +15048,7 @@ func (x *ReportUnitResponse) String() string {
 func (*ReportUnitResponse) ProtoMessage() {}
 
 func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14871,7 +15061,7 @@ func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitResponse.ProtoReflect.Descriptor instead.
 func (*ReportUnitResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ReportUnitResponse) GetLost() bool {
@@ -14907,7 +15097,7 @@ type DefineRequest struct {
 
 func (x *DefineRequest) Reset() {
 	*x = DefineRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14919,7 +15109,7 @@ func (x *DefineRequest) String() string {
 func (*DefineRequest) ProtoMessage() {}
 
 func (x *DefineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14932,7 +15122,7 @@ func (x *DefineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineRequest.ProtoReflect.Descriptor instead.
 func (*DefineRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *DefineRequest) GetProtocolVersion() uint32 {
@@ -14996,7 +15186,7 @@ type DefineResponse struct {
 
 func (x *DefineResponse) Reset() {
 	*x = DefineResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15008,7 +15198,7 @@ func (x *DefineResponse) String() string {
 func (*DefineResponse) ProtoMessage() {}
 
 func (x *DefineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15021,7 +15211,7 @@ func (x *DefineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineResponse.ProtoReflect.Descriptor instead.
 func (*DefineResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *DefineResponse) GetIndex() uint64 {
@@ -15063,7 +15253,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15075,7 +15265,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15088,7 +15278,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -15128,7 +15318,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15140,7 +15330,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15153,7 +15343,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -15271,7 +15461,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15283,7 +15473,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15296,7 +15486,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -15360,7 +15550,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15372,7 +15562,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15385,7 +15575,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -15421,7 +15611,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15433,7 +15623,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15446,7 +15636,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -15479,7 +15669,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15491,7 +15681,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15504,7 +15694,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -15523,7 +15713,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15535,7 +15725,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15548,7 +15738,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -15578,7 +15768,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15590,7 +15780,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15603,7 +15793,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -15698,7 +15888,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15710,7 +15900,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15723,7 +15913,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -15783,7 +15973,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15795,7 +15985,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15808,7 +15998,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -15866,7 +16056,7 @@ type TendAudit struct {
 
 func (x *TendAudit) Reset() {
 	*x = TendAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15878,7 +16068,7 @@ func (x *TendAudit) String() string {
 func (*TendAudit) ProtoMessage() {}
 
 func (x *TendAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15891,7 +16081,7 @@ func (x *TendAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendAudit.ProtoReflect.Descriptor instead.
 func (*TendAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *TendAudit) GetArchived() *AuditBlock {
@@ -15937,7 +16127,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15949,7 +16139,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15962,7 +16152,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -16018,7 +16208,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16030,7 +16220,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16043,7 +16233,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -16442,7 +16632,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"timeMicros\x12\x16\n" +
 	"\x06digest\x18\f \x01(\fR\x06digest\x12\x12\n" +
 	"\x04data\x18\r \x01(\fR\x04data\x12#\n" +
-	"\rrefused_bytes\x18\x0e \x01(\rR\frefusedBytes\"\x81\x02\n" +
+	"\rrefused_bytes\x18\x0e \x01(\rR\frefusedBytes\"\xdd\x02\n" +
 	"\x06Commit\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1f\n" +
 	"\vtime_micros\x18\x02 \x01(\x03R\n" +
@@ -16453,7 +16643,22 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05token\x18\x06 \x01(\tR\x05token\x120\n" +
 	"\x06tables\x18\a \x03(\v2\x18.alluvium.v1.TableCommitR\x06tables\x12\x12\n" +
 	"\x04hash\x18\b \x01(\fR\x04hash\x12\x1a\n" +
-	"\bstreamed\x18\t \x01(\bR\bstreamed\"\x98\x02\n" +
+	"\bstreamed\x18\t \x01(\bR\bstreamed\x12\x1f\n" +
+	"\vhash_format\x18( \x01(\rR\n" +
+	"hashFormat\x129\n" +
+	"\vdefinitions\x18) \x03(\v2\x17.alluvium.v1.DefinitionR\vdefinitions\"\x8a\x01\n" +
+	"\n" +
+	"Definition\x12\x16\n" +
+	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\rR\x02id\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
+	"\x04body\x18\x05 \x01(\fR\x04body\x12\x18\n" +
+	"\adropped\x18\x06 \x01(\bR\adropped\"M\n" +
+	"\tRemainder\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x16\n" +
+	"\x06digest\x18\x03 \x01(\fR\x06digest\"\xd3\x02\n" +
 	"\tCommitRun\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1f\n" +
@@ -16465,7 +16670,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05times\x18\x06 \x01(\fR\x05times\x12-\n" +
 	"\x06tables\x18\a \x03(\v2\x15.alluvium.v1.TableRunR\x06tables\x120\n" +
 	"\x06tokens\x18\b \x03(\v2\x18.alluvium.v1.CommitTokenR\x06tokens\x12\x16\n" +
-	"\x06object\x18\t \x01(\tR\x06object\"\xce\x01\n" +
+	"\x06object\x18\t \x01(\tR\x06object\x129\n" +
+	"\vdefinitions\x18( \x03(\v2\x17.alluvium.v1.DefinitionR\vdefinitions\"\xce\x01\n" +
 	"\bTableRun\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
@@ -16498,7 +16704,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x04 \x01(\rR\rschemaVersion\x12\x1a\n" +
 	"\brollback\x18\x05 \x01(\x04R\brollback\x120\n" +
 	"\x06blocks\x18\x06 \x03(\v2\x18.alluvium.v1.CommitBlockR\x06blocks\x12.\n" +
-	"\aremoval\x18\a \x01(\v2\x14.alluvium.v1.RemovalR\aremoval\"\xbe\x01\n" +
+	"\aremoval\x18\a \x01(\v2\x14.alluvium.v1.RemovalR\aremoval\"\xf6\x01\n" +
 	"\aRemoval\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x1b\n" +
 	"\thas_valid\x18\x02 \x01(\bR\bhasValid\x12\x14\n" +
@@ -16507,7 +16713,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06digest\x18\x05 \x01(\fR\x06digest\x12\x12\n" +
 	"\x04rest\x18\x06 \x01(\fR\x04rest\x12\x16\n" +
 	"\x06erased\x18\a \x01(\bR\x06erased\x12\x10\n" +
-	"\x03end\x18\b \x01(\x04R\x03end\"9\n" +
+	"\x03end\x18\b \x01(\x04R\x03end\x126\n" +
+	"\n" +
+	"remainders\x18( \x03(\v2\x16.alluvium.v1.RemainderR\n" +
+	"remainders\"9\n" +
 	"\vCommitBlock\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xb2\x01\n" +
@@ -16837,7 +17046,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"heartbeats\x120\n" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
-	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xea\x1e\n" +
+	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\x98\x1f\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
@@ -16846,7 +17055,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"timeMicros\x12\x18\n" +
 	"\arelease\x18\x05 \x01(\tR\arelease\x12\x12\n" +
 	"\x04user\x18\x06 \x01(\tR\x04user\x12\x14\n" +
-	"\x05owner\x18\a \x01(\tR\x05owner\x126\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\x12,\n" +
+	"\x11chain_definitions\x18\x90\x03 \x01(\bR\x10chainDefinitions\x126\n" +
 	"\tbootstrap\x18\n" +
 	" \x01(\v2\x16.alluvium.v1.BootstrapH\x00R\tbootstrap\x12=\n" +
 	"\fput_instance\x18\v \x01(\v2\x18.alluvium.v1.PutInstanceH\x00R\vputInstance\x12F\n" +
@@ -17589,7 +17799,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 184)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 186)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.v1.SegmentStatus
@@ -17636,164 +17846,166 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*KeptWrites)(nil),               // 42: alluvium.v1.KeptWrites
 	(*WriteBlock)(nil),               // 43: alluvium.v1.WriteBlock
 	(*Commit)(nil),                   // 44: alluvium.v1.Commit
-	(*CommitRun)(nil),                // 45: alluvium.v1.CommitRun
-	(*TableRun)(nil),                 // 46: alluvium.v1.TableRun
-	(*CommitMark)(nil),               // 47: alluvium.v1.CommitMark
-	(*CommitToken)(nil),              // 48: alluvium.v1.CommitToken
-	(*CommitRecords)(nil),            // 49: alluvium.v1.CommitRecords
-	(*PackedCommits)(nil),            // 50: alluvium.v1.PackedCommits
-	(*TableCommit)(nil),              // 51: alluvium.v1.TableCommit
-	(*Removal)(nil),                  // 52: alluvium.v1.Removal
-	(*CommitBlock)(nil),              // 53: alluvium.v1.CommitBlock
-	(*CommitInfo)(nil),               // 54: alluvium.v1.CommitInfo
-	(*Writer)(nil),                   // 55: alluvium.v1.Writer
-	(*PartitionStop)(nil),            // 56: alluvium.v1.PartitionStop
-	(*PartitionResume)(nil),          // 57: alluvium.v1.PartitionResume
-	(*PartitionEnd)(nil),             // 58: alluvium.v1.PartitionEnd
-	(*Gap)(nil),                      // 59: alluvium.v1.Gap
-	(*User)(nil),                     // 60: alluvium.v1.User
-	(*Membership)(nil),               // 61: alluvium.v1.Membership
-	(*WatchRequest)(nil),             // 62: alluvium.v1.WatchRequest
-	(*WatchEvent)(nil),               // 63: alluvium.v1.WatchEvent
-	(*Change)(nil),                   // 64: alluvium.v1.Change
-	(*SQLObject)(nil),                // 65: alluvium.v1.SQLObject
-	(*Job)(nil),                      // 66: alluvium.v1.Job
-	(*Setting)(nil),                  // 67: alluvium.v1.Setting
-	(*RegisterRequest)(nil),          // 68: alluvium.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 69: alluvium.v1.RegisterResponse
-	(*SegmentReport)(nil),            // 70: alluvium.v1.SegmentReport
-	(*ConsumerReport)(nil),           // 71: alluvium.v1.ConsumerReport
-	(*HeartbeatRequest)(nil),         // 72: alluvium.v1.HeartbeatRequest
-	(*Usage)(nil),                    // 73: alluvium.v1.Usage
-	(*HeartbeatResponse)(nil),        // 74: alluvium.v1.HeartbeatResponse
-	(*ProposePartitionsRequest)(nil), // 75: alluvium.v1.ProposePartitionsRequest
-	(*EndSegmentRequest)(nil),        // 76: alluvium.v1.EndSegmentRequest
-	(*EndSegmentResponse)(nil),       // 77: alluvium.v1.EndSegmentResponse
-	(*PublishSegmentRequest)(nil),    // 78: alluvium.v1.PublishSegmentRequest
-	(*DurableSegmentRequest)(nil),    // 79: alluvium.v1.DurableSegmentRequest
-	(*SegmentResponse)(nil),          // 80: alluvium.v1.SegmentResponse
-	(*StopPartitionRequest)(nil),     // 81: alluvium.v1.StopPartitionRequest
-	(*ServeSegmentsRequest)(nil),     // 82: alluvium.v1.ServeSegmentsRequest
-	(*ApplyRequest)(nil),             // 83: alluvium.v1.ApplyRequest
-	(*ApplyResponse)(nil),            // 84: alluvium.v1.ApplyResponse
-	(*StatusRequest)(nil),            // 85: alluvium.v1.StatusRequest
-	(*StatusResponse)(nil),           // 86: alluvium.v1.StatusResponse
-	(*Command)(nil),                  // 87: alluvium.v1.Command
-	(*DrawNumbers)(nil),              // 88: alluvium.v1.DrawNumbers
-	(*CommitWrites)(nil),             // 89: alluvium.v1.CommitWrites
-	(*RequestKey)(nil),               // 90: alluvium.v1.RequestKey
-	(*ValidateReads)(nil),            // 91: alluvium.v1.ValidateReads
-	(*TableRead)(nil),                // 92: alluvium.v1.TableRead
-	(*Lock)(nil),                     // 93: alluvium.v1.Lock
-	(*LockOwner)(nil),                // 94: alluvium.v1.LockOwner
-	(*SessionLocks)(nil),             // 95: alluvium.v1.SessionLocks
-	(*LockLease)(nil),                // 96: alluvium.v1.LockLease
-	(*UpdateLocks)(nil),              // 97: alluvium.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 98: alluvium.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 99: alluvium.v1.ArchiveCommits
-	(*KeepWrites)(nil),               // 100: alluvium.v1.KeepWrites
-	(*TableWrites)(nil),              // 101: alluvium.v1.TableWrites
-	(*KeyWrites)(nil),                // 102: alluvium.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 103: alluvium.v1.WrittenKeys
-	(*DeadRows)(nil),                 // 104: alluvium.v1.DeadRows
-	(*Bootstrap)(nil),                // 105: alluvium.v1.Bootstrap
-	(*PutInstance)(nil),              // 106: alluvium.v1.PutInstance
-	(*RemoveInstance)(nil),           // 107: alluvium.v1.RemoveInstance
-	(*PutSchema)(nil),                // 108: alluvium.v1.PutSchema
-	(*DeleteSchema)(nil),             // 109: alluvium.v1.DeleteSchema
-	(*CreateTable)(nil),              // 110: alluvium.v1.CreateTable
-	(*UpdateTable)(nil),              // 111: alluvium.v1.UpdateTable
-	(*ChangeTable)(nil),              // 112: alluvium.v1.ChangeTable
-	(*PutObject)(nil),                // 113: alluvium.v1.PutObject
-	(*DeleteObject)(nil),             // 114: alluvium.v1.DeleteObject
-	(*OtherHalf)(nil),                // 115: alluvium.v1.OtherHalf
-	(*MoveBoundary)(nil),             // 116: alluvium.v1.MoveBoundary
-	(*Batch)(nil),                    // 117: alluvium.v1.Batch
-	(*DeleteTable)(nil),              // 118: alluvium.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 119: alluvium.v1.ResumePartitions
-	(*PauseTable)(nil),               // 120: alluvium.v1.PauseTable
-	(*DisableTable)(nil),             // 121: alluvium.v1.DisableTable
-	(*CommitSegments)(nil),           // 122: alluvium.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 123: alluvium.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 124: alluvium.v1.OffsetMove
-	(*Placement)(nil),                // 125: alluvium.v1.Placement
-	(*ProposePartitions)(nil),        // 126: alluvium.v1.ProposePartitions
-	(*EndSegment)(nil),               // 127: alluvium.v1.EndSegment
-	(*Assignment)(nil),               // 128: alluvium.v1.Assignment
-	(*AssignSegments)(nil),           // 129: alluvium.v1.AssignSegments
-	(*ServeSegments)(nil),            // 130: alluvium.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 131: alluvium.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 132: alluvium.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 133: alluvium.v1.PutUser
-	(*PutSetting)(nil),               // 134: alluvium.v1.PutSetting
-	(*BeginLoad)(nil),                // 135: alluvium.v1.BeginLoad
-	(*StageSegment)(nil),             // 136: alluvium.v1.StageSegment
-	(*CommitLoad)(nil),               // 137: alluvium.v1.CommitLoad
-	(*AbortLoad)(nil),                // 138: alluvium.v1.AbortLoad
-	(*RevertLoad)(nil),               // 139: alluvium.v1.RevertLoad
-	(*TidyLoads)(nil),                // 140: alluvium.v1.TidyLoads
-	(*TuneInstance)(nil),             // 141: alluvium.v1.TuneInstance
-	(*TuneInstances)(nil),            // 142: alluvium.v1.TuneInstances
-	(*TagList)(nil),                  // 143: alluvium.v1.TagList
-	(*DivideInstances)(nil),          // 144: alluvium.v1.DivideInstances
-	(*BeginJob)(nil),                 // 145: alluvium.v1.BeginJob
-	(*AdvanceJob)(nil),               // 146: alluvium.v1.AdvanceJob
-	(*SteerJob)(nil),                 // 147: alluvium.v1.SteerJob
-	(*BeginSwap)(nil),                // 148: alluvium.v1.BeginSwap
-	(*StageSwap)(nil),                // 149: alluvium.v1.StageSwap
-	(*ForgetJobs)(nil),               // 150: alluvium.v1.ForgetJobs
-	(*Answer)(nil),                   // 151: alluvium.v1.Answer
-	(*SnapshotRecord)(nil),           // 152: alluvium.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 153: alluvium.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 154: alluvium.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 155: alluvium.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 156: alluvium.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 157: alluvium.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 158: alluvium.v1.JoinRequest
-	(*JoinResponse)(nil),             // 159: alluvium.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 160: alluvium.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 161: alluvium.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 162: alluvium.v1.ControllerMember
-	(*LeaseUnitsRequest)(nil),        // 163: alluvium.v1.LeaseUnitsRequest
-	(*LeaseUnitsResponse)(nil),       // 164: alluvium.v1.LeaseUnitsResponse
-	(*TaskUnit)(nil),                 // 165: alluvium.v1.TaskUnit
-	(*ReportUnitRequest)(nil),        // 166: alluvium.v1.ReportUnitRequest
-	(*ReportUnitResponse)(nil),       // 167: alluvium.v1.ReportUnitResponse
-	(*DefineRequest)(nil),            // 168: alluvium.v1.DefineRequest
-	(*DefineResponse)(nil),           // 169: alluvium.v1.DefineResponse
-	(*CommitRecordsRequest)(nil),     // 170: alluvium.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 171: alluvium.v1.UsageCounts
-	(*UsageRow)(nil),                 // 172: alluvium.v1.UsageRow
-	(*RecordUsage)(nil),              // 173: alluvium.v1.RecordUsage
-	(*UsageMark)(nil),                // 174: alluvium.v1.UsageMark
-	(*UsageRequest)(nil),             // 175: alluvium.v1.UsageRequest
-	(*UsageRows)(nil),                // 176: alluvium.v1.UsageRows
-	(*AuditBlock)(nil),               // 177: alluvium.v1.AuditBlock
-	(*AuditHead)(nil),                // 178: alluvium.v1.AuditHead
-	(*RecordAudit)(nil),              // 179: alluvium.v1.RecordAudit
-	(*TendAudit)(nil),                // 180: alluvium.v1.TendAudit
-	(*AuditRequest)(nil),             // 181: alluvium.v1.AuditRequest
-	(*AuditPage)(nil),                // 182: alluvium.v1.AuditPage
-	nil,                              // 183: alluvium.v1.Table.SecretsEntry
-	nil,                              // 184: alluvium.v1.Table.TaskMarksEntry
-	nil,                              // 185: alluvium.v1.User.AttributesEntry
-	nil,                              // 186: alluvium.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 187: alluvium.v1.UpdateTable.SecretsEntry
-	nil,                              // 188: alluvium.v1.ChangeTable.RenamedEntry
-	nil,                              // 189: alluvium.v1.ChangeTable.SecretsEntry
-	nil,                              // 190: alluvium.v1.OtherHalf.SecretsEntry
-	nil,                              // 191: alluvium.v1.AuditHead.SentEntry
+	(*Definition)(nil),               // 45: alluvium.v1.Definition
+	(*Remainder)(nil),                // 46: alluvium.v1.Remainder
+	(*CommitRun)(nil),                // 47: alluvium.v1.CommitRun
+	(*TableRun)(nil),                 // 48: alluvium.v1.TableRun
+	(*CommitMark)(nil),               // 49: alluvium.v1.CommitMark
+	(*CommitToken)(nil),              // 50: alluvium.v1.CommitToken
+	(*CommitRecords)(nil),            // 51: alluvium.v1.CommitRecords
+	(*PackedCommits)(nil),            // 52: alluvium.v1.PackedCommits
+	(*TableCommit)(nil),              // 53: alluvium.v1.TableCommit
+	(*Removal)(nil),                  // 54: alluvium.v1.Removal
+	(*CommitBlock)(nil),              // 55: alluvium.v1.CommitBlock
+	(*CommitInfo)(nil),               // 56: alluvium.v1.CommitInfo
+	(*Writer)(nil),                   // 57: alluvium.v1.Writer
+	(*PartitionStop)(nil),            // 58: alluvium.v1.PartitionStop
+	(*PartitionResume)(nil),          // 59: alluvium.v1.PartitionResume
+	(*PartitionEnd)(nil),             // 60: alluvium.v1.PartitionEnd
+	(*Gap)(nil),                      // 61: alluvium.v1.Gap
+	(*User)(nil),                     // 62: alluvium.v1.User
+	(*Membership)(nil),               // 63: alluvium.v1.Membership
+	(*WatchRequest)(nil),             // 64: alluvium.v1.WatchRequest
+	(*WatchEvent)(nil),               // 65: alluvium.v1.WatchEvent
+	(*Change)(nil),                   // 66: alluvium.v1.Change
+	(*SQLObject)(nil),                // 67: alluvium.v1.SQLObject
+	(*Job)(nil),                      // 68: alluvium.v1.Job
+	(*Setting)(nil),                  // 69: alluvium.v1.Setting
+	(*RegisterRequest)(nil),          // 70: alluvium.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 71: alluvium.v1.RegisterResponse
+	(*SegmentReport)(nil),            // 72: alluvium.v1.SegmentReport
+	(*ConsumerReport)(nil),           // 73: alluvium.v1.ConsumerReport
+	(*HeartbeatRequest)(nil),         // 74: alluvium.v1.HeartbeatRequest
+	(*Usage)(nil),                    // 75: alluvium.v1.Usage
+	(*HeartbeatResponse)(nil),        // 76: alluvium.v1.HeartbeatResponse
+	(*ProposePartitionsRequest)(nil), // 77: alluvium.v1.ProposePartitionsRequest
+	(*EndSegmentRequest)(nil),        // 78: alluvium.v1.EndSegmentRequest
+	(*EndSegmentResponse)(nil),       // 79: alluvium.v1.EndSegmentResponse
+	(*PublishSegmentRequest)(nil),    // 80: alluvium.v1.PublishSegmentRequest
+	(*DurableSegmentRequest)(nil),    // 81: alluvium.v1.DurableSegmentRequest
+	(*SegmentResponse)(nil),          // 82: alluvium.v1.SegmentResponse
+	(*StopPartitionRequest)(nil),     // 83: alluvium.v1.StopPartitionRequest
+	(*ServeSegmentsRequest)(nil),     // 84: alluvium.v1.ServeSegmentsRequest
+	(*ApplyRequest)(nil),             // 85: alluvium.v1.ApplyRequest
+	(*ApplyResponse)(nil),            // 86: alluvium.v1.ApplyResponse
+	(*StatusRequest)(nil),            // 87: alluvium.v1.StatusRequest
+	(*StatusResponse)(nil),           // 88: alluvium.v1.StatusResponse
+	(*Command)(nil),                  // 89: alluvium.v1.Command
+	(*DrawNumbers)(nil),              // 90: alluvium.v1.DrawNumbers
+	(*CommitWrites)(nil),             // 91: alluvium.v1.CommitWrites
+	(*RequestKey)(nil),               // 92: alluvium.v1.RequestKey
+	(*ValidateReads)(nil),            // 93: alluvium.v1.ValidateReads
+	(*TableRead)(nil),                // 94: alluvium.v1.TableRead
+	(*Lock)(nil),                     // 95: alluvium.v1.Lock
+	(*LockOwner)(nil),                // 96: alluvium.v1.LockOwner
+	(*SessionLocks)(nil),             // 97: alluvium.v1.SessionLocks
+	(*LockLease)(nil),                // 98: alluvium.v1.LockLease
+	(*UpdateLocks)(nil),              // 99: alluvium.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 100: alluvium.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 101: alluvium.v1.ArchiveCommits
+	(*KeepWrites)(nil),               // 102: alluvium.v1.KeepWrites
+	(*TableWrites)(nil),              // 103: alluvium.v1.TableWrites
+	(*KeyWrites)(nil),                // 104: alluvium.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 105: alluvium.v1.WrittenKeys
+	(*DeadRows)(nil),                 // 106: alluvium.v1.DeadRows
+	(*Bootstrap)(nil),                // 107: alluvium.v1.Bootstrap
+	(*PutInstance)(nil),              // 108: alluvium.v1.PutInstance
+	(*RemoveInstance)(nil),           // 109: alluvium.v1.RemoveInstance
+	(*PutSchema)(nil),                // 110: alluvium.v1.PutSchema
+	(*DeleteSchema)(nil),             // 111: alluvium.v1.DeleteSchema
+	(*CreateTable)(nil),              // 112: alluvium.v1.CreateTable
+	(*UpdateTable)(nil),              // 113: alluvium.v1.UpdateTable
+	(*ChangeTable)(nil),              // 114: alluvium.v1.ChangeTable
+	(*PutObject)(nil),                // 115: alluvium.v1.PutObject
+	(*DeleteObject)(nil),             // 116: alluvium.v1.DeleteObject
+	(*OtherHalf)(nil),                // 117: alluvium.v1.OtherHalf
+	(*MoveBoundary)(nil),             // 118: alluvium.v1.MoveBoundary
+	(*Batch)(nil),                    // 119: alluvium.v1.Batch
+	(*DeleteTable)(nil),              // 120: alluvium.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 121: alluvium.v1.ResumePartitions
+	(*PauseTable)(nil),               // 122: alluvium.v1.PauseTable
+	(*DisableTable)(nil),             // 123: alluvium.v1.DisableTable
+	(*CommitSegments)(nil),           // 124: alluvium.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 125: alluvium.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 126: alluvium.v1.OffsetMove
+	(*Placement)(nil),                // 127: alluvium.v1.Placement
+	(*ProposePartitions)(nil),        // 128: alluvium.v1.ProposePartitions
+	(*EndSegment)(nil),               // 129: alluvium.v1.EndSegment
+	(*Assignment)(nil),               // 130: alluvium.v1.Assignment
+	(*AssignSegments)(nil),           // 131: alluvium.v1.AssignSegments
+	(*ServeSegments)(nil),            // 132: alluvium.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 133: alluvium.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 134: alluvium.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 135: alluvium.v1.PutUser
+	(*PutSetting)(nil),               // 136: alluvium.v1.PutSetting
+	(*BeginLoad)(nil),                // 137: alluvium.v1.BeginLoad
+	(*StageSegment)(nil),             // 138: alluvium.v1.StageSegment
+	(*CommitLoad)(nil),               // 139: alluvium.v1.CommitLoad
+	(*AbortLoad)(nil),                // 140: alluvium.v1.AbortLoad
+	(*RevertLoad)(nil),               // 141: alluvium.v1.RevertLoad
+	(*TidyLoads)(nil),                // 142: alluvium.v1.TidyLoads
+	(*TuneInstance)(nil),             // 143: alluvium.v1.TuneInstance
+	(*TuneInstances)(nil),            // 144: alluvium.v1.TuneInstances
+	(*TagList)(nil),                  // 145: alluvium.v1.TagList
+	(*DivideInstances)(nil),          // 146: alluvium.v1.DivideInstances
+	(*BeginJob)(nil),                 // 147: alluvium.v1.BeginJob
+	(*AdvanceJob)(nil),               // 148: alluvium.v1.AdvanceJob
+	(*SteerJob)(nil),                 // 149: alluvium.v1.SteerJob
+	(*BeginSwap)(nil),                // 150: alluvium.v1.BeginSwap
+	(*StageSwap)(nil),                // 151: alluvium.v1.StageSwap
+	(*ForgetJobs)(nil),               // 152: alluvium.v1.ForgetJobs
+	(*Answer)(nil),                   // 153: alluvium.v1.Answer
+	(*SnapshotRecord)(nil),           // 154: alluvium.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 155: alluvium.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 156: alluvium.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 157: alluvium.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 158: alluvium.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 159: alluvium.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 160: alluvium.v1.JoinRequest
+	(*JoinResponse)(nil),             // 161: alluvium.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 162: alluvium.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 163: alluvium.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 164: alluvium.v1.ControllerMember
+	(*LeaseUnitsRequest)(nil),        // 165: alluvium.v1.LeaseUnitsRequest
+	(*LeaseUnitsResponse)(nil),       // 166: alluvium.v1.LeaseUnitsResponse
+	(*TaskUnit)(nil),                 // 167: alluvium.v1.TaskUnit
+	(*ReportUnitRequest)(nil),        // 168: alluvium.v1.ReportUnitRequest
+	(*ReportUnitResponse)(nil),       // 169: alluvium.v1.ReportUnitResponse
+	(*DefineRequest)(nil),            // 170: alluvium.v1.DefineRequest
+	(*DefineResponse)(nil),           // 171: alluvium.v1.DefineResponse
+	(*CommitRecordsRequest)(nil),     // 172: alluvium.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 173: alluvium.v1.UsageCounts
+	(*UsageRow)(nil),                 // 174: alluvium.v1.UsageRow
+	(*RecordUsage)(nil),              // 175: alluvium.v1.RecordUsage
+	(*UsageMark)(nil),                // 176: alluvium.v1.UsageMark
+	(*UsageRequest)(nil),             // 177: alluvium.v1.UsageRequest
+	(*UsageRows)(nil),                // 178: alluvium.v1.UsageRows
+	(*AuditBlock)(nil),               // 179: alluvium.v1.AuditBlock
+	(*AuditHead)(nil),                // 180: alluvium.v1.AuditHead
+	(*RecordAudit)(nil),              // 181: alluvium.v1.RecordAudit
+	(*TendAudit)(nil),                // 182: alluvium.v1.TendAudit
+	(*AuditRequest)(nil),             // 183: alluvium.v1.AuditRequest
+	(*AuditPage)(nil),                // 184: alluvium.v1.AuditPage
+	nil,                              // 185: alluvium.v1.Table.SecretsEntry
+	nil,                              // 186: alluvium.v1.Table.TaskMarksEntry
+	nil,                              // 187: alluvium.v1.User.AttributesEntry
+	nil,                              // 188: alluvium.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 189: alluvium.v1.UpdateTable.SecretsEntry
+	nil,                              // 190: alluvium.v1.ChangeTable.RenamedEntry
+	nil,                              // 191: alluvium.v1.ChangeTable.SecretsEntry
+	nil,                              // 192: alluvium.v1.OtherHalf.SecretsEntry
+	nil,                              // 193: alluvium.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.v1.Instance.role:type_name -> alluvium.v1.Role
 	10,  // 1: alluvium.v1.InstancePartitions.groups:type_name -> alluvium.v1.InstanceGroup
 	21,  // 2: alluvium.v1.Table.column_ids:type_name -> alluvium.v1.ColumnID
 	22,  // 3: alluvium.v1.Table.schema_history:type_name -> alluvium.v1.Schema
-	183, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
+	185, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
 	9,   // 5: alluvium.v1.Table.instance_partitions:type_name -> alluvium.v1.InstancePartitions
 	20,  // 6: alluvium.v1.Table.pause:type_name -> alluvium.v1.TablePause
 	20,  // 7: alluvium.v1.Table.disabled:type_name -> alluvium.v1.TablePause
-	184, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
+	186, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
 	19,  // 9: alluvium.v1.Table.boundary:type_name -> alluvium.v1.TimeBoundary
 	18,  // 10: alluvium.v1.Table.pending:type_name -> alluvium.v1.PendingTable
 	15,  // 11: alluvium.v1.Table.keys:type_name -> alluvium.v1.TableKeys
@@ -17808,7 +18020,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	11,  // 20: alluvium.v1.Manifest.table:type_name -> alluvium.v1.Table
 	39,  // 21: alluvium.v1.Manifest.partitions:type_name -> alluvium.v1.Partition
 	24,  // 22: alluvium.v1.Manifest.segments:type_name -> alluvium.v1.Segment
-	59,  // 23: alluvium.v1.Manifest.gaps:type_name -> alluvium.v1.Gap
+	61,  // 23: alluvium.v1.Manifest.gaps:type_name -> alluvium.v1.Gap
 	25,  // 24: alluvium.v1.Manifest.offline:type_name -> alluvium.v1.Manifest
 	39,  // 25: alluvium.v1.Seal.written:type_name -> alluvium.v1.Partition
 	24,  // 26: alluvium.v1.Seal.next:type_name -> alluvium.v1.Segment
@@ -17821,253 +18033,256 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	3,   // 33: alluvium.v1.Load.status:type_name -> alluvium.v1.LoadStatus
 	38,  // 34: alluvium.v1.Load.ranges:type_name -> alluvium.v1.RereadRange
 	37,  // 35: alluvium.v1.Load.marks:type_name -> alluvium.v1.TaskMark
-	56,  // 36: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
-	57,  // 37: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
-	58,  // 38: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
+	58,  // 36: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
+	59,  // 37: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
+	60,  // 38: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
 	42,  // 39: alluvium.v1.Partition.kept:type_name -> alluvium.v1.KeptWrites
 	40,  // 40: alluvium.v1.Partition.fed:type_name -> alluvium.v1.FedPartition
 	40,  // 41: alluvium.v1.FedRange.from:type_name -> alluvium.v1.FedPartition
 	40,  // 42: alluvium.v1.FedRange.to:type_name -> alluvium.v1.FedPartition
-	59,  // 43: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
-	51,  // 44: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
-	46,  // 45: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
-	48,  // 46: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
-	47,  // 47: alluvium.v1.TableRun.marks:type_name -> alluvium.v1.CommitMark
-	44,  // 48: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
-	53,  // 49: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
-	52,  // 50: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
-	61,  // 51: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
-	185, // 52: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
-	8,   // 53: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
-	64,  // 54: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
-	8,   // 55: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
-	11,  // 56: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
-	24,  // 57: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
-	39,  // 58: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
-	59,  // 59: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
-	60,  // 60: alluvium.v1.Change.user:type_name -> alluvium.v1.User
-	22,  // 61: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
-	67,  // 62: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
-	66,  // 63: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
-	23,  // 64: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
-	43,  // 65: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
-	65,  // 66: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
-	34,  // 67: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
-	44,  // 68: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
-	45,  // 69: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
-	4,   // 70: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
-	8,   // 71: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
-	70,  // 72: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
-	71,  // 73: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
-	186, // 74: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
-	73,  // 75: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
-	39,  // 76: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
-	59,  // 77: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
-	24,  // 78: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
-	24,  // 79: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
-	24,  // 80: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
-	72,  // 81: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
-	105, // 82: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
-	106, // 83: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
-	107, // 84: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
-	108, // 85: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
-	109, // 86: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
-	110, // 87: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
-	118, // 88: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
-	126, // 89: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
-	127, // 90: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
-	78,  // 91: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
-	79,  // 92: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
-	129, // 93: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
-	131, // 94: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
-	132, // 95: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
-	133, // 96: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
-	134, // 97: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
-	135, // 98: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
-	136, // 99: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
-	137, // 100: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
-	138, // 101: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
-	140, // 102: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
-	111, // 103: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
-	81,  // 104: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
-	119, // 105: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
-	130, // 106: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
-	145, // 107: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
-	146, // 108: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
-	147, // 109: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
-	142, // 110: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
-	144, // 111: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
-	112, // 112: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
-	120, // 113: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
-	122, // 114: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
-	123, // 115: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
-	117, // 116: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
-	148, // 117: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
-	149, // 118: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
-	37,  // 119: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
-	150, // 120: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
-	116, // 121: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
-	121, // 122: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
-	139, // 123: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
-	89,  // 124: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
-	100, // 125: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
-	99,  // 126: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
-	91,  // 127: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
-	97,  // 128: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
-	113, // 129: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
-	114, // 130: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
-	88,  // 131: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
-	173, // 132: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
-	179, // 133: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
-	180, // 134: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
-	27,  // 135: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
-	29,  // 136: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
-	30,  // 137: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
-	31,  // 138: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
-	32,  // 139: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
-	33,  // 140: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
-	101, // 141: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
-	54,  // 142: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
-	94,  // 143: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
-	90,  // 144: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
-	92,  // 145: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
-	93,  // 146: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
-	93,  // 147: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
-	95,  // 148: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
-	95,  // 149: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
-	5,   // 150: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
-	45,  // 151: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
-	42,  // 152: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
-	104, // 153: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
-	43,  // 154: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
-	102, // 155: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
-	104, // 156: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
-	41,  // 157: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
-	13,  // 158: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
-	60,  // 159: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
-	8,   // 160: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
-	22,  // 161: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
-	15,  // 162: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
-	11,  // 163: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
-	22,  // 164: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
-	187, // 165: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
-	15,  // 166: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
-	188, // 167: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
-	189, // 168: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
-	15,  // 169: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
-	115, // 170: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
-	65,  // 171: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
-	190, // 172: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
-	19,  // 173: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
-	19,  // 174: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
-	87,  // 175: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
-	124, // 176: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
-	75,  // 177: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
-	125, // 178: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
-	76,  // 179: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
-	125, // 180: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
-	128, // 181: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
-	60,  // 182: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
-	60,  // 183: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
-	2,   // 184: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
-	24,  // 185: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
-	143, // 186: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
-	141, // 187: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
-	9,   // 188: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
-	66,  // 189: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
-	4,   // 190: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
-	4,   // 191: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
-	37,  // 192: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
-	24,  // 193: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
-	153, // 194: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
-	64,  // 195: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
-	134, // 196: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
-	151, // 197: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
-	24,  // 198: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
-	155, // 199: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
-	36,  // 200: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
-	154, // 201: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
-	55,  // 202: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
-	103, // 203: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
-	49,  // 204: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
-	96,  // 205: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
-	90,  // 206: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
-	172, // 207: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
-	174, // 208: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
-	177, // 209: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
-	174, // 210: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
-	178, // 211: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
-	26,  // 212: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
-	32,  // 213: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
-	162, // 214: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
-	165, // 215: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
-	11,  // 216: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
-	24,  // 217: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
-	24,  // 218: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
-	11,  // 219: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
-	6,   // 220: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
-	24,  // 221: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
-	87,  // 222: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
-	87,  // 223: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
-	101, // 224: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
-	87,  // 225: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
-	64,  // 226: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
-	7,   // 227: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
-	171, // 228: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
-	172, // 229: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
-	172, // 230: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
-	191, // 231: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
-	177, // 232: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
-	177, // 233: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
-	168, // 234: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
-	68,  // 235: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
-	72,  // 236: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
-	62,  // 237: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
-	75,  // 238: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
-	76,  // 239: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
-	78,  // 240: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
-	79,  // 241: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
-	83,  // 242: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
-	83,  // 243: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
-	85,  // 244: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
-	158, // 245: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
-	160, // 246: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
-	132, // 247: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
-	81,  // 248: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
-	156, // 249: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
-	82,  // 250: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
-	163, // 251: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
-	166, // 252: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
-	170, // 253: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
-	175, // 254: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
-	181, // 255: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
-	169, // 256: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
-	69,  // 257: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
-	74,  // 258: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
-	63,  // 259: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
-	84,  // 260: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
-	77,  // 261: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
-	80,  // 262: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
-	80,  // 263: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
-	84,  // 264: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
-	84,  // 265: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
-	86,  // 266: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
-	159, // 267: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
-	161, // 268: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
-	84,  // 269: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
-	84,  // 270: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
-	157, // 271: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
-	84,  // 272: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
-	164, // 273: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
-	167, // 274: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
-	49,  // 275: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
-	176, // 276: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
-	182, // 277: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
-	256, // [256:278] is the sub-list for method output_type
-	234, // [234:256] is the sub-list for method input_type
-	234, // [234:234] is the sub-list for extension type_name
-	234, // [234:234] is the sub-list for extension extendee
-	0,   // [0:234] is the sub-list for field type_name
+	61,  // 43: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
+	53,  // 44: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
+	45,  // 45: alluvium.v1.Commit.definitions:type_name -> alluvium.v1.Definition
+	48,  // 46: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
+	50,  // 47: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
+	45,  // 48: alluvium.v1.CommitRun.definitions:type_name -> alluvium.v1.Definition
+	49,  // 49: alluvium.v1.TableRun.marks:type_name -> alluvium.v1.CommitMark
+	44,  // 50: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
+	55,  // 51: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
+	54,  // 52: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
+	46,  // 53: alluvium.v1.Removal.remainders:type_name -> alluvium.v1.Remainder
+	63,  // 54: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
+	187, // 55: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
+	8,   // 56: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
+	66,  // 57: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
+	8,   // 58: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
+	11,  // 59: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
+	24,  // 60: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
+	39,  // 61: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
+	61,  // 62: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
+	62,  // 63: alluvium.v1.Change.user:type_name -> alluvium.v1.User
+	22,  // 64: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
+	69,  // 65: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
+	68,  // 66: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
+	23,  // 67: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
+	43,  // 68: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
+	67,  // 69: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
+	34,  // 70: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
+	44,  // 71: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
+	47,  // 72: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
+	4,   // 73: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
+	8,   // 74: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
+	72,  // 75: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
+	73,  // 76: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
+	188, // 77: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
+	75,  // 78: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
+	39,  // 79: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
+	61,  // 80: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
+	24,  // 81: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
+	24,  // 82: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
+	24,  // 83: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
+	74,  // 84: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
+	107, // 85: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
+	108, // 86: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
+	109, // 87: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
+	110, // 88: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
+	111, // 89: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
+	112, // 90: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
+	120, // 91: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
+	128, // 92: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
+	129, // 93: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
+	80,  // 94: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
+	81,  // 95: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
+	131, // 96: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
+	133, // 97: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
+	134, // 98: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
+	135, // 99: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
+	136, // 100: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
+	137, // 101: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
+	138, // 102: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
+	139, // 103: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
+	140, // 104: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
+	142, // 105: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
+	113, // 106: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
+	83,  // 107: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
+	121, // 108: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
+	132, // 109: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
+	147, // 110: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
+	148, // 111: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
+	149, // 112: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
+	144, // 113: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
+	146, // 114: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
+	114, // 115: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
+	122, // 116: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
+	124, // 117: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
+	125, // 118: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
+	119, // 119: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
+	150, // 120: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
+	151, // 121: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
+	37,  // 122: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
+	152, // 123: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
+	118, // 124: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
+	123, // 125: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
+	141, // 126: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
+	91,  // 127: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
+	102, // 128: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
+	101, // 129: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
+	93,  // 130: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
+	99,  // 131: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
+	115, // 132: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
+	116, // 133: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
+	90,  // 134: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
+	175, // 135: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
+	181, // 136: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
+	182, // 137: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
+	27,  // 138: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
+	29,  // 139: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
+	30,  // 140: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
+	31,  // 141: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
+	32,  // 142: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
+	33,  // 143: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
+	103, // 144: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
+	56,  // 145: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
+	96,  // 146: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
+	92,  // 147: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
+	94,  // 148: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
+	95,  // 149: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
+	95,  // 150: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
+	97,  // 151: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
+	97,  // 152: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
+	5,   // 153: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
+	47,  // 154: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
+	42,  // 155: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
+	106, // 156: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
+	43,  // 157: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
+	104, // 158: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
+	106, // 159: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
+	41,  // 160: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
+	13,  // 161: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
+	62,  // 162: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
+	8,   // 163: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
+	22,  // 164: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
+	15,  // 165: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
+	11,  // 166: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
+	22,  // 167: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
+	189, // 168: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
+	15,  // 169: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
+	190, // 170: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
+	191, // 171: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
+	15,  // 172: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
+	117, // 173: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
+	67,  // 174: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
+	192, // 175: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
+	19,  // 176: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
+	19,  // 177: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
+	89,  // 178: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
+	126, // 179: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
+	77,  // 180: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
+	127, // 181: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
+	78,  // 182: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
+	127, // 183: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
+	130, // 184: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
+	62,  // 185: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
+	62,  // 186: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
+	2,   // 187: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
+	24,  // 188: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
+	145, // 189: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
+	143, // 190: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
+	9,   // 191: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
+	68,  // 192: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
+	4,   // 193: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
+	4,   // 194: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
+	37,  // 195: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
+	24,  // 196: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
+	155, // 197: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
+	66,  // 198: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
+	136, // 199: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
+	153, // 200: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
+	24,  // 201: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
+	157, // 202: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
+	36,  // 203: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
+	156, // 204: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
+	57,  // 205: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
+	105, // 206: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
+	51,  // 207: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
+	98,  // 208: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
+	92,  // 209: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
+	174, // 210: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
+	176, // 211: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
+	179, // 212: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
+	176, // 213: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
+	180, // 214: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
+	26,  // 215: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
+	32,  // 216: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
+	164, // 217: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
+	167, // 218: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
+	11,  // 219: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
+	24,  // 220: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
+	24,  // 221: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
+	11,  // 222: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
+	6,   // 223: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
+	24,  // 224: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
+	89,  // 225: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
+	89,  // 226: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
+	103, // 227: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
+	89,  // 228: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
+	66,  // 229: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
+	7,   // 230: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
+	173, // 231: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
+	174, // 232: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
+	174, // 233: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
+	193, // 234: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
+	179, // 235: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
+	179, // 236: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
+	170, // 237: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
+	70,  // 238: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
+	74,  // 239: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
+	64,  // 240: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
+	77,  // 241: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
+	78,  // 242: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
+	80,  // 243: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
+	81,  // 244: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
+	85,  // 245: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
+	85,  // 246: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
+	87,  // 247: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
+	160, // 248: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
+	162, // 249: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
+	134, // 250: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
+	83,  // 251: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
+	158, // 252: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
+	84,  // 253: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
+	165, // 254: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
+	168, // 255: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
+	172, // 256: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
+	177, // 257: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
+	183, // 258: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
+	171, // 259: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
+	71,  // 260: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
+	76,  // 261: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
+	65,  // 262: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
+	86,  // 263: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
+	79,  // 264: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
+	82,  // 265: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
+	82,  // 266: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
+	86,  // 267: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
+	86,  // 268: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
+	88,  // 269: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
+	161, // 270: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
+	163, // 271: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
+	86,  // 272: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
+	86,  // 273: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
+	159, // 274: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
+	86,  // 275: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
+	166, // 276: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
+	169, // 277: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
+	51,  // 278: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
+	178, // 279: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
+	184, // 280: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
+	259, // [259:281] is the sub-list for method output_type
+	237, // [237:259] is the sub-list for method input_type
+	237, // [237:237] is the sub-list for extension type_name
+	237, // [237:237] is the sub-list for extension extendee
+	0,   // [0:237] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -18075,7 +18290,7 @@ func file_pb_cluster_proto_init() {
 	if File_pb_cluster_proto != nil {
 		return
 	}
-	file_pb_cluster_proto_msgTypes[56].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[58].OneofWrappers = []any{
 		(*Change_Instance)(nil),
 		(*Change_Table)(nil),
 		(*Change_Segment)(nil),
@@ -18092,8 +18307,8 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[65].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[79].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[67].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[81].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),
 		(*Command_RemoveInstance)(nil),
@@ -18154,8 +18369,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[133].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[144].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[135].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[146].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -18183,7 +18398,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   184,
+			NumMessages:   186,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

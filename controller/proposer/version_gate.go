@@ -20,6 +20,7 @@ func (p *Proposer) stampVersion(cmd *pb.Command) *pb.ApplyResponse {
 		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
 	level, behind := commandLevel(p.Node.Voters(), p.ID, p.State())
+	cmd.ChainDefinitions = level >= cmdversion.WithDefinitions && mayExtendChain(p.State(), cmd) && supportsDefinitions(p.State())
 	if cmdversion.Check(0, cmd) == nil && cmdversion.Set(cmd, level) {
 		if cmd.Version > 1 {
 			cmd.Release = p.Version
@@ -29,6 +30,39 @@ func (p *Proposer) stampVersion(cmd *pb.Command) *pb.ApplyResponse {
 	return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: fmt.Sprintf(
 		"the change (%s) requires command version %d, which some controllers do not support: upgrade %s and retry",
 		cmdversion.Kind(cmd), cmd.Version, strings.Join(behind, ", "))}
+}
+
+// mayExtendChain reports whether cmd can add a commit to the hash chain of temporal tables.
+func mayExtendChain(st *state.State, cmd *pb.Command) bool {
+	switch b := cmd.Body.(type) {
+	case *pb.Command_CommitWrites:
+		return slices.ContainsFunc(b.CommitWrites.GetTables(), func(w *pb.TableWrites) bool { return st.Table(w.TableId).GetTemporal() })
+	case *pb.Command_Batch, *pb.Command_JoinParts, *pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutSchema,
+		*pb.Command_UpdateTable, *pb.Command_ChangeTable, *pb.Command_DeleteTable, *pb.Command_AdoptManifest, *pb.Command_CommitLoad:
+		if st.CommitLog().Head() > 0 {
+			return true
+		}
+		for t := range st.Tables() {
+			if t.Temporal {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// supportsDefinitions reports whether every node can verify commits that contain definitions. Once
+// the chain has definitions, an old node that joins must not be able to turn the recording off.
+func supportsDefinitions(st *state.State) bool {
+	if st.CommitLog().RecordsDefinitions() {
+		return true
+	}
+	for in := range st.Instances() {
+		if in.Build != "" && !in.Removed && in.CommandVersion < cmdversion.WithDefinitions {
+			return false
+		}
+	}
+	return true
 }
 
 // VersionRegistered reports whether the cluster state has this controller's command version. Until

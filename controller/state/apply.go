@@ -71,6 +71,7 @@ func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (
 	}
 	if err == nil {
 		tx.markReferenced()
+		tx.newCommit = tx.commits.WithDefinitions(tx.newCommit, cmd, s, &tx.State, tx.changes)
 	}
 	if err == nil && tx.newCommit != nil {
 		answer = tx.finishCommit(answer)

@@ -106,7 +106,7 @@ func (s *State) proposedTableCommits(c *pb.CommitWrites) (out []*pb.TableCommit)
 // commit if answer is nil.
 func (t *tx) finishCommit(answer proto.Message) proto.Message {
 	c := t.newCommit
-	if len(c.Tables) == 0 {
+	if len(c.Tables)+len(c.Definitions) == 0 {
 		return answer
 	}
 	t.commits.Append(t.entry(), c)

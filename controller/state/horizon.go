@@ -72,9 +72,12 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 			}
 		}
 	}
+	if !t.cmd.ChainDefinitions {
+		told.Remainders = nil
+	}
 	written := t.written(tab.Id)
 	t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: written, EndSeq: written, SchemaVersion: tab.SchemaVersion,
-		Removal: &pb.Removal{Rows: gone, Digest: told.Digest, Rest: told.Rest, End: told.End, Erased: erases}})
+		Removal: &pb.Removal{Rows: gone, Digest: told.Digest, Rest: told.Rest, Remainders: told.Remainders, End: told.End, Erased: erases}})
 	t.newCommit.Author, t.newCommit.Message = job.GetOwner(), "EXPIRE"
 	if erases {
 		t.newCommit.Message = "ERASE"

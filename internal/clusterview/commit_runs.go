@@ -18,6 +18,7 @@ type tableRun struct {
 // addRun replaces commits with their archived run.
 func (b *builder) addRun(r *pb.CommitRun) {
 	n := b.nextCommits(r.Last)
+	n.addDefinitions(r.Definitions)
 	b.unlinked = b.unlinked || r.First <= n.inherited
 	n.runs = append(slices.Clip(n.runs), r)
 	for c := range clusterstate.PastCommits(r) {

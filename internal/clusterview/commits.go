@@ -50,6 +50,8 @@ type commits struct {
 	of   map[uint32]tableCommits
 	// inherited is the highest commit that any table has inherited.
 	inherited uint64
+	// definitions lists every change to a definition, oldest first.
+	definitions []*pb.Definition
 }
 
 // tableCommits are the commits of one table.
@@ -86,6 +88,7 @@ func keyOfCommit(c *pb.Commit) commitKey {
 // addCommit indexes a commit. Tables that arrive later are linked to it then.
 func (b *builder) addCommit(c *pb.Commit) {
 	n := b.nextCommits(c.Number)
+	n.addDefinitions(c.Definitions)
 	b.unlinked = b.unlinked || c.Number <= n.inherited
 	n.all = treemap.Set(n.all, keyOfCommit(c), c)
 	for _, tc := range c.Tables {

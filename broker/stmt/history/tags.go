@@ -78,5 +78,8 @@ func dropTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if o == nil || o.Name != c.Tag {
 		return sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", c.Tag)
 	}
+	if held := env.Catalog().ObjectNamed(catalog.KindHold, c.Tag); held != nil && held.Name == c.Tag {
+		return LegalHoldError(held, "the tag with the same name")
+	}
 	return object.Apply(r.Ctx, env, r, ddl.DependentObjects, ddl.DropObject(o))
 }

@@ -76,6 +76,9 @@ func verify(env *stmt.Env, r *stmt.Execution, t *schema.Table, c *sql.Command, l
 		}
 		intact := bytes.Equal(clusterstate.CommitHash(before, x), x.Hash)
 		before = x.Hash
+		if !intact && !slices.ContainsFunc(x.Tables, func(tc *pb.TableCommit) bool { return own(tc.TableId, x.Number) }) {
+			return nil, sqlerr.New(sqlerr.DataCorrupted, "commit %d: %s", x.Number, brokenChain) // the result has no row for this commit
+		}
 		for _, tc := range x.Tables {
 			if !own(tc.TableId, x.Number) {
 				continue

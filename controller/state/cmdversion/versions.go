@@ -63,6 +63,9 @@ const WithErasure = 7
 // WithLateRows is the version in which servers record the late rows of upsert and dedup tables.
 const WithLateRows = 8
 
+// WithDefinitions is the version in which the hash chain of temporal tables covers definitions.
+const WithDefinitions = 8
+
 // WithLocks is the version that adds locks and the validation of serializable transactions.
 const WithLocks = 8
 
@@ -318,6 +321,12 @@ var fields = map[protoreflect.FullName]uint32{
 
 	"alluvium.v1.SnapshotRecord.lock_lease": WithLocks,
 	"alluvium.v1.CommitWrites.lock_owner":   WithLocks,
+
+	"alluvium.v1.Command.chain_definitions": WithDefinitions,
+	"alluvium.v1.Commit.hash_format":        WithDefinitions,
+	"alluvium.v1.Commit.definitions":        WithDefinitions,
+	"alluvium.v1.CommitRun.definitions":     WithDefinitions,
+	"alluvium.v1.Removal.remainders":        WithDefinitions,
 
 	"alluvium.v1.SnapshotRecord.request_key": WithRequestKeys,
 	"alluvium.v1.CommitWrites.request":       WithRequestKeys,

@@ -40,6 +40,9 @@ func (l *Log) Entities(yield func(*pb.Change) bool) bool {
 // AddRun stores a run and indexes its tokens and tables.
 func (l *Log) AddRun(r *pb.CommitRun) {
 	l.runs.Set(sortedmap.Key64(r.GetLast()), r)
+	if r.GetLast() > l.head { // otherwise the commits of the run have been added
+		l.addDefinitions(r.Definitions)
+	}
 	l.head = max(l.head, r.GetLast())
 	for _, k := range r.GetTokens() {
 		l.tokens.Set(k.Token, k.Number)
@@ -49,6 +52,14 @@ func (l *Log) AddRun(r *pb.CommitRun) {
 		last, _ := l.touched.Get(key)
 		l.touched.Set(key, max(last, t.GetLast()))
 	}
+}
+
+// RunsFrom returns the runs that end at or after a commit, in order.
+func (l *Log) RunsFrom(number uint64) (runs []*pb.CommitRun) {
+	for _, r := range sortedmap.From(l.runs, sortedmap.Key64(number)) {
+		runs = append(runs, r)
+	}
+	return runs
 }
 
 // runOf returns the run that contains a commit, or nil if the commit is not archived.

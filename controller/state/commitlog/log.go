@@ -26,6 +26,8 @@ type Log struct {
 	tokens  sortedmap.Map[uint64]            // commit numbers by idempotency token
 	touched sortedmap.Map[uint64]            // latest commit by table ID
 	head    uint64
+
+	definitions clusterstate.Definitions // as of head; never modified in place
 }
 
 // Head returns the number of the latest commit, or 0.
@@ -48,6 +50,9 @@ func (l *Log) Append(e logentry.Entry, c *pb.Commit) {
 	last := l.Commit(l.head)
 	c.Number, c.Index = l.head+1, e.Index
 	c.TimeMicros = max(e.Command.TimeMicros, last.GetTimeMicros()+1)
+	if e.Command.ChainDefinitions {
+		c.HashFormat = clusterstate.HashFormat
+	}
 	c.Hash = clusterstate.CommitHash(last.GetHash(), c)
 	l.Add(c)
 	e.Emit(commitEntity(c))
@@ -70,6 +75,7 @@ func (l *Log) Commit(number uint64) *pb.Commit {
 func (l *Log) Add(c *pb.Commit) {
 	l.commits.Set(sortedmap.Key64(c.GetNumber()), c)
 	l.head = max(l.head, c.GetNumber())
+	l.addDefinitions(c.GetDefinitions())
 	if c.GetToken() != "" && !c.GetStreamed() {
 		l.tokens.Set(c.GetToken(), c.GetNumber())
 	}

@@ -31,13 +31,14 @@ async function commitsOf(table: string): Promise<Commit[]> {
     ask("SELECT commit, committed_at, author, coalesce(message, token, ''), rows, rollback_to FROM system.commits WHERE $1 = ANY(tables) ORDER BY commit DESC"),
     ask("SELECT tag, commit FROM system.tags WHERE table_name = $1 OR table_name IS NULL"),
   ]);
-  return commits.rows.map(([number, at, author, message, rows, back]) => ({
+  return commits.rows.map(([number, at, author, message, rows, back], i) => ({
     number: Number(number),
     at: String(at).slice(0, 19),
     author: String(author ?? ""),
     message: String(message) || (back === null ? "" : `Rollback to version ${back}`),
     rows: Number(rows),
-    tags: tags.rows.filter((t) => Number(t[1]) === Number(number)).map((t) => String(t[0])),
+    // A tag can name a commit that did not change this table, such as the creation of a view.
+    tags: tags.rows.filter((t) => Number(t[1]) >= Number(number) && Number(t[1]) < Number(commits.rows[i - 1]?.[0] ?? Infinity)).map((t) => String(t[0])),
   }));
 }
 

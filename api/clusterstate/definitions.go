@@ -1,0 +1,156 @@
+package clusterstate
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Values of pb.Definition.Kind, in addition to KindTag and KindHold.
+const (
+	KindTable    = "table"
+	KindView     = "view"
+	KindFunction = "function"
+)
+
+// Definitions holds the definitions that exist at one point of the hash chain, by ID.
+type Definitions map[uint32]*pb.Definition
+
+// Apply records changes in order.
+func (d Definitions) Apply(changes ...*pb.Definition) {
+	for _, c := range changes {
+		if c.Dropped {
+			delete(d, c.Id)
+		} else {
+			d[c.Id] = c
+		}
+	}
+}
+
+// ChangesTo returns the changes that turn d into next. Tags come last, so that a tag follows every
+// definition that existed when the tag was created.
+func (d Definitions) ChangesTo(next Definitions) (changes []*pb.Definition) {
+	for id, old := range d {
+		if next[id] == nil {
+			changes = append(changes, &pb.Definition{Id: id, Kind: old.Kind, Name: old.Name, Dropped: true})
+		}
+	}
+	for id, n := range next {
+		if old := d[id]; old == nil || old.Kind != n.Kind || old.Name != n.Name || !bytes.Equal(old.Body, n.Body) {
+			changes = append(changes, n)
+		}
+	}
+	slices.SortFunc(changes, func(a, b *pb.Definition) int {
+		return cmp.Or(cmp.Compare(flag(a.Kind == KindTag), flag(b.Kind == KindTag)), cmp.Compare(a.Id, b.Id))
+	})
+	return changes
+}
+
+// Catalog lists the tables and SQL objects of a cluster state.
+type Catalog interface {
+	Tables() iter.Seq[*pb.Table]
+	Objects() iter.Seq[*pb.SQLObject]
+}
+
+// CoveredDefinitions returns the definitions in c that the hash chain must record: temporal tables,
+// tags, legal holds, functions, the views that read a temporal table, the views that any of these
+// use, and everything in recorded. Other views are left out because the chain keeps every version
+// forever.
+//
+// The Raft state machine calls this function, so a change of its result needs a command version.
+func CoveredDefinitions(c Catalog, recorded Definitions) Definitions {
+	out := Definitions{}
+	readsTemporal := map[uint32]bool{}
+	for t := range c.Tables() {
+		if t.Temporal && t.Pending == nil {
+			out[t.Id], readsTemporal[t.Id] = &pb.Definition{Id: t.Id, Kind: KindTable, Name: t.Name, Body: tableBody(t)}, true
+		}
+	}
+	used := map[uint32]bool{}
+	for size := -1; size != len(out)+len(readsTemporal); { // iterate to a fixed point
+		size = len(out) + len(readsTemporal)
+		for o := range c.Objects() {
+			if o.Kind != KindView && o.Kind != KindFunction && o.Kind != KindTag && o.Kind != KindHold {
+				continue
+			}
+			if slices.ContainsFunc(o.Uses, func(id uint32) bool { return readsTemporal[id] }) {
+				readsTemporal[o.Id] = true
+			}
+			if out[o.Id] != nil || o.Kind == KindView && !readsTemporal[o.Id] && !used[o.Id] && recorded[o.Id] == nil {
+				continue
+			}
+			out[o.Id] = &pb.Definition{Id: o.Id, Kind: o.Kind, Name: o.Name, Body: objectBody(o)}
+			for _, id := range o.Uses {
+				used[id] = true
+			}
+		}
+	}
+	return out
+}
+
+// objectBody returns the recorded form of an object. A legal hold is recorded as a hash, because
+// its condition can quote keys that are erased later.
+func objectBody(o *pb.SQLObject) []byte {
+	if o.Kind != KindHold {
+		return o.Definition
+	}
+	sum := sha256.Sum256(o.Definition)
+	return hex.AppendEncode(nil, sum[:])
+}
+
+// tableBody returns the parts of a temporal table's definition that give its rows their meaning.
+func tableBody(t *pb.Table) []byte {
+	var config struct {
+		Name     string         `json:"tableName"`
+		Temporal map[string]any `json:"temporalConfig"`
+	}
+	_ = json.Unmarshal(t.ConfigJson, &config) // the proposer has validated the config
+	maps.DeleteFunc(config.Temporal, func(key string, _ any) bool {
+		return key == "retainSystemTime" || key == "retainValidTime" || key == "partitionBy"
+	})
+	var past HashInput
+	for _, s := range t.SchemaHistory {
+		past.Number(uint64(s.Version))
+		past.Bytes(s.Json)
+		past.Number(uint64(len(s.ColumnIds)))
+		for _, c := range s.ColumnIds {
+			past.Text(c.Name)
+			past.Number(uint64(c.Id))
+		}
+	}
+	columns, ancestors := map[string]uint32{}, [][2]uint64{}
+	for _, c := range t.ColumnIds {
+		columns[c.Name] = c.Id
+	}
+	for _, a := range t.Ancestors {
+		ancestors = append(ancestors, [2]uint64{uint64(a.TableId), a.Last})
+	}
+	body, _ := json.Marshal(map[string]any{ // these types always encode
+		"config": config, "schemaVersion": t.SchemaVersion, "schema": string(t.SchemaJson), "columnIds": columns,
+		"earlierSchemas": hex.EncodeToString(past.Sum()), "ancestors": ancestors,
+	})
+	return body
+}
+
+// FindTag returns the tag that has a name at the end of history, and the index of its creation in
+// history. It returns nil if there is no such tag.
+func FindTag(history []*pb.Definition, name string) (*Tag, int) {
+	dropped := map[uint32]bool{}
+	for i, d := range slices.Backward(history) {
+		if d.Kind != KindTag || d.Name != name || dropped[d.Id] {
+			continue
+		}
+		if dropped[d.Id] = d.Dropped; !d.Dropped {
+			tag, _ := ParseTagOrHold(&pb.SQLObject{Kind: KindTag, Definition: d.Body})
+			return tag, i
+		}
+	}
+	return nil, 0
+}

@@ -1,0 +1,84 @@
+package commitlog
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// RecordsDefinitions reports whether the chain holds the definition of an existing object.
+func (l *Log) RecordsDefinitions() bool { return len(l.definitions) > 0 }
+
+// addDefinitions updates the recorded definitions. Earlier states share the map, so it is copied.
+func (l *Log) addDefinitions(changes []*pb.Definition) {
+	if len(changes) == 0 {
+		return
+	}
+	next := clusterstate.Definitions{}
+	maps.Copy(next, l.definitions)
+	next.Apply(changes...)
+	l.definitions = next
+}
+
+// WithDefinitions adds the definitions that a command changed to the command's commit c, and
+// creates the commit if c is nil and one is needed. It compares the catalogs before and after the
+// command, so that no kind of DDL can bypass the chain.
+//
+// Creating a table needs no commit, because an empty table affects no result. New tables, and
+// definitions from before an upgrade, are recorded at the start of a later commit.
+func (l *Log) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after clusterstate.Catalog, changes []*pb.Change) *pb.Commit {
+	if !cmd.ChainDefinitions {
+		return c
+	}
+	touched := map[uint32]bool{}
+	for _, change := range changes {
+		if o := change.GetObject(); o != nil {
+			touched[o.Id] = true
+		} else if t := change.GetTable(); t.GetTemporal() {
+			touched[t.Id] = true
+		}
+	}
+	if len(touched) == 0 && !slices.ContainsFunc(c.GetTables(), func(t *pb.TableCommit) bool { return l.definitions[t.TableId] == nil }) {
+		return c
+	}
+	old := clusterstate.CoveredDefinitions(before, l.definitions)
+	changed := old.ChangesTo(clusterstate.CoveredDefinitions(after, old))
+	var summary []string
+	for _, d := range changed {
+		if touched[d.Id] && (d.Kind != clusterstate.KindTable || old[d.Id] != nil) {
+			summary = append(summary, describe(old[d.Id], d))
+		}
+	}
+	if len(summary) == 0 && len(c.GetTables()) == 0 {
+		return c
+	}
+	if c == nil {
+		c = &pb.Commit{Author: cmd.User}
+	}
+	if c.Message == "" && len(c.Tables) == 0 {
+		c.Message = strings.Join(summary, "; ")
+	}
+	c.Definitions = append(l.definitions.ChangesTo(old), changed...)
+	for _, d := range c.Definitions {
+		d.Commit = l.head + 1
+	}
+	return c
+}
+
+// describe summarizes a change for the commit message. old is nil for a new object.
+func describe(old, d *pb.Definition) string {
+	kind := strings.ToUpper(d.Kind)
+	switch {
+	case d.Dropped:
+		return fmt.Sprintf("DROP %s %s", kind, d.Name)
+	case old == nil:
+		return fmt.Sprintf("CREATE %s %s", kind, d.Name)
+	case old.Name != d.Name:
+		return fmt.Sprintf("ALTER %s %s RENAME TO %s", kind, old.Name, d.Name)
+	}
+	return fmt.Sprintf("ALTER %s %s", kind, d.Name)
+}

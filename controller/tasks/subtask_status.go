@@ -3,6 +3,7 @@ package tasks
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -71,7 +72,7 @@ func SubtaskStates(st *state.State, job *pb.Job, plan Plan) []UnitState {
 		case u.Status != Waiting:
 		case !inputsValid(st, &plan.Units[i]):
 			u.Status = Overtaken
-		case u.Attempts >= MaxAttempts:
+		case u.Attempts >= MaxAttempts, strings.HasPrefix(u.Error, clusterstate.RemovalRejected):
 			u.Status = Failed
 		}
 	}

@@ -3,16 +3,20 @@ package expiry
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -33,6 +37,7 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 	if out.Rows == 0 {
 		return out, nil
 	}
+	var remainders []*pb.Remainder
 	for c := range t.CommitRows(0) {
 		if err := ctx.Err(); err != nil {
 			return out, err
@@ -55,7 +60,9 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 			return out, err
 		}
 		out.Rest, out.Digest = rowblock.Join(out.Rest, rest), rowblock.Join(out.Digest, left)
+		remainders = append(remainders, &pb.Remainder{First: c.Number, Last: c.Number, Digest: rest})
 	}
+	out.Remainders = groupRemainders(remainders)
 	return out, nil
 }
 
@@ -227,22 +234,31 @@ func (d *digests) gather(from, to uint64) {
 func (d *digests) read(rows []row) (*column.Batch, error) {
 	out := &column.Batch{N: len(rows)}
 	for i := range d.def.Schema.Fields {
-		f := &d.def.Schema.Fields[i]
-		v := column.New(f.Type, len(rows))
-		for rest := rows; len(rest) > 0; { // runs of documents that ascend in one segment
-			n := 1
-			for n < len(rest) && rest[n].of == rest[0].of && rest[n].doc > rest[n-1].doc {
-				n++
-			}
-			if err := d.extend(v, f, rest[:n]); err != nil {
-				return nil, err
-			}
-			rest = rest[n:]
+		v, err := d.readColumn(&d.def.Schema.Fields[i], rows)
+		if err != nil {
+			return nil, err
 		}
 		out.Cols = append(out.Cols, v)
 	}
 	return out, nil
 }
+
+func (d *digests) readColumn(f *schema.Field, rows []row) (*column.Vector, error) {
+	v := column.New(f.Type, len(rows))
+	for rest := rows; len(rest) > 0; { // runs of documents that ascend in one segment
+		n := 1
+		for n < len(rest) && rest[n].of == rest[0].of && rest[n].doc > rest[n-1].doc {
+			n++
+		}
+		if err := d.extend(v, f, rest[:n]); err != nil {
+			return nil, err
+		}
+		rest = rest[n:]
+	}
+	return v, nil
+}
+
+var errColumnType = errors.New("the stored type does not match the schema")
 
 // extend appends the values of rows of one segment.
 func (d *digests) extend(v *column.Vector, f *schema.Field, rows []row) error {
@@ -266,6 +282,25 @@ func (d *digests) extend(v *column.Vector, f *schema.Field, rows []row) error {
 	if err := col.Gather(docs, part); err != nil {
 		return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, f.Name, err)
 	}
+	if part.Kind() != v.Kind() {
+		if part = convertExactly(part.Flatten(), f.Type); part == nil {
+			return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, f.Name, errColumnType)
+		}
+	}
 	v.Extend(part.Flatten())
 	return nil
+}
+
+// convertExactly converts the values of a column whose type has changed to type t. It returns nil if
+// that loses information, which could hide a forgery.
+func convertExactly(v *column.Vector, t schema.Type) *column.Vector {
+	ctx, out, back := &fn.Context{Context: context.Background()}, &column.Vector{}, &column.Vector{}
+	if castfn.Cast(ctx, v, t, nil, out) != nil || castfn.Cast(ctx, out, v.Type, nil, back) != nil {
+		return nil
+	}
+	digest := rowblock.Digest(&column.Batch{N: v.N, Cols: []*column.Vector{v}})
+	if !rowblock.HasDigest(&column.Batch{N: v.N, Cols: []*column.Vector{back}}, digest) {
+		return nil
+	}
+	return out
 }

@@ -3,12 +3,15 @@ package minion
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/expiry"
@@ -59,6 +62,16 @@ func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.
 	end := uint64(0)
 	for _, seg := range w.Unit.Replaces {
 		end = max(end, seg.FirstSeq+clusterstate.SeqCount(seg))
+	}
+	commits := clusterstate.AllCommits(st.OldCommits(), st.Commits(0), func(r *pb.CommitRun) ([]byte, error) {
+		records, err := w.m.cfg.Controller.ReadCommits(ctx, &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: r.First})
+		return records.GetData(), err
+	})
+	if err := expiry.VerifyBeforeRemoval(ctx, w.Unit.Table, commits, end, segs, gone); err != nil {
+		if errors.As(err, new(*expiry.MismatchError)) {
+			return fmt.Errorf("%s: %w", clusterstate.RemovalRejected, err)
+		}
+		return err
 	}
 	told, err := expiry.Digests(ctx, t, end, segs, gone)
 	if err != nil {

@@ -1,0 +1,307 @@
+package expiry
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// MismatchError reports that stored data differs from what a commit in [First, Last] recorded.
+type MismatchError struct {
+	First, Last uint64
+	Reason      string
+}
+
+func (e *MismatchError) Error() string {
+	if e.First == e.Last {
+		return fmt.Sprintf("commit %d: %s", e.First, e.Reason)
+	}
+	return fmt.Sprintf("one of commits %d to %d: %s", e.First, e.Last, e.Reason)
+}
+
+// RowVerifier compares the stored rows of a temporal table with the digests in its commits.
+type RowVerifier struct {
+	Table *pb.Table
+	// OnBlock, if set, receives each complete block that matches its digest.
+	OnBlock func(commit uint64, digest []byte, rows *column.Batch) error
+	// Verify counts the rows that match a digest, that recorded removals account for, and that no
+	// digest covers.
+	Verified, Removed, Uncovered uint64
+
+	rows       digests
+	defs       map[uint32]*schema.Table // by schema version
+	incomplete []rowRange               // commits that lack rows
+}
+
+// rowRange is the part of a commit that belongs to one table.
+type rowRange struct {
+	*pb.TableCommit
+	commit uint64
+	// firstVersion is the schema version before the commit. A transaction can alter the table between
+	// its writes, so each block has some version from firstVersion to SchemaVersion.
+	firstVersion uint32
+}
+
+// AddSegment adds the rows of a segment, which must stay open until Verify returns.
+func (v *RowVerifier) AddSegment(seg segment.Segment) error {
+	s := &seqIndex{seg: seg, gone: roaring.New()}
+	v.rows.segs = append(v.rows.segs, s)
+	return s.number()
+}
+
+// Verify checks every commit of the table. It returns a *MismatchError if rows were changed, added
+// or removed without a record.
+func (v *RowVerifier) Verify(ctx context.Context, commits iter.Seq2[*pb.Commit, error]) error {
+	var last rowRange
+	err := v.verify(ctx, commits, math.MaxUint64, func(r rowRange) (bool, error) {
+		last = r
+		return true, v.checkAddedColumns(r)
+	})
+	if err != nil {
+		return err
+	}
+	stored := uint64(0)
+	for _, s := range v.rows.segs {
+		stored += uint64(s.seg.NumDocs())
+	}
+	if stored != v.Verified+v.Uncovered {
+		return v.mismatch(last.commit, last.commit, "include rows that no commit wrote")
+	}
+	return nil
+}
+
+// VerifyBeforeRemoval checks the commits whose digests Digests is about to replace. Otherwise a
+// removal would record forged rows as authentic. end, segs and gone are as in Digests.
+func VerifyBeforeRemoval(ctx context.Context, t *pb.Table, commits iter.Seq2[*pb.Commit, error], end uint64, segs []segment.Segment, gone []*roaring.Bitmap) error {
+	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
+		return nil
+	}
+	v, after := RowVerifier{Table: t}, digests{}
+	for i, seg := range segs {
+		if err := v.AddSegment(seg); err != nil {
+			return err
+		}
+		s := *v.rows.segs[i]
+		s.gone = gone[i]
+		after.segs = append(after.segs, &s)
+	}
+	return v.verify(ctx, commits, end, func(r rowRange) (bool, error) {
+		to := min(r.EndSeq, end)
+		return r.FirstSeq < to && after.count(r.FirstSeq, to) != to-r.FirstSeq, nil
+	})
+}
+
+// verify checks the rows below end of the selected commits.
+func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, error], end uint64, selects func(rowRange) (bool, error)) error {
+	var removal *pb.Removal // the latest removal covers all incomplete commits
+	version := uint32(1)
+	for c, err := range commits {
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return err
+		}
+		for _, tc := range c.Tables {
+			if !clusterstate.OwnCommit(v.Table, tc.TableId, c.Number) {
+				continue
+			}
+			r := rowRange{tc, c.Number, min(version, tc.SchemaVersion)}
+			if version = tc.SchemaVersion; tc.Removal.GetRows() > 0 {
+				removal = tc.Removal
+			}
+			selected, err := selects(r)
+			if err == nil && selected {
+				err = v.checkBlocks(r, end)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return v.checkRemainders(ctx, removal, end)
+}
+
+func (v *RowVerifier) mismatch(first, last uint64, what string) error {
+	return &MismatchError{first, last, fmt.Sprintf("the stored rows of table %q %s", v.Table.Name, what)}
+}
+
+// useSchema makes v.rows read the columns of a schema version.
+func (v *RowVerifier) useSchema(version uint32) (err error) {
+	if v.defs == nil {
+		v.defs = map[uint32]*schema.Table{}
+	}
+	if v.defs[version] == nil {
+		v.defs[version], err = clusterstate.DecodeTableAsOf(v.Table, version)
+	}
+	v.rows.def = v.defs[version]
+	return err
+}
+
+// checkBlocks checks the complete blocks of a commit, and leaves the others to checkRemainders.
+func (v *RowVerifier) checkBlocks(r rowRange, end uint64) error {
+	if to := min(r.EndSeq, end); v.rows.count(r.FirstSeq, to) != to-r.FirstSeq {
+		v.incomplete = append(v.incomplete, r)
+	}
+	from := r.FirstSeq
+	for _, b := range r.Blocks {
+		v.rows.gather(from, from+b.Rows)
+		from += b.Rows
+		rows := v.rows.retained
+		for i := 1; i < len(rows); i++ {
+			if rows[i].seq == rows[i-1].seq {
+				return v.mismatch(r.commit, r.commit, "include a duplicate")
+			}
+		}
+		if len(b.Digest) == 0 {
+			v.Uncovered += uint64(len(rows))
+			continue
+		}
+		v.Verified += uint64(len(rows))
+		if uint64(len(rows)) == b.Rows && b.Rows > 0 {
+			if err := v.checkBlock(r, b, rows); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (v *RowVerifier) checkBlock(r rowRange, b *pb.CommitBlock, rows []row) error {
+	for version := r.firstVersion; version <= r.SchemaVersion; version++ {
+		if err := v.useSchema(version); err != nil {
+			return err
+		}
+		batch, err := v.rows.read(rows)
+		switch {
+		case errors.Is(err, errColumnType):
+		case err != nil:
+			return fmt.Errorf("commit %d: %w", r.commit, err)
+		case !rowblock.HasDigest(batch, b.Digest):
+		case v.OnBlock != nil:
+			return v.OnBlock(r.commit, b.Digest, batch)
+		default:
+			return nil
+		}
+	}
+	return v.mismatch(r.commit, r.commit, "do not match their digest")
+}
+
+// checkAddedColumns checks that the rows of a commit have no values in columns that were added
+// later, which their digests do not cover. Columns that a merge may have filled are exempt.
+func (v *RowVerifier) checkAddedColumns(r rowRange) error {
+	added, exempt := map[uint32]*schema.Field{}, map[uint32]bool{}
+	for version := r.SchemaVersion; r.SchemaVersion < v.Table.SchemaVersion && version <= v.Table.SchemaVersion; version++ {
+		if err := v.useSchema(version); err != nil {
+			return err
+		}
+		for i := range v.rows.def.Schema.Fields {
+			f := &v.rows.def.Schema.Fields[i]
+			added[f.ID] = f
+			if exempt[f.ID] || version == r.SchemaVersion || f.HasDefault || f.Computed != "" || f.Transform != "" || v.rows.def.FillsDefault(f) {
+				exempt[f.ID] = true
+				delete(added, f.ID)
+			}
+		}
+	}
+	for from := r.FirstSeq; from < r.EndSeq && len(added) > 0; from += readRows {
+		v.rows.gather(from, min(from+readRows, r.EndSeq))
+		for _, f := range added {
+			values, err := v.rows.readColumn(f, v.rows.retained)
+			if err != nil {
+				return fmt.Errorf("commit %d: %w", r.commit, err)
+			}
+			for i := range values.N {
+				if !values.IsNull(i) {
+					return v.mismatch(r.commit, r.commit, fmt.Sprintf("have a value in column %q, which was added later", f.Name))
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// checkRemainders compares the incomplete commits with the latest removal, which may be nil.
+func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, end uint64) error {
+	const unrecorded, changed = "are incomplete, and no recorded removal accounts for that", "do not match the digest that their last removal recorded"
+	var rest []byte
+	groups := removal.GetRemainders()
+	sums, group := make([][]byte, len(groups)), 0
+	for _, r := range v.incomplete {
+		to := min(r.EndSeq, end)
+		covered := max(r.FirstSeq, min(to, removal.GetEnd()))
+		for group < len(groups) && groups[group].Last < r.commit {
+			group++
+		}
+		if v.rows.count(covered, to) != to-covered || len(groups) > 0 && (group == len(groups) || r.commit < groups[group].First) {
+			return v.mismatch(r.commit, r.commit, unrecorded)
+		}
+		if err := v.useSchema(r.SchemaVersion); err != nil {
+			return err
+		}
+		sum, _, err := v.rows.commit(ctx, r.FirstSeq, covered)
+		if err != nil {
+			return fmt.Errorf("commit %d: %w", r.commit, err)
+		}
+		v.Removed += covered - r.FirstSeq - v.rows.count(r.FirstSeq, covered)
+		v.countUncovered(r, covered)
+		if rest = rowblock.Join(rest, sum); len(groups) > 0 {
+			sums[group] = joinRemainder(sums[group], r.commit, sum)
+		}
+	}
+	for i, g := range groups {
+		if !bytes.Equal(sums[i], g.Digest) {
+			return v.mismatch(g.First, g.Last, changed)
+		}
+	}
+	if n := len(v.incomplete); n > 0 && !bytes.Equal(rest, removal.GetRest()) {
+		return v.mismatch(v.incomplete[0].commit, v.incomplete[n-1].commit, changed)
+	}
+	return nil
+}
+
+// countUncovered accounts for an incomplete block that extends past the rows that a removal covers.
+func (v *RowVerifier) countUncovered(r rowRange, covered uint64) {
+	from := r.FirstSeq
+	for _, b := range r.Blocks {
+		to := from + b.Rows
+		if from < covered && covered < to && len(b.Digest) > 0 && v.rows.count(from, to) != b.Rows {
+			n := v.rows.count(covered, to)
+			v.Verified, v.Uncovered = v.Verified-n, v.Uncovered+n
+		}
+		from = to
+	}
+}
+
+// maxRemainders bounds the size of a removal's record. Above it, commits share a digest.
+const maxRemainders = 1024
+
+// groupRemainders combines the digests of single commits into the form that a removal records.
+func groupRemainders(commits []*pb.Remainder) (groups []*pb.Remainder) {
+	for part := range slices.Chunk(commits, max(1, (len(commits)+maxRemainders-1)/maxRemainders)) {
+		g := &pb.Remainder{First: part[0].First, Last: part[len(part)-1].Last}
+		for _, c := range part {
+			g.Digest = joinRemainder(g.Digest, c.First, c.Digest)
+		}
+		groups = append(groups, g)
+	}
+	return groups
+}
+
+func joinRemainder(before []byte, commit uint64, digest []byte) []byte {
+	var h clusterstate.HashInput
+	h.Bytes(before)
+	h.Number(commit)
+	h.Bytes(digest)
+	return h.Sum()
+}

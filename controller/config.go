@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
 	"github.com/alluviumdb/alluvium/internal/security/audit/sink"
 	"github.com/alluviumdb/alluvium/internal/security/certs"
 	"github.com/alluviumdb/alluvium/internal/security/keyring"
@@ -83,6 +84,8 @@ type Config struct {
 	// DeepStore stores loaded segments, backups and archives. If it is nil, loads are rejected. The
 	// caller closes it.
 	DeepStore objstore.Store
+	// Signer signs the head of the hash chain of temporal tables. If it is nil, nothing is signed.
+	Signer attestation.Signer
 	// Keys, if not nil, encrypt the log and its snapshots, and let tables have keys.
 	Keys *keyring.Ring
 	// KeyCheck is the interval between checks of table keys; zero means keyring.DefaultCheckEvery.

@@ -85,7 +85,7 @@ func (c *Controller) wireServices() {
 	}
 	c.archive = &recovery.Archive{
 		Cluster: c.cluster, Encryption: c.encryption, Log: c.log, UploadDir: c.uploadDir(), Secret: cfg.Secret,
-		DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, Now: cfg.Now,
+		DeepStore: cfg.DeepStore, Signer: cfg.Signer, TempFS: cfg.TempFS, Now: cfg.Now,
 	}
 	c.backups = &recovery.Backups{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, DeepStore: cfg.DeepStore, Now: cfg.Now,

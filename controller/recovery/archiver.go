@@ -11,6 +11,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -38,7 +40,8 @@ type Archive struct {
 	Log       *slog.Logger
 	UploadDir string
 	Secret    string
-	DeepStore objstore.Store // may be nil
+	DeepStore objstore.Store     // may be nil
+	Signer    attestation.Signer // may be nil
 	TempFS    vfs.FS
 	Now       func() time.Time
 
@@ -73,6 +76,7 @@ type archiver struct {
 	// uploaded is the index of the last state whose blocks are all in packs, 0 after a listing.
 	uploaded uint64
 	fetcher  blockFetcher
+	archived chan *state.State // to the head signer; nil without one
 }
 
 func (arc *Archive) newArchiver() *archiver {
@@ -88,6 +92,14 @@ func (arc *Archive) Run(ctx context.Context) {
 		return
 	}
 	a := arc.newArchiver()
+	if arc.Signer != nil {
+		a.archived = make(chan *state.State)
+		signing, stop := context.WithCancel(ctx)
+		var wg sync.WaitGroup
+		wg.Go(func() { (&headSigner{arc: arc}).run(signing, a.archived) })
+		defer wg.Wait()
+		defer stop()
+	}
 	arc.recovery.reset(arc.Now())
 	for arc.Cluster.Sleep(ctx, Period) {
 		err := a.runRound(ctx)
@@ -119,6 +131,10 @@ func (a *archiver) runRound(ctx context.Context) error {
 		return err
 	}
 	arc.recovery.advance(st.Index, started)
+	select {
+	case a.archived <- st:
+	default: // the signer takes the state of a later round
+	}
 
 	if wiping {
 		if err := a.deleteUnused(ctx, a.blocks.Unused()); err != nil {
@@ -204,6 +220,9 @@ func (arc *Archive) ArchiveOnClose() {
 	}
 	if err == nil {
 		err = a.states.Write(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
+	}
+	if err == nil {
+		(&headSigner{arc: arc}).signIfChanged(ctx, st)
 	}
 	if err != nil && !errors.Is(err, archive.ErrArchiveAhead) { // the leader is ahead of this follower
 		arc.Log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(), "index", arc.Cluster.State().Index, "err", err)

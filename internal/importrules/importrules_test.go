@@ -66,6 +66,7 @@ var rules = []rule{
 	{"internal/security/keyring/keyfake", nil},
 	{"internal/security/keyring", []string{"internal/vfs", "internal/awsconf"}},
 	{"internal/security/crypt", []string{"internal/security/keyring", "internal/objstore", "internal/vfs", "segment"}},
+	{"internal/security/attestation", []string{"api/clusterstate", "internal/objstore", "internal/schema"}},
 	{"internal/blockarchive", []string{"api/pb", "internal/objstore", "segment"}},
 	{"internal/treemap", nil},
 	{"internal/security/audit", []string{"api/pb", "internal/security/auth", "internal/security/redact", "internal/resource"}},
@@ -120,7 +121,7 @@ var rules = []rule{
 var universal = []string{"internal/crc32c", "internal/editdist", "internal/retry", "internal/safego", "internal/sqlquote"}
 
 // exempt are trees that compose or test everything.
-var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "docs/", "examples/"}
+var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "internal/verify", "docs/", "examples/"}
 
 // forbidden lists exceptions to the tree patterns in rules.
 var forbidden = map[string][]string{

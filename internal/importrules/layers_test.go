@@ -12,7 +12,7 @@ import (
 // packages of one layer are independent of each other.
 var layers = map[string][]string{
 	"broker": {
-		"snapshot iceberg locks ddl catalog/*", "settings routing", "internal/syntax peers", "catalog", "txn", "authz",
+		"snapshot iceberg locks ddl catalog/*", "settings routing", "internal/syntax peers", "catalog", "txn pastcatalog", "authz",
 		"leaf sequence", "stmt scatter", "write",
 		"stmt/constraint stmt/object", "stmt/dml stmt/grant", "stmt/history", "stmt/define",
 		"stmt/bulk stmt/explain stmt/inspect cursor auditlog",

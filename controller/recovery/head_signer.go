@@ -1,0 +1,144 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
+)
+
+const (
+	// signPeriod is the minimum time between two signatures of a running leader.
+	signPeriod = 10 * time.Second
+	// maxPrefixes bounds the size of the first signed head of a long chain.
+	maxPrefixes = 1 << 20
+)
+
+// headSigner writes signed heads of the hash chain to the deep store. It belongs to one goroutine.
+//
+// INVARIANT: only archived commits are signed. A signed head beyond the archived chain is therefore
+// evidence that the chain was truncated.
+type headSigner struct {
+	arc  *Archive
+	last *attestation.Head // nil until the deep store has been listed
+}
+
+// run signs the states that the archiver sends. It has its own goroutine, so that a slow KMS does
+// not delay the recovery point.
+func (s *headSigner) run(ctx context.Context, archived <-chan *state.State) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case st := <-archived:
+			if s.signIfChanged(ctx, st) {
+				s.arc.Cluster.Sleep(ctx, signPeriod)
+			}
+		}
+	}
+}
+
+// signIfChanged reports whether it attempted to sign the head of st. It logs a failure.
+func (s *headSigner) signIfChanged(ctx context.Context, st *state.State) bool {
+	head := st.CommitLog().Head()
+	if s.arc.Signer == nil || head == 0 || s.last != nil && s.last.Commit == head {
+		return false
+	}
+	if err := s.sign(ctx, st); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		s.arc.Log.Error("could not sign the head of the hash chain", "commit", head, "err", err)
+	}
+	return true
+}
+
+// sign signs the head of st, provided that the chain extends the last signed head.
+func (s *headSigner) sign(ctx context.Context, st *state.State) (err error) {
+	if s.last == nil {
+		if s.last, err = s.readLatest(ctx, st.ClusterID); err != nil {
+			return err
+		}
+	}
+	log := st.CommitLog()
+	if log.Head() <= s.last.Commit { // another controller has signed it
+		return nil
+	}
+	hash, err := hex.DecodeString(s.last.Hash)
+	if err != nil {
+		return err
+	}
+	next := &attestation.Head{Cluster: st.ClusterID, Commit: log.Head(), SignedAt: s.arc.Now().UTC()}
+	read := func(r *pb.CommitRun) ([]byte, error) { return ReadCommitRecords(ctx, s.arc.DeepStore, st, r) }
+	for c, err := range clusterstate.AllCommits(log.RunsFrom(s.last.Commit+1), log.All(), read) {
+		if err != nil {
+			return err
+		}
+		if c.Number <= s.last.Commit {
+			continue
+		}
+		if hash = clusterstate.CommitHash(hash, c); !bytes.Equal(hash, c.Hash) {
+			return fmt.Errorf("commit %d does not extend the chain that was signed at commit %d; run alluvium verify", c.Number, s.last.Commit)
+		}
+		if next.Commit-c.Number < maxPrefixes {
+			next.Prefixes = append(next.Prefixes, hash[:attestation.PrefixBytes]...)
+		}
+	}
+	next.Hash = hex.EncodeToString(hash)
+	signed, err := attestation.Sign(ctx, s.arc.Signer, next)
+	if err != nil {
+		return err
+	}
+	data, err := json.Marshal(signed)
+	if err != nil {
+		return err
+	}
+	err = s.arc.DeepStore.PutIfAbsent(ctx, attestation.HeadKey(st.ClusterID, next.Commit), bytes.NewReader(data), int64(len(data)))
+	if err != nil && !errors.Is(err, objstore.ErrExists) {
+		return err
+	}
+	s.last = next
+	return nil
+}
+
+// readLatest returns the latest head in the deep store, or the head of the empty chain. It does not
+// check the signature, because the key may have been rotated.
+func (s *headSigner) readLatest(ctx context.Context, cluster string) (*attestation.Head, error) {
+	keys, err := attestation.ListHeads(ctx, s.arc.DeepStore, cluster)
+	if err != nil {
+		return nil, err
+	}
+	head := &attestation.Head{}
+	if len(keys) == 0 {
+		return head, nil
+	}
+	signed, err := attestation.ReadHead(ctx, s.arc.DeepStore, keys[len(keys)-1])
+	if err == nil {
+		err = json.Unmarshal([]byte(signed.Payload), head)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", keys[len(keys)-1], err)
+	}
+	return head, nil
+}
+
+// ReadCommitRecords returns the packed records of a run of st, wherever they are stored.
+func ReadCommitRecords(ctx context.Context, deep objstore.Store, st *state.State, r *pb.CommitRun) ([]byte, error) {
+	if r.Object == "" {
+		_, records := st.CommitLog().CommitRecords(r.First)
+		return records, nil
+	}
+	in, err := deep.Get(ctx, r.Object)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	return io.ReadAll(in)
+}

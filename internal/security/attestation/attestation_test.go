@@ -1,0 +1,67 @@
+package attestation
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"strings"
+	"testing"
+)
+
+func TestEnvelope(t *testing.T) {
+	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	private, _ := x509.MarshalECPrivateKey(key)
+	public, _ := x509.MarshalPKIXPublicKey(&key.PublicKey)
+	signer, err := ParsePrivateKey(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: private}))
+	keys := PublicKeys{}
+	if err := errors.Join(err, keys.Add(public)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ParsePrivateKey(public); err == nil || keys.Add(private) == nil {
+		t.Error("accepted the wrong kind of key")
+	}
+	e, err := Sign(t.Context(), signer, &Head{Commit: 7})
+	var head Head
+	if err := errors.Join(err, e.Open(keys, &head)); err != nil || head.Commit != 7 {
+		t.Fatal(head, err)
+	}
+	if e.Open(keys, &Receipt{}) == nil {
+		t.Error("opened a head as a receipt")
+	}
+	if e.Type = (&Receipt{}).documentType(); !errors.Is(e.Open(keys, &Receipt{}), ErrBadSignature) {
+		t.Error("the signature does not cover the type")
+	}
+}
+
+func TestResultComparison(t *testing.T) {
+	parse := func(text string) *Result {
+		r := &Result{Columns: []Column{{"f", "double precision"}, {"n", "numeric"}}}
+		for line := range strings.SplitSeq(text, ";") {
+			f, n, _ := strings.Cut(line, ",")
+			r.Rows = append(r.Rows, []*string{&f, &n})
+			if f == "" {
+				r.Rows[len(r.Rows)-1][0] = nil
+			}
+		}
+		return r
+	}
+	for _, c := range []struct {
+		a, b              string
+		equal, equivalent bool
+	}{
+		{"1,2;NaN,4", "NaN,4;1,2", true, true},
+		{"0.3,1", "0.30000000000000004,1", false, true},
+		{"1,0.3", "1,0.30000000000000004", false, false},
+		{"0.3,1", "0.3000001,1", false, false},
+		{"0,1", ",1", false, false},
+		{"Infinity,1", "1,1", false, false},
+		{"1,1;1,1;2,2", "1,1;2,2;2,2", false, false},
+	} {
+		if a, b := parse(c.a), parse(c.b); (a.Hash() == b.Hash()) != c.equal || a.Equivalent(b) != c.equivalent {
+			t.Errorf("%+v", c)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package attestation
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+// PrefixBytes is the length of each entry in Head.Prefixes.
+const PrefixBytes = 8
+
+// Head states that a commit has a hash, which authenticates all commits up to that one.
+type Head struct {
+	Cluster  string    `json:"cluster"`
+	Commit   uint64    `json:"commit"`
+	Hash     string    `json:"hash"` // hexadecimal
+	SignedAt time.Time `json:"signedAt"`
+	// Prefixes holds the first bytes of the hashes of the latest commits, ending with Commit. If a
+	// forger changes a commit and recomputes all later hashes, the prefixes identify that commit.
+	Prefixes []byte `json:"prefixes"`
+}
+
+func (*Head) documentType() string { return "alluvium chain head 1" }
+
+func headPrefix(cluster string) string { return "heads/" + cluster + "/" }
+
+// HeadKey returns the deep store key of a signed head.
+func HeadKey(cluster string, commit uint64) string {
+	return fmt.Sprintf("%s%020d.json", headPrefix(cluster), commit)
+}
+
+// ListHeads returns the deep store keys of a cluster's signed heads, oldest first.
+func ListHeads(ctx context.Context, store objstore.Store, cluster string) (keys []string, err error) {
+	err = store.List(ctx, headPrefix(cluster), func(info objstore.Info) error {
+		keys = append(keys, info.Key)
+		return nil
+	})
+	return keys, err
+}
+
+const maxHeadBytes = 16 << 20
+
+// ReadHead reads a signed head without checking its signature.
+func ReadHead(ctx context.Context, store objstore.Store, key string) (*Envelope, error) {
+	in, err := store.Get(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	e := &Envelope{}
+	return e, json.NewDecoder(io.LimitReader(in, maxHeadBytes)).Decode(e)
+}

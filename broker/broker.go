@@ -27,6 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/httpapi"
 	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/pastcatalog"
 	"github.com/alluviumdb/alluvium/broker/pgwire"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/session"
@@ -40,6 +41,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/security/certs"
@@ -77,6 +79,8 @@ type Config struct {
 	LogConstants bool
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
 	SlowQueryThreshold time.Duration
+	// Signer signs receipts. If it is nil, RECEIPT is rejected.
+	Signer attestation.Signer
 	// Files gives COPY access to server-side files.
 	Files stmt.Files
 	// DecodeRecords decodes the rows that clients send over HTTP.
@@ -150,6 +154,7 @@ func New(cfg Config) *Broker {
 	cat := catalog.New(src)
 	b.engine = session.New(session.Config{
 		Writer: &quotaWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
+		Past: &pastcatalog.Source{Catalog: src, State: b.view.State}, Signer: cfg.Signer,
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
 		Definer: &ddlApplier{src: src}, Files: cfg.Files, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets, LogConstants: cfg.LogConstants,

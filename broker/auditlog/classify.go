@@ -15,7 +15,7 @@ import (
 // commandKinds classifies the commands outside PostgreSQL's grammar that are not DDL.
 var commandKinds = map[string]audit.Kind{
 	"ERASE": audit.Erasure, "EXPIRE": audit.Erasure, "CREATE MASK": audit.Rights, "DROP MASK": audit.Rights,
-	"VERIFY": audit.Query, "SHOW SNAPSHOT": "", "REPEAT AUDIT": "", "SHOW TABLES": "", "SHOW CREATE TABLE": "", "DESCRIBE": "",
+	"VERIFY": audit.Query, "RECEIPT": audit.Query, "SHOW SNAPSHOT": "", "REPEAT AUDIT": "", "SHOW TABLES": "", "SHOW CREATE TABLE": "", "DESCRIBE": "",
 }
 
 // KindOf returns the audit kind of a statement, or "" if it affects only the session. Unknown

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
@@ -139,7 +140,7 @@ func (r *response) addStats(st leaf.Stats) {
 		r.MinConsumingFreshnessTimeMs = st.MinConsumingFreshnessMillis
 	}
 	r.Snapshot = st.Snapshot.String()
-	r.Warnings = append(append(r.Warnings, st.Stopped...), st.Erased...)
+	r.Warnings = append(r.Warnings, slices.Concat(st.Stopped, st.Erased, st.TagWarnings)...)
 	if len(st.Missing) > 0 {
 		r.PartialResult = true
 		for _, m := range st.Missing {

@@ -341,6 +341,11 @@ func (m *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
 		return nil, sqlerr.Unsupported("a tag name that varies by row")
 	}
 	name := string(c.Value.B)
+	if m.now < m.st.Head() { // the tag may have been dropped or recreated since
+		if tag, _ := clusterstate.FindTag(m.st.DefinitionHistory(m.now), name); tag != nil {
+			return tag, nil
+		}
+	}
 	for _, o := range m.st.Objects {
 		if o.Kind == catalog.KindTag && o.Name == name {
 			return catalog.ParseTag(o)

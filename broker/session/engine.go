@@ -25,12 +25,14 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/pastcatalog"
 	"github.com/alluviumdb/alluvium/broker/sequence"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
@@ -49,6 +51,10 @@ type Config struct {
 	// TableAt returns the schema that a temporal table had at a point in time. If it is nil, the
 	// current schema is used.
 	TableAt func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
+	// Past supplies the definitions at a tag. If it is nil, the current definitions are used.
+	Past *pastcatalog.Source
+	// Signer signs receipts. If it is nil, RECEIPT is rejected.
+	Signer attestation.Signer
 	// Writer stages and commits writes. If it is nil, writes are rejected.
 	Writer txn.Writer
 	// Locks takes advisory locks and row locks; nil: locks are not supported.
@@ -133,7 +139,7 @@ func New(cfg Config) *Engine {
 		sessions: map[int32]*Session{}, queries: map[string]sessionQuery{}, lastPID: 1000,
 	}
 	e.services = &stmt.Services{
-		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Files: cfg.Files,
+		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
 		Gate: resource.NewAdmissionQueue(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
 	}

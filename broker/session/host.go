@@ -62,3 +62,6 @@ func (h host) AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (b
 }
 
 func (h host) FnContext(ctx context.Context) *fn.Context { return h.s.FnContext(ctx) }
+
+// ParseInner implements stmt.Host.
+func (h host) ParseInner(text string) ([]sql.Statement, error) { return h.s.parse(text, false) }

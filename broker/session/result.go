@@ -125,6 +125,10 @@ func (r *Result) Finish() error {
 	for _, s := range st.Erased {
 		r.exec.Notice("WARNING", sqlerr.PastErased, s)
 	}
+	st.TagWarnings = r.exec.TagWarnings
+	for _, s := range st.TagWarnings {
+		r.exec.Notice("WARNING", sqlerr.NotCoveredByTag, s)
+	}
 	return nil
 }
 
@@ -134,7 +138,7 @@ func (r *Result) Stats() leaf.Stats {
 		return leaf.Stats{}
 	}
 	if st := r.exec.Stats; r.exec.Hides { // scan counts would reveal hidden rows
-		return leaf.Stats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, Snapshot: st.Snapshot}
+		return leaf.Stats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, TagWarnings: st.TagWarnings, Snapshot: st.Snapshot}
 	}
 	return *r.exec.Stats
 }

@@ -18,12 +18,14 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/broker/pastcatalog"
 	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -60,6 +62,8 @@ type Host interface {
 	Prepare(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*Prepared, error)
 	// PlanQuery fills p with the plan of a query, using the plan cache.
 	PlanQuery(ctx context.Context, p *Prepared, parsed *sql.Statement) error
+	// ParseInner parses a query that the client wrote inside a command, in PostgreSQL's dialect.
+	ParseInner(text string) ([]sql.Statement, error)
 	// Reparse undoes auto-parameterization: the returned tree has the constants of the text.
 	Reparse(parsed *sql.Statement) (*sql.Statement, error)
 	// RunNested runs a built statement with its own ID and audit entry, and counts its result rows.
@@ -80,6 +84,8 @@ type Services struct {
 	Statistics          plan.StatisticsOf
 	NewRunner           func(leaf.Options) leaf.Runner
 	TableAt             func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
+	Past                *pastcatalog.Source
+	Signer              attestation.Signer
 	Files               Files
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	CatchUp             func(CatchUpMode) error

@@ -21,6 +21,8 @@ import (
 // Execution is the state of one run of a statement: its limits, its connection to the servers and
 // its output. It is used by the session's goroutine.
 type Execution struct {
+	TagWarnings []string // see compiler.Query
+
 	env      *Env
 	Prepared *Prepared
 	Start    time.Time

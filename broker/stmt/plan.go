@@ -32,7 +32,7 @@ func (env *Env) planWith(ctx context.Context, parsed *sql.Statement, types []sch
 		return nil, err
 	}
 	defer done()
-	q, err := env.Compile(ctx, parsed, plan.Options{
+	q, err := env.compileWithTags(ctx, parsed, plan.Options{
 		Catalog: names, Dialect: env.Settings.Dialect(), SearchPath: env.Settings.SearchPath(),
 		ParamTypes: types, DefaultLimit: env.DefaultLimit(), Statistics: stats, KeepSubqueries: keepSubqueries,
 		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
@@ -41,6 +41,20 @@ func (env *Env) planWith(ctx context.Context, parsed *sql.Statement, types []sch
 	env.PlanSeconds.Observe(env.Now().Sub(start).Seconds())
 	if ctx.Err() != nil { // constant folding ignores errors, including this one
 		return nil, env.FnContext(ctx).Canceled()
+	}
+	return q, err
+}
+
+// compileWithTags is like Compile, but relations that are read at a tag have their definitions of
+// that time.
+func (env *Env) compileWithTags(ctx context.Context, parsed *sql.Statement, opt plan.Options) (*compiler.Query, error) {
+	if env.Past == nil {
+		return env.Compile(ctx, parsed, opt)
+	}
+	past := env.Past.Attach(&opt, env.Catalog())
+	q, err := env.Compile(ctx, parsed, opt)
+	if err == nil {
+		q.TagWarnings = past.Warnings()
 	}
 	return q, err
 }

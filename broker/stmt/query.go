@@ -195,6 +195,9 @@ func (env *Env) watchPrivileges(r *Execution, q *compiler.Query) error {
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	r.Hides = r.Hides || q.Hides
+	if len(q.TagWarnings) > 0 {
+		r.TagWarnings = q.TagWarnings
+	}
 	if r.Watch == nil && env.Txn.Shared != nil && !r.Prepared.IsWrite() && r.Prepared.Kind != KindDDL {
 		r.Watch = env.Authz.NewWatch(q.Reads)
 	}

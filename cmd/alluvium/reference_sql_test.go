@@ -263,7 +263,10 @@ func writeStatementPages(t *testing.T, pages pageSet, n *node.Node) {
 	for _, source := range reference.Load("sql-statements/*") {
 		p := addCategory(pages, index, source, func(e *reference.Entry) string { return e.Heading })
 		for _, e := range source.Entries {
-			example, _ := runExample(t, n, exampleOf(e))
+			example := exampleOf(e)
+			if e.Heading != "RECEIPT" { // a signature differs in every run
+				example, _ = runExample(t, n, example)
+			}
 			p.paragraph("## " + e.Heading)
 			p.paragraph(e.Description + seeAlso(e))
 			p.codeBlock("text", strings.Join(e.Attributes["syntax"], "\n"))

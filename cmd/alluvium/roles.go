@@ -44,6 +44,7 @@ func (f *roleFlags) common(cmd *cobra.Command) {
 	fs.StringSliceVar(&f.cfg.SecretDirs, "secret-dirs", nil,
 		"directories whose files table configs may reference as ${file:/path}, key stores or privacy keys (default: secrets in the data directory, and /run/secrets)")
 	addEncryptionFlags(cmd, &f.cfg.Encryption)
+	fs.StringVar(&f.cfg.SigningKey, "signing-key", "", "ECDSA P-256 key with which controllers sign the hash chain of bitemporal tables and brokers sign receipts: file:<path> or aws-kms:<ID, ARN or alias/name>")
 	fs.DurationVar(&f.cfg.Encryption.CheckEvery, "key-check-interval", keyring.DefaultCheckEvery, "interval between checks that the encryption keys are accessible")
 }
 

@@ -64,6 +64,8 @@ type Config struct {
 	S3Endpoint  string
 	// Encryption is on when it has a ClusterKey.
 	Encryption Encryption
+	// SigningKey signs chain heads and receipts: file:<path>, aws-kms:<key>, or "" for none.
+	SigningKey string
 	// CopyDir is the directory that file:// locations may access; "" disables them.
 	CopyDir string
 	Tags    []string

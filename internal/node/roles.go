@@ -81,6 +81,13 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	if err != nil {
 		return nil, err
 	}
+	signer, err := n.openSigner()
+	if err != nil {
+		return nil, err
+	}
+	if signer != nil && deep == nil {
+		return nil, errors.New("--signing-key requires --deep-store, where the signatures are stored")
+	}
 	peers, others, err := parsePeers(n.cfg.Peers)
 	if err != nil {
 		return nil, err
@@ -99,7 +106,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		HTTPListener: httpL, GRPCListener: grpcL, RaftListener: n.tls.Roles(raftL), Dial: n.dialer(),
 		AdvertiseHTTP: n.advertise(httpL), AdvertiseGRPC: n.advertise(grpcL), AdvertiseRaft: raftAddr,
 		Keys: n.keys, KeyCheck: n.cfg.Encryption.CheckEvery, TempFS: n.temp,
-		DeepStore: deep, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers, Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword, Demo: n.cfg.Demo, Version: obs.BuildVersion(),
+		DeepStore: deep, Signer: signer, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers, Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword, Demo: n.cfg.Demo, Version: obs.BuildVersion(),
 		PreviewRecord: transform.Preview,
 		CheckTable:    n.checkTable, CheckCondition: match.Check, TableNames: sqltree.TableNames, ReadsOnly: sqltree.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles, FindPartitions: findPartitions, Suggest: n.suggest,
 		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset, WithDefaultLimit: sql.WithDefaultLimit,
@@ -212,6 +219,10 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	if err != nil {
 		return nil, err
 	}
+	signer, err := n.openSigner()
+	if err != nil {
+		return nil, err
+	}
 	inst := n.instance(pb.Role_ROLE_BROKER, "Broker", httpL)
 	inst.HttpAddr, inst.PgAddr = n.advertise(httpL), n.advertise(pgL)
 	spill, err := n.openSpill(pgL.Addr())
@@ -221,7 +232,7 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	meter := metering.New(time.Now)
 	n.reportUsage(meter, ctl.Propose)
 	b := broker.New(broker.Config{
-		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
+		Instance: inst, Controller: ctl, Servers: servers, Signer: signer, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
 		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.PeerDialConfig(), DisableHedging: n.cfg.Platform.DisableHedging,
 		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, DecodeRecords: pushed.Decode, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
 		SlowQueryThreshold: n.cfg.SlowQueryThreshold,

@@ -83,6 +83,7 @@ const (
 	PartialResult          = "01A01"
 	StoppedPartition       = "01A02"
 	PastErased             = "01A03"
+	NotCoveredByTag        = "01A04"
 
 	// Codes specific to temporal tables.
 	PeriodTaken   = "TM001"

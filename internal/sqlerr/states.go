@@ -15,6 +15,7 @@ var States = []State{
 	{"01A01", "partial_result", "Some segments could not be read. The result is partial because `allow_partial` is on.", "Check `system.segments` and `system.instances` to see what is unavailable."},
 	{"01A02", "stopped_partition", "A partition of the stream has stopped, so recent rows are missing.", "Check `system.consumers` for the cause."},
 	{"01A03", "past_erased", "Rows were erased after the commit that the query read, so the result may be incomplete.", "`system.tags` and `erasures_since_tag` list the commits that erased rows."},
+	{"01A04", "not_covered_by_tag", "A query at a tag used a table, view or function that the tag does not cover, so the result can change.", "Keep all inputs in bitemporal tables, and define the calculation in a view before you create the tag."},
 	{"02000", "no_data", "The statement found no data to operate on.", ""},
 	{"08003", "connection_does_not_exist", "The connection is closed.", "Reconnect."},
 	{"08006", "connection_failure", "Another process in the cluster is unreachable.", "Retry. Check `system.instances` for unresponsive processes."},

@@ -46,6 +46,8 @@ type Query struct {
 	// table must see the same snapshot.
 	Repeated []uint32
 
+	// TagWarnings describes the inputs that a tag in the query does not cover. The broker sets it.
+	TagWarnings []string
 	// Uncacheable is true if the plan depends on a schema as of a relative time, or on the history
 	// horizon of a temporal table.
 	Uncacheable bool

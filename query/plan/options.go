@@ -44,4 +44,19 @@ type Options struct {
 	// TableAt is nil, the current schema is used.
 	SystemTime *TimeClause
 	TableAt    func(ctx *fn.Context, t *schema.Table, at TimePoint) (*schema.Table, error)
+	// ResolveAtTag is called for every relation that the statement reads outside of policies. It
+	// returns the relation to use instead of ref.Current. It may be nil.
+	ResolveAtTag func(ctx *fn.Context, ref RelationRef) (*Relation, error)
+}
+
+// RelationRef is a reference to a relation, which may have had another definition at a tag.
+type RelationRef struct {
+	Schema, Name string
+	Quoted       bool
+	// Current is the result of the catalog lookup, or nil.
+	Current *Relation
+	// Nested is true inside a view or function, whose references are bound by ID instead of by name.
+	Nested bool
+	// Tag is the name of the tag as of which the relation is read, or nil.
+	Tag Expr
 }

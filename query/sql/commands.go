@@ -111,6 +111,8 @@ type Command struct {
 	From, To         uint64 // commit range of VERIFY and CREATE HOLD, 0 if unbounded; From is also the entry of REPEAT AUDIT
 	// Where is the condition of CREATE HOLD and ERASE as text, "" for none.
 	Where string
+	// Query is the text of the query in RECEIPT FOR. From is the commit of its AT VERSION clause.
+	Query string
 	// Hold is set by CREATE TAG … HOLD, and DryRun by EXPIRE … DRY RUN.
 	Hold, DryRun bool
 	Retain       Retention // of ALTER TABLE … RETAIN
@@ -229,6 +231,27 @@ func readRepeat(s *source, toks []token, i int, c *Command) (int, error) {
 	}
 	c.From = n
 	return next, nil
+}
+
+// readReceipt reads the rest of RECEIPT [AT VERSION n] FOR query.
+func readReceipt(s *source, toks []token, i int, c *Command) (_ int, err error) {
+	if s.is(toks, i, "at") && s.is(toks, i+1, "version") {
+		if c.From, i, err = s.count(toks, i+2); err != nil {
+			return i, err
+		}
+		if c.From == 0 {
+			return i, sqlerr.New(sqlerr.UnknownCommit, "commit 0 does not exist")
+		}
+	}
+	if !s.is(toks, i, "for") || s.ends(toks, i+1) {
+		return i, sqlerr.New(sqlerr.SyntaxError, "RECEIPT requires FOR and a query").At(s.offsetOf(toks, i))
+	}
+	end := i + 1
+	for !s.ends(toks, end) {
+		end++
+	}
+	c.Query = s.text[toks[i+1].start:toks[end-1].end]
+	return end, nil
 }
 
 // setTime parses SET [LOCAL | SESSION] SYSTEM_TIME or VALID_TIME with a multi-token value. The tree

@@ -30,6 +30,7 @@ var syntaxRules = []struct {
 	{"erase", "erase", command("ERASE", []string{"from"}, readErase)},
 	{"expire", "expire", command("EXPIRE", nil, readExpire)},
 	{"alter", "alter", alterTemporal},
+	{"receipt", "receipt", command("RECEIPT", nil, readReceipt)},
 	{"repeat", "repeat", command("REPEAT AUDIT", []string{"audit"}, readRepeat)},
 	{"verify", "verify", command("VERIFY", nil, readVerify)},
 	{"commit", "commit", commitClause},

@@ -1,6 +1,6 @@
 // Package history executes the statements that manage the history of temporal tables: CREATE and
 // DROP of tags and legal holds, ALTER TABLE … RETAIN and PARTITION BY, EXPIRE, ERASE, ROLLBACK
-// TABLE, VERIFY and SHOW SNAPSHOT.
+// TABLE, VERIFY, RECEIPT and SHOW SNAPSHOT.
 package history
 
 import (
@@ -35,11 +35,12 @@ var commandHandlers = map[string]func(env *stmt.Env, r *stmt.Execution, c *sql.C
 	"DROP TAG":       dropTag,
 	"ROLLBACK TABLE": rollbackTable,
 	"VERIFY":         verifyTable,
+	"RECEIPT":        issueReceipt,
 	"SHOW SNAPSHOT":  showSnapshot,
 }
 
 // commandColumns are the result columns of the commands that return rows.
-var commandColumns = map[string][]plan.OutCol{"VERIFY": verifyColumns, "SHOW SNAPSHOT": snapshotColumns, "EXPIRE": expireColumns}
+var commandColumns = map[string][]plan.OutCol{"VERIFY": verifyColumns, "SHOW SNAPSHOT": snapshotColumns, "EXPIRE": expireColumns, "RECEIPT": receiptColumns}
 
 // Prepare prepares one of the commands that the package comment lists.
 func Prepare(p *stmt.Prepared, c *sql.Command) {
@@ -65,6 +66,7 @@ func (v command) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 var commandNeeds = map[string]access.Privileges{
 	"ALTER TABLE": access.Operate, "CREATE HOLD": access.Operate, "DROP HOLD": access.Operate, "CREATE TAG": access.Operate, "DROP TAG": access.Operate,
 	"EXPIRE": access.Erase, "ERASE": access.Erase, "ROLLBACK TABLE": access.Operate,
+	"RECEIPT": access.Audit, // a receipt reveals a commit hash, which can confirm a guess about any table
 }
 
 // authorizeCommand checks the privileges for a command. Commands on the rows of a table also

@@ -66,6 +66,9 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, 
 		}
 	}
 	found, err := b.opt.Catalog.Relation(b.Ctx, schemaName, id.Name, id.Quoted)
+	if err == nil {
+		found, err = b.resolveAtTag(r, plan.RelationRef{Schema: schemaName, Name: id.Name, Quoted: id.Quoted, Current: found, Nested: len(b.definitions) > 0})
+	}
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}

@@ -122,6 +122,27 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*p
 	return out, nil
 }
 
+// resolveAtTag returns the relation that r referred to at its tag, if r is read at a tag.
+func (b *binder) resolveAtTag(r *pg.RangeVar, ref plan.RelationRef) (_ *plan.Relation, err error) {
+	if b.opt.ResolveAtTag == nil || len(b.inPolicies) > 0 || r == b.stmt.Target {
+		return ref.Current, nil
+	}
+	c := b.opt.SystemTime
+	if own := b.stmt.TimesOf(r); own != nil && own.System != nil {
+		if c = nil; own.System.From.Kind == sql.PointTag && perRowTime(own) == nil {
+			if c, err = b.timeClause(own.System, schema.TimestampTZ, "FOR SYSTEM_TIME"); err != nil {
+				return nil, err
+			}
+		}
+	} else if b.times != nil && b.times.system != nil {
+		c = b.times.system
+	}
+	if c != nil && c.Kind == sql.TimeAsOf && c.From.Kind == sql.PointTag && c.To.Expr == nil && !c.Current {
+		ref.Tag = norm.Fold(b.Ctx, c.From.Expr, false)
+	}
+	return b.opt.ResolveAtTag(b.Ctx, ref)
+}
+
 // historicalSchema returns a temporal table with the columns that it had at the requested system
 // time. This works for literals and stable functions, but not for parameters. A view always sees
 // the columns that it was defined with.

@@ -1,0 +1,210 @@
+// Package pastcatalog resolves names with the definitions that the hash chain of temporal tables
+// has recorded, for queries at a tag and for receipts.
+//
+// Privileges and policies are always the current ones. An owner may have replaced a view in order to
+// hide data, so a definition that is no longer current never runs with its owner's privileges.
+package pastcatalog
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// Source gives access to the current catalog and to the hash chain.
+type Source struct {
+	Catalog sysinfo.Source
+	State   func() *clusterview.State
+}
+
+// version is the catalog at one point of the chain.
+type version struct {
+	st   *clusterview.State
+	defs clusterstate.Definitions
+	// Tables have the columns of commit latest, unless a column was dropped since commit.
+	commit, latest uint64
+	built          *catalog.Catalog // nil until it is needed
+}
+
+func versionAt(st *clusterview.State, commit uint64) *version {
+	v := &version{st: st, defs: clusterstate.Definitions{}, commit: commit, latest: commit}
+	v.defs.Apply(st.DefinitionHistory(commit)...)
+	return v
+}
+
+// versionOfTag returns the definitions of the tagged commit, plus the objects that were added before
+// the tag was created. It returns nil if the chain has no such tag at commit present.
+func versionOfTag(st *clusterview.State, name string, present uint64) *version {
+	history := st.DefinitionHistory(present)
+	tag, created := clusterstate.FindTag(history, name)
+	if tag == nil {
+		return nil
+	}
+	v, later := versionAt(st, tag.Commit), clusterstate.Definitions{}
+	v.latest = history[created].Commit
+	later.Apply(history[:created]...)
+	taken := v.names()
+	for id, d := range later {
+		if v.defs[id] != nil {
+			continue
+		}
+		if taken[strings.ToLower(d.Name)] { // other new definitions can still reference it by ID
+			d = &pb.Definition{Id: id, Kind: d.Kind, Name: hiddenName(d.Name, id), Body: d.Body}
+		}
+		v.defs[id] = d
+	}
+	return v
+}
+
+func hiddenName(name string, id uint32) string { return fmt.Sprintf("%s#%d", name, id) }
+
+// names returns the lower-case names of the recorded tables, views and functions.
+func (v *version) names() map[string]bool {
+	names := map[string]bool{}
+	for _, d := range v.defs {
+		if d.Kind != clusterstate.KindTag && d.Kind != clusterstate.KindHold {
+			names[strings.ToLower(d.Name)] = true
+		}
+	}
+	return names
+}
+
+// findRelation returns the table or view that had a name in the first of the schemas, or nil.
+func (v *version) findRelation(schemas []string, name string, quoted bool) *pb.Definition {
+	for _, space := range schemas {
+		raw := schema.JoinSchema(space, name)
+		for _, d := range v.defs {
+			if (d.Kind == clusterstate.KindTable || d.Kind == clusterstate.KindView) && (d.Name == raw || !quoted && strings.EqualFold(d.Name, raw)) {
+				return d
+			}
+		}
+	}
+	return nil
+}
+
+// anyDependency reports whether f is true for a view or function, or for one that it uses.
+func (v *version) anyDependency(id uint32, seen map[uint32]bool, f func(*pb.Definition) bool) bool {
+	d := v.defs[id]
+	if d == nil || d.Kind == clusterstate.KindTable || seen[id] {
+		return false
+	}
+	seen[id] = true
+	var body catalog.Definition
+	return f(d) || json.Unmarshal(d.Body, &body) != nil ||
+		slices.ContainsFunc(body.Refs, func(r catalog.Ref) bool { return v.anyDependency(r.ID, seen, f) })
+}
+
+// superseded reports whether a view or function, or one that it uses, has been changed or dropped.
+func (v *version) superseded(id uint32) bool {
+	return v.anyDependency(id, map[uint32]bool{}, func(d *pb.Definition) bool {
+		return !bytes.Equal(d.Body, v.st.Objects[d.Id].GetDefinition())
+	})
+}
+
+// catalog returns the recorded definitions as a catalog. Objects that the chain does not record
+// keep their current definitions.
+func (v *version) catalog(current sysinfo.Source) (*catalog.Catalog, error) {
+	if v.built != nil {
+		return v.built, nil
+	}
+	src, taken := &fixedSource{Source: current}, v.names()
+	tables, _ := current.Tables()
+	for _, t := range tables {
+		name := t.Name
+		if d, known := v.defs[t.ID], v.st.Tables[t.ID]; d != nil && known != nil {
+			var err error
+			if t, err = v.columnsOf(known); err != nil {
+				return nil, err
+			}
+			name = d.Name
+		} else if taken[strings.ToLower(name)] {
+			name = hiddenName(name, t.ID)
+		}
+		src.tables = append(src.tables, withName(t, name))
+	}
+	objects := map[uint32]*pb.SQLObject{}
+	for id, o := range v.st.Objects {
+		// A later function could change the outcome of overload resolution.
+		if o.Kind == catalog.KindSchema || o.Kind != catalog.KindFunction && !taken[strings.ToLower(o.Name)] {
+			objects[id] = o
+		}
+	}
+	for id, d := range v.defs {
+		if d.Kind != clusterstate.KindView && d.Kind != clusterstate.KindFunction {
+			continue
+		}
+		o, err := v.object(d)
+		if err != nil {
+			return nil, fmt.Errorf("could not read %s %s as of commit %d: %w", d.Kind, d.Name, v.commit, err)
+		}
+		objects[id] = o
+	}
+	src.objects = slices.SortedFunc(maps.Values(objects), func(a, b *pb.SQLObject) int { return cmp.Compare(a.Id, b.Id) })
+	v.built = catalog.New(src)
+	return v.built, nil
+}
+
+func withName(t *schema.Table, name string) *schema.Table {
+	if t.Name == name {
+		return t
+	}
+	renamed := *t
+	renamed.Name = name
+	return &renamed
+}
+
+func (v *version) columnsOf(t *clusterview.Table) (*schema.Table, error) {
+	then, err := t.DefAtCommit(v.commit)
+	if err != nil || t.SchemaAt(v.commit) == t.SchemaAt(v.latest) {
+		return then.Visible(), err
+	}
+	latest, err := t.DefAtCommit(v.latest)
+	if err != nil || slices.ContainsFunc(then.Schema.Fields, func(f schema.Field) bool { return latest.Schema.IndexID(f.ID) < 0 }) {
+		return then.Visible(), err
+	}
+	return latest.Visible(), nil
+}
+
+// object converts a recorded view or function. A superseded view becomes a security_invoker view.
+func (v *version) object(d *pb.Definition) (o *pb.SQLObject, err error) {
+	o = &pb.SQLObject{Id: d.Id, Kind: d.Kind, Name: d.Name, Definition: d.Body}
+	if d.Kind != clusterstate.KindView || !v.superseded(d.Id) {
+		return o, nil
+	}
+	var body catalog.Definition
+	if err := json.Unmarshal(d.Body, &body); err != nil {
+		return nil, err
+	}
+	body.Invoker = true
+	o.Definition, err = json.Marshal(body)
+	return o, err
+}
+
+// fixedSource replaces the tables and objects of a catalog source.
+type fixedSource struct {
+	sysinfo.Source
+	tables  []*schema.Table
+	objects []*pb.SQLObject
+}
+
+// Tables implements sysinfo.Source.
+func (s *fixedSource) Tables() ([]*schema.Table, uint64) { return s.tables, 1 }
+
+// Objects implements sysinfo.Source.
+func (s *fixedSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) { return s.objects, nil }
+
+// Missing implements sysinfo.Source. Waiting cannot add a table to the past.
+func (*fixedSource) Missing(context.Context, string) error { return nil }

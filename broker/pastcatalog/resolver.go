@@ -1,0 +1,294 @@
+package pastcatalog
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// Resolver supplies past definitions while one statement is planned.
+type Resolver struct {
+	src     *Source
+	current catalog.Reader
+	path    []string
+	// pinned is the catalog in which the query of a receipt is planned, and otherwise nil.
+	pinned *version
+	tags   map[string]*version
+
+	readsTag  bool
+	uncovered []string         // inputs that no tag covers
+	functions []*plan.Function // called by the statement itself
+	// Tables lists the IDs of the tables that a pinned statement reads.
+	Tables []uint32
+}
+
+// Attach makes opt resolve the relations that are read at a tag. current is the session's catalog.
+func (s *Source) Attach(opt *plan.Options, current catalog.Reader) *Resolver {
+	r := &Resolver{src: s, current: current, path: opt.SearchPath}
+	opt.ResolveAtTag = r.resolve
+	if opt.Guard != nil {
+		opt.Guard = guard{opt.Guard, r}
+	}
+	return r
+}
+
+// Pin makes opt resolve all names and tags as of a commit, and reject every relation that the hash
+// chain does not cover.
+func (r *Resolver) Pin(opt *plan.Options, st *clusterview.State, commit uint64) error {
+	r.pinned = versionAt(st, commit)
+	c, err := r.pinned.catalog(r.src.Catalog)
+	if err != nil {
+		return err
+	}
+	tableAt := opt.TableAt
+	opt.Catalog = c.In(r.path)
+	opt.TableAt = func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error) {
+		if name, ok := at.Expr.(*plan.Const); ok && at.Kind == sql.PointTag {
+			if v := r.tag(string(name.Value.B)); v != nil {
+				at = plan.TimePoint{Kind: sql.PointVersion, Expr: &plan.Const{Value: column.IntValue(schema.Int64, int64(v.commit))}}
+			}
+		}
+		then, err := tableAt(ctx, t, at)
+		if err != nil || then.Schema.Version >= t.Schema.Version {
+			return t, err
+		}
+		return withName(then, t.Name), nil
+	}
+	return nil
+}
+
+// tag returns the catalog of a tag, or nil if the chain does not record the tag.
+func (r *Resolver) tag(name string) *version {
+	v, ok := r.tags[name]
+	if ok {
+		return v
+	}
+	if r.pinned != nil {
+		v = versionOfTag(r.pinned.st, name, r.pinned.commit)
+	} else {
+		st := r.src.State()
+		v = versionOfTag(st, name, st.Head())
+	}
+	if r.tags == nil {
+		r.tags = map[string]*version{}
+	}
+	r.tags[name] = v
+	return v
+}
+
+// resolve implements plan.Options.ResolveAtTag.
+func (r *Resolver) resolve(ctx *fn.Context, ref plan.RelationRef) (found *plan.Relation, err error) {
+	found = ref.Current
+	if r.readsTag = r.readsTag || ref.Tag != nil; ref.Tag != nil && !isLocal(found) {
+		found, err = r.atTag(ctx, ref)
+	}
+	switch {
+	case err != nil || found == nil:
+		return nil, err
+	case r.pinned != nil:
+		return found, r.checkCovered(found, ref)
+	case found.Table != nil && found.Table.Model() != schema.ModelTemporal, found.Virtual != nil && found.Virtual.Schema == catalog.TempSchema:
+		r.uncovered = append(r.uncovered, `table "`+ref.Name+`" is not temporal, so the query reads its current rows`)
+	}
+	return found, nil
+}
+
+// isLocal reports whether a relation is built in or belongs to the session.
+func isLocal(rel *plan.Relation) bool {
+	return rel != nil && (rel.Virtual != nil || rel.View != nil && rel.View.Schema == catalog.TempSchema)
+}
+
+func idOf(rel *plan.Relation) uint32 {
+	if rel == nil {
+		return 0
+	}
+	return catalog.ObjectID(rel.OID)
+}
+
+func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation, error) {
+	name, ok := ref.Tag.(*plan.Const)
+	if !ok {
+		return ref.Current, r.checkNeverChanged(ref)
+	}
+	tag, id := string(name.Value.B), idOf(ref.Current)
+	v := r.tag(tag)
+	if v == nil && r.pinned != nil {
+		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist at commit %d", tag, r.pinned.commit)
+	}
+	if v == nil { // the tag predates the upgrade, or execution reports that it does not exist
+		return ref.Current, nil
+	}
+	d := v.defs[id]
+	if !ref.Nested {
+		d = cmp.Or(v.findRelation(r.schemasOf(ref), ref.Name, ref.Quoted), d)
+	}
+	switch {
+	case d == nil:
+		if ref.Current != nil && ref.Current.View != nil {
+			r.uncovered = append(r.uncovered, fmt.Sprintf("view %q is not covered by tag %q, so the query uses its current definition", ref.Name, tag))
+		}
+		return ref.Current, nil
+	case d.Kind == clusterstate.KindView:
+	case v.st.Tables[id] != nil && v.st.Tables[id].OwnCommit(d.Id, v.commit): // the same table, or a restored copy
+		return ref.Current, nil
+	}
+	c, err := v.catalog(r.src.Catalog)
+	if err != nil {
+		return nil, err
+	}
+	space, base := schema.SplitSchema(d.Name)
+	found, err := c.In([]string{cmp.Or(space, schema.PublicSchema)}).Relation(ctx, "", base, true)
+	if found != nil && found.Table != nil {
+		found.Name = base
+	}
+	if err == nil && found == nil {
+		err = sqlerr.New(sqlerr.UndefinedTable, "the table that was named %q at tag %q has been dropped", d.Name, tag)
+	}
+	return found, err
+}
+
+// schemasOf returns the schemas in which a reference is looked up. The search ends at the schema of
+// the current match, so that an unrecorded relation is not replaced by one later in the path.
+func (r *Resolver) schemasOf(ref plan.RelationRef) []string {
+	if ref.Schema != "" {
+		return []string{ref.Schema}
+	}
+	if ref.Current != nil {
+		if i := slices.Index(r.path, cmp.Or(ref.Current.Schema, schema.PublicSchema)); i >= 0 {
+			return r.path[:i+1]
+		}
+	}
+	return r.path
+}
+
+// checkNeverChanged accepts a tag that is unknown at planning time only if the reference has the same
+// meaning at every tag.
+func (r *Resolver) checkNeverChanged(ref plan.RelationRef) error {
+	st, id := r.src.State(), idOf(ref.Current)
+	now, history := versionAt(st, st.Head()), st.DefinitionHistory(st.Head())
+	// Definitions that were replaced before the oldest tag do not matter.
+	oldest := st.Head()
+	for _, o := range st.Objects {
+		if tag, _ := clusterstate.ParseTagOrHold(o); tag != nil {
+			oldest = min(oldest, tag.Commit)
+		}
+	}
+	history = slices.AppendSeq(slices.Clone(history[len(st.DefinitionHistory(oldest)):]), maps.Values(versionAt(st, oldest).defs))
+	reused := !ref.Nested && slices.ContainsFunc(history, func(old *pb.Definition) bool {
+		return old.Id != id && (old.Kind == clusterstate.KindView || old.Kind == clusterstate.KindTable) && strings.EqualFold(old.Name, now.defs[id].GetName())
+	})
+	if reused || now.anyDependency(id, map[uint32]bool{}, func(d *pb.Definition) bool {
+		return slices.ContainsFunc(history, func(old *pb.Definition) bool { return old.Id == d.Id && string(old.Body) != string(d.Body) })
+	}) {
+		return sqlerr.Unsupported(fmt.Sprintf("a parameter as the tag of %q, whose definition depends on the tag,", ref.Name)).WithHint("Write the name of the tag as a literal.")
+	}
+	return nil
+}
+
+// recorded reports whether a past catalog of this statement has an object.
+func (r *Resolver) recorded(id uint32) bool {
+	for _, v := range r.tags {
+		if v != nil && v.defs[id] != nil {
+			return true
+		}
+	}
+	return r.pinned != nil && r.pinned.defs[id] != nil
+}
+
+func (r *Resolver) checkCovered(found *plan.Relation, ref plan.RelationRef) error {
+	if v := found.Virtual; v != nil && v.Schema == "system" && v.Name == "commits" { // HISTORY reads it
+		return nil
+	}
+	if found.Virtual != nil || !r.recorded(idOf(found)) {
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the hash chain does not cover %q as of commit %d", ref.Name, r.pinned.commit).
+			WithHint("The query can read only temporal tables and views of temporal tables.")
+	}
+	if found.Table != nil && !slices.Contains(r.Tables, found.Table.ID) {
+		r.Tables = append(r.Tables, found.Table.ID)
+	}
+	return nil
+}
+
+// Warnings describes the inputs of a query at a tag that can still change.
+func (r *Resolver) Warnings() []string {
+	if !r.readsTag {
+		return nil
+	}
+	out := slices.Clone(r.uncovered)
+	for tag, v := range r.tags {
+		for _, f := range r.functions {
+			if id := catalog.ObjectID(f.OID); v != nil && (v.defs[id] == nil || v.superseded(id)) {
+				out = append(out, fmt.Sprintf("function %q has changed since tag %q, and the query uses its current definition", f.Name, tag))
+			}
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// guard applies the current privileges and policies to past definitions.
+type guard struct {
+	plan.Guard
+	r *Resolver
+}
+
+// dropped reports whether an OID belongs to a past object, which has no owner and no ACL any more.
+func (g guard) dropped(oid uint32) bool {
+	if !g.r.recorded(catalog.ObjectID(oid)) {
+		return false
+	}
+	_, exists := g.r.current.Protected(oid)
+	return !exists
+}
+
+// Relation implements plan.Guard.
+func (g guard) Relation(rel *plan.Relation, use plan.Use) (*plan.Restriction, error) {
+	if rel.View != nil && rel.View.Invoker && g.dropped(rel.OID) {
+		return nil, nil // the user needs privileges on everything that the view reads
+	}
+	if rel.Table != nil && g.r.recorded(rel.Table.ID) { // policies use the current column names
+		if now := g.r.current.ByID(rel.Table.ID); now != nil && now.Table != nil {
+			current := *rel
+			current.Table = now.Table
+			rel = &current
+		}
+	}
+	return g.Guard.Relation(rel, use)
+}
+
+// Function implements plan.Guard.
+func (g guard) Function(f *plan.Function, within []uint32) error {
+	if len(within) == 0 {
+		g.r.functions = append(g.r.functions, f)
+	}
+	return g.Guard.Function(f, within)
+}
+
+// SideEffect implements plan.Guard. The privileges of the author of a past definition are unknown.
+func (g guard) SideEffect(call *plan.Call, within []uint32) error {
+	past := func(oid uint32) bool {
+		for _, v := range g.r.tags {
+			if v != nil && v.superseded(catalog.ObjectID(oid)) {
+				return true
+			}
+		}
+		return false
+	}
+	if g.r.pinned != nil || slices.ContainsFunc(within, past) {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "function %s has side effects and cannot be called by a past definition or for a receipt", call.Fn.Name)
+	}
+	return g.Guard.SideEffect(call, within)
+}

@@ -1,0 +1,152 @@
+package history
+
+import (
+	"cmp"
+	"encoding/hex"
+	"encoding/json"
+	"time"
+
+	"github.com/alluviumdb/alluvium/broker/internal/syntax"
+	"github.com/alluviumdb/alluvium/broker/settings"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+var receiptColumns = []plan.OutCol{{Name: "receipt", Type: schema.Text}}
+
+const (
+	// maxReceiptBytes limits the result in a receipt, counting valueOverhead for each value.
+	maxReceiptBytes = 64 << 20
+	valueOverhead   = 32
+	// clockShift changes every field of the current time.
+	clockShift = 4000*24*time.Hour + time.Hour + time.Minute + time.Second + time.Microsecond
+)
+
+// issueReceipt executes RECEIPT FOR, which runs a query as of one commit and signs its result.
+func issueReceipt(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	parsed, err := parseReceiptQuery(env, c.Query)
+	if err != nil {
+		return err
+	}
+	if err := env.CatchUp(stmt.CatchUpStrict); err != nil {
+		return err
+	}
+	st := env.Past.State()
+	receipt := &attestation.Receipt{
+		Cluster: st.ClusterID, Statement: c.Query, Settings: map[string]string{}, Snapshot: cmp.Or(c.From, st.Head()),
+		Head: st.Head(), HeadHash: hex.EncodeToString(st.Commit(st.Head()).GetHash()), IssuedAt: env.Now().UTC(),
+	}
+	if receipt.Snapshot == 0 || receipt.Snapshot > st.Head() {
+		return sqlerr.New(sqlerr.UnknownCommit, "commit %d does not exist: the latest commit is %d", max(receipt.Snapshot, 1), st.Head())
+	}
+	for _, name := range settings.ResultSettings {
+		receipt.Settings[name], _ = env.Settings.Get(name)
+	}
+	p, tables, err := env.PlanAtCommit(r.Ctx, parsed, st, receipt.Snapshot)
+	switch {
+	case err != nil:
+		return err
+	case p.Query.Hides || p.Query.PolicyReads:
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "cannot issue a receipt: a policy hides rows or values from you, so a verifier would compute a different result")
+	case len(tables) == 0 || len(p.Query.ParamTypes) > 0:
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the query must read a temporal table and must not have parameters")
+	}
+	result, err := runTwice(env, r, p, receipt.Snapshot)
+	if err != nil {
+		return err
+	}
+	receipt.Tables, receipt.ResultHash = tables, result.Hash()
+	signed, err := attestation.Sign(r.Ctx, env.Signer, receipt)
+	if err != nil {
+		return sqlerr.New(sqlerr.SystemError, "could not sign the receipt: %w", err)
+	}
+	text, err := json.Marshal(attestation.SignedReceipt{Envelope: signed, Result: result})
+	if err != nil {
+		return err
+	}
+	out := column.New(schema.Text, 1)
+	out.Append(column.Value{Type: schema.Text, B: text})
+	r.Batches = []*column.Batch{{N: 1, Cols: []*column.Vector{out}}}
+	return nil
+}
+
+// parseReceiptQuery checks that the session can issue a receipt, and parses its query.
+func parseReceiptQuery(env *stmt.Env, text string) (*sql.Statement, error) {
+	switch {
+	case env.Signer == nil || env.Past == nil:
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: this broker has no signing key").WithHint("Start the brokers and controllers with --signing-key.")
+	case env.Txn.DefersCommit():
+		return nil, sqlerr.New(sqlerr.ActiveTransaction, "RECEIPT cannot run inside a transaction block")
+	case env.Settings.Dialect() != fn.Postgres:
+		return nil, sqlerr.Unsupported("RECEIPT in Pinot's dialect")
+	}
+	list, err := env.ParseInner(text)
+	if err != nil {
+		return nil, err
+	}
+	if len(list) == 1 && list[0].Command == nil && !syntax.WritesInWith(list[0].Node) {
+		if sel := list[0].Node.GetSelectStmt(); sel != nil && sel.IntoClause == nil && len(sel.LockingClause) == 0 {
+			return &list[0], nil
+		}
+	}
+	return nil, sqlerr.New(sqlerr.SyntaxError, "RECEIPT FOR requires a read-only query")
+}
+
+// runTwice runs a query with two different clocks, and fails if the results differ. A receipt that
+// cannot be recomputed would later look like evidence of a forgery.
+func runTwice(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, commit uint64) (*attestation.Result, error) {
+	defer env.ReadReproducibly(r, commit)()
+	result, err := collectResult(env, r, p)
+	if err != nil {
+		return nil, err
+	}
+	r.FnCtx.NowMicros += clockShift.Microseconds()
+	again, err := collectResult(env, r, p)
+	if err != nil {
+		return nil, err
+	}
+	if !result.Equivalent(again) {
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the result of the query is not reproducible").
+			WithHint("The query must not depend on the current time, on random values or on the order of rows.")
+	}
+	return result, nil
+}
+
+func collectResult(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (*attestation.Result, error) {
+	result, size := &attestation.Result{Rows: [][]*string{}}, int64(0)
+	for _, c := range p.Columns {
+		result.Columns = append(result.Columns, attestation.Column{Name: c.Name, Type: c.Type.String()})
+	}
+	memory := resource.Reservation{Account: r.Memory} // released with the statement
+	return result, env.ForEachBatch(r, p, nil, func(b *column.Batch) error {
+		cols := b.Cols[:len(result.Columns)]
+		size += int64(b.N) * valueOverhead
+		for _, v := range cols {
+			size += int64(fn.TextBytes(v, 0, b.N)) + int64(b.N)*valueOverhead
+		}
+		if size > maxReceiptBytes {
+			return sqlerr.New("54000", "the result is too large for a receipt: the limit is %d MiB", maxReceiptBytes>>20)
+		}
+		if err := memory.Set(2 * size); err != nil { // the rows and their JSON
+			return err
+		}
+		for i := range b.N {
+			row := make([]*string, len(cols))
+			for k, v := range cols {
+				if !v.IsNull(i) {
+					row[k] = new(textio.FormatValue(r.FnCtx, v.Value(i)))
+				}
+			}
+			result.Rows = append(result.Rows, row)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,46 @@
+package stmt
+
+import (
+	"context"
+	"maps"
+
+	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// PlanAtCommit plans a query with the definitions that the hash chain has at a commit. It also
+// returns the IDs of the tables that the query reads. The plan has no fallback, which would be
+// planned with the current definitions.
+func (env *Env) PlanAtCommit(ctx context.Context, parsed *sql.Statement, st *clusterview.State, commit uint64) (*Prepared, []uint32, error) {
+	opt := plan.Options{
+		Dialect: fn.Postgres, SearchPath: env.Settings.SearchPath(), Statistics: env.Statistics, KeepSubqueries: true,
+		SystemTime: env.Settings.Parsed().SystemTime, TableAt: env.TableAt, Pinot: env.Pinot, Guard: env.Authz.Guard(ctx, parsed),
+	}
+	past := env.Past.Attach(&opt, env.Catalog())
+	if err := past.Pin(&opt, st, commit); err != nil {
+		return nil, nil, err
+	}
+	q, err := env.Compile(ctx, parsed, opt)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &Prepared{Parsed: parsed, Query: q, Columns: q.Columns}, past.Tables, nil
+}
+
+// ReadReproducibly makes the statement's queries treat a commit as the present, bypass the result
+// cache and reject partial results. It gives r a private FnCtx until restore is called.
+func (env *Env) ReadReproducibly(r *Execution, commit uint64) (restore func()) {
+	k, outer, ctx := env.Settings.Parsed(), r.FnCtx, *r.FnCtx
+	servers := map[string]string{}
+	maps.Copy(servers, k.Servers)
+	servers["result_cache"] = "off"
+	r.FnCtx = &ctx
+	r.Runner = env.NewRunner(leaf.Options{
+		QueryID: r.Running.ID, User: env.Authz.User, NoExchange: true, MemoryLimit: k.MemoryLimit, Settings: servers,
+		SystemTime: k.SystemTime, ValidTime: k.ValidTime, Present: commit, Roles: env.Authz.Payer().Roles, Tab: r.Charge,
+	})
+	return func() { r.FnCtx = outer }
+}

@@ -105,6 +105,7 @@ var commandExamples = map[string][]string{
 	},
 	"alluvium backup restore": {"alluvium backup restore monday orders_restored"},
 	"alluvium backup delete":  {"alluvium backup delete monday"},
+	"alluvium verify":         {"alluvium verify rates --deep-store s3://my-bucket/alluvium --public-key public.pem", "alluvium verify --receipt close.json --deep-store s3://my-bucket/alluvium --public-key public.pem"},
 	"alluvium restore":        {"alluvium restore --deep-store s3://my-bucket/alluvium --data-dir /var/lib/alluvium --dry-run"},
 	"alluvium clone":          {"alluvium clone orders orders_test"},
 	"alluvium branch":         {"alluvium branch orders orders_v2 --table-config orders_v2.json"},

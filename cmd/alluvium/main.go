@@ -65,7 +65,7 @@ func newRoot() *cobra.Command {
 	}
 	root.PersistentFlags().String("config", "", "YAML file of settings, keyed by flag name")
 	root.PersistentFlags().String("simd", "auto", "highest SIMD level to use: auto, off, avx2 or avx512")
-	root.AddCommand(newStandalone(), newController(), newBroker(), newServer(), newMinion(), newRestore(), newEmergency(), newVersion())
+	root.AddCommand(newStandalone(), newController(), newBroker(), newServer(), newMinion(), newRestore(), newVerify(), newEmergency(), newVersion())
 	root.AddCommand(admincmd.Commands(loadcmd.NewTableSuggest())...)
 	root.AddCommand(
 		sqlcmd.NewSQL(), loadcmd.NewIngest(), loadcmd.NewSegment(), pinotcmd.NewImport(), pinotcmd.NewCompare(),

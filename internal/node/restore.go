@@ -36,6 +36,23 @@ func Import(ctx context.Context, cfg Config, r io.Reader, dry bool) (*recovery.R
 	return bootstrapFromState(ctx, cfg, dry, func(objstore.Store) (*state.State, error) { return state.Import(r) })
 }
 
+// OpenDeepStore opens cfg.DeepStore with its encryption keys, for a command that only reads it.
+func OpenDeepStore(ctx context.Context, cfg Config) (_ objstore.Store, closeStore func(), _ error) {
+	keys, err := cfg.openKeyring()
+	if err != nil {
+		return nil, nil, err
+	}
+	deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint, ReadOnly: true})
+	if err != nil {
+		keys.Close()
+		return nil, nil, err
+	}
+	return crypt.Store(keys, deep, cfg.Encryption.AcceptClear), func() {
+		deep.Close()
+		keys.Close()
+	}, nil
+}
+
 func bootstrapFromState(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) (*state.State, error)) (*recovery.Restored, error) {
 	if cfg.DeepStore == "" {
 		return nil, errors.New("--deep-store is required to locate the segments")

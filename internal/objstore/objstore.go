@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -98,6 +99,8 @@ type Options struct {
 	RequesterPays bool
 	// Storage is the default for puts.
 	Storage Storage
+	// ReadOnly opens a directory without creating it or deleting its old temporary files.
+	ReadOnly bool
 }
 
 // Set sets an awsconf.Access property, endpoint or requesterPays by name, and reports whether the
@@ -155,6 +158,9 @@ func Open(ctx context.Context, uri string, o Options) (Store, error) {
 	case "file":
 		if u.Host != "" || u.Path == "" {
 			return nil, fmt.Errorf("deep store %q: specify a directory as file:///path", uri)
+		}
+		if o.ReadOnly {
+			return &dirStore{root: filepath.Clean(u.Path)}, nil
 		}
 		return openDir(u.Path)
 	case "s3":

@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/node"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
+	"github.com/alluviumdb/alluvium/internal/verify"
+)
+
+type verifyFlags struct {
+	cfg             node.Config
+	opt             verify.Options
+	keys            []string
+	receipt, export string
+}
+
+func newVerify() *cobra.Command {
+	var f verifyFlags
+	cmd := &cobra.Command{
+		Use: "verify [TABLE...] --deep-store URI --public-key FILE", Short: "Verify bitemporal tables or a receipt offline", Args: cobra.ArbitraryArgs,
+		Long: `Verify bitemporal tables or a receipt offline.
+
+The command needs only read access to the deep store, or a copy of it, and the public key of --signing-key. It checks
+the signed hash chain, the tags and definitions, and the rows of the given tables, or of all bitemporal tables. With
+--receipt, it checks the tables that the query read, and recomputes the result.
+
+Exit status:
+  0  everything matches
+  1  verification could not be completed
+  2  a row, commit, definition, signature or result has been changed
+  3  the public key is wrong
+  4  the hash chain ends before the receipt or before a signed head
+  5  the data of the receipt has expired
+  6  the data of the receipt has been erased or dropped
+  7  some commits are not signed`,
+		RunE: func(cmd *cobra.Command, tables []string) error {
+			f.opt.Tables = tables
+			report, err := f.run(cmd.Context())
+			if code := verifyExitCode(err); code != 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "alluvium: verification failed: %v\n", err)
+				return &cli.ExitError{Code: code}
+			}
+			if err == nil {
+				printVerifyReport(cmd.OutOrStdout(), report)
+			}
+			return err
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "deep store or a copy of it: file:///dir or s3://bucket/prefix")
+	fs.StringVar(&f.cfg.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible store, if not AWS")
+	fs.StringSliceVar(&f.keys, "public-key", nil, "file with a trusted public key in PEM or DER format; repeat it if the key has been rotated")
+	fs.StringVar(&f.receipt, "receipt", "", "file with the output of a RECEIPT statement")
+	fs.StringVar(&f.opt.Cluster, "cluster", "", "ID of the cluster to verify, if the deep store holds several")
+	fs.BoolVar(&f.opt.AllowUnsigned, "allow-unsigned", false, "accept commits after the last signature, which a busy cluster always has")
+	fs.StringVar(&f.export, "export", "", "file to which the commits, the signed head and the rows are written, for an independent verifier")
+	addEncryptionFlags(cmd, &f.cfg.Encryption)
+	addAcceptClearFlag(cmd, &f.cfg.Encryption)
+	return cmd
+}
+
+func (f *verifyFlags) run(ctx context.Context) (_ *verify.Report, err error) {
+	switch {
+	case f.cfg.DeepStore == "" || len(f.keys) == 0:
+		return nil, errors.New("--deep-store and --public-key are required")
+	case f.receipt != "" && len(f.opt.Tables) > 0:
+		return nil, errors.New("specify either tables or --receipt")
+	}
+	f.opt.Keys = attestation.PublicKeys{}
+	for _, path := range f.keys {
+		data, err := os.ReadFile(path)
+		if err == nil {
+			err = f.opt.Keys.Add(data)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--public-key %s: %w", path, err)
+		}
+	}
+	if f.receipt != "" {
+		if f.opt.Receipt, err = os.ReadFile(f.receipt); err != nil {
+			return nil, fmt.Errorf("--receipt: %w", err)
+		}
+	}
+	if f.export != "" {
+		var out *os.File
+		if out, err = os.Create(f.export); err != nil {
+			return nil, fmt.Errorf("--export: %w", err)
+		}
+		defer func() { err = errors.Join(err, out.Close()) }()
+		f.opt.Export = out
+	}
+	store, closeStore, err := node.OpenDeepStore(ctx, f.cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer closeStore()
+	f.opt.Store = store
+	return verify.Run(ctx, f.opt)
+}
+
+// verifyExitCode returns the documented exit status of a finding, and 0 for any other error.
+func verifyExitCode(err error) int {
+	var forgery *verify.ForgeryError
+	switch {
+	case errors.As(err, &forgery), errors.Is(err, attestation.ErrBadSignature), errors.Is(err, verify.ErrResultMismatch):
+		return 2
+	case errors.Is(err, attestation.ErrWrongKey):
+		return 3
+	case errors.Is(err, verify.ErrTruncated):
+		return 4
+	case errors.Is(err, verify.ErrExpired):
+		return 5
+	case errors.Is(err, verify.ErrErased):
+		return 6
+	case errors.Is(err, verify.ErrUnsigned):
+		return 7
+	}
+	return 0
+}
+
+func printVerifyReport(out io.Writer, r *verify.Report) {
+	fmt.Fprintf(out, "Cluster %s: the hash chain of %s is intact.\n", r.Cluster, countOf(r.Commits, "commit"))
+	if h := r.Head; h != nil {
+		fmt.Fprintf(out, "Commit %d was signed at %s with hash %s.\n", h.Commit, h.SignedAt.Format(time.RFC3339), h.Hash)
+	}
+	if r.Signed < r.Commits {
+		fmt.Fprintf(out, "WARNING: commits %d to %d are not signed.\n", r.Signed+1, r.Commits)
+	}
+	for _, t := range r.Tables {
+		fmt.Fprintf(out, "%s: %s verified, %s expired or erased\n", t.Name, countOf(t.Verified, "row"), countOf(t.Removed, "row"))
+		if t.Uncovered > 0 {
+			fmt.Fprintf(out, "  WARNING: no digest covers %s.\n", countOf(t.Uncovered, "row"))
+		}
+	}
+	if x := r.Receipt; x != nil {
+		fmt.Fprintf(out, "The receipt of %s is valid. Its result was recomputed as of commit %d:\n  %s\n", x.IssuedAt.Format(time.RFC3339), x.Snapshot, x.Statement)
+	}
+	if r.Rounded {
+		fmt.Fprintln(out, "The last digits of floating-point values differ, because they depend on the order of summation.")
+	}
+}

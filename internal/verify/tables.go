@@ -1,0 +1,299 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/blockarchive"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/expiry"
+)
+
+func (v *verifier) checkTables(ctx context.Context) error {
+	tables, err := v.selectTables()
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(v.localStore(), "segments"), 0o700); err != nil {
+		return err
+	}
+	for _, t := range tables {
+		if err := (&tableCheck{verifier: v, table: t}).run(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// localStore is the directory of the downloaded files, and the deep store of the temporary node.
+func (v *verifier) localStore() string { return filepath.Join(v.dir, "deep-store") }
+
+// tableCheck verifies the rows of one table.
+type tableCheck struct {
+	*verifier
+	table  *pb.Table
+	rows   expiry.RowVerifier
+	open   []*immutable.Segment
+	sealed []*pb.Segment
+}
+
+func (t *tableCheck) run(ctx context.Context) error {
+	defer func() {
+		for _, seg := range t.open {
+			seg.Release()
+		}
+	}()
+	if t.rows.Table = t.table; t.Export != nil {
+		t.rows.OnBlock = t.exportBlock
+	}
+	if err := t.checkBounds(); err != nil {
+		return err
+	}
+	for seg := range t.st.TableSegments(t.table.Id) {
+		if err := t.addSegment(ctx, seg); err != nil {
+			return err
+		}
+	}
+	if err := t.addBlocks(ctx); err != nil {
+		return err
+	}
+	err := t.rows.Verify(ctx, clusterstate.AllCommits(nil, slices.Values(t.commits), nil))
+	t.report.Tables = append(t.report.Tables, TableReport{t.table.Name, t.rows.Verified, t.rows.Removed, t.rows.Uncovered})
+	return err
+}
+
+// ownCommits iterates over the numbers of the table's commits and their changes to the table.
+func (t *tableCheck) ownCommits(yield func(uint64, *pb.TableCommit) bool) {
+	for _, c := range t.commits {
+		for _, tc := range c.Tables {
+			if clusterstate.OwnCommit(t.table, tc.TableId, c.Number) && !yield(c.Number, tc) {
+				return
+			}
+		}
+	}
+}
+
+// checkBounds checks the row count and the retention horizon, either of which could hide rows.
+func (t *tableCheck) checkBounds() error {
+	var last, written uint64
+	var horizon *pb.Removal
+	for number, tc := range t.ownCommits {
+		if last, written = number, tc.EndSeq; tc.Removal != nil && tc.Removal.Rows == 0 {
+			horizon = tc.Removal
+		}
+	}
+	if t.st.Partition(t.table.Id, clusterstate.WritePartition).GetWritten() != written {
+		return forged(last, "the row count of table %q differs from what the commit recorded", t.table.Name)
+	}
+	if h := t.table.Horizon; h.GetCommit() != horizon.GetCommit() || h.GetHasValid() != horizon.GetHasValid() || h.GetValid() != horizon.GetValid() {
+		return forged(last, "the retention boundary of table %q differs from the recorded one", t.table.Name)
+	}
+	return nil
+}
+
+// damaged attributes a problem with count rows from sequence number first to their commits.
+func (t *tableCheck) damaged(first, count uint64, cause error) error {
+	e := &ForgeryError{Reason: fmt.Sprintf("table %q: %v", t.table.Name, cause)}
+	for number, tc := range t.ownCommits {
+		if max(first, tc.FirstSeq) < min(first+count, tc.EndSeq) {
+			e.First, e.Last = cmp.Or(e.First, number), number
+		}
+	}
+	if e.First == 0 {
+		e.First, e.Last = 1, t.report.Commits
+	}
+	return e
+}
+
+func (t *tableCheck) nextPath() string {
+	return filepath.Join(t.localStore(), "segments", fmt.Sprintf("%d-%d.seg", t.table.Id, len(t.open)))
+}
+
+func (t *tableCheck) addFile(path string) (*segment.Metadata, error) {
+	file, err := immutable.Open(vfs.OS, path, immutable.Options{VerifyAll: true})
+	if err != nil {
+		return nil, err
+	}
+	t.open = append(t.open, file)
+	return file.Metadata(), t.rows.AddSegment(file)
+}
+
+func (t *tableCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
+	if !clusterstate.Visible(seg) {
+		return nil
+	}
+	damaged := func(err error) error {
+		return t.damaged(seg.FirstSeq, clusterstate.SeqCount(seg), fmt.Errorf("segment %s: %w", seg.Name, err))
+	}
+	if len(seg.Dead) > 0 || seg.Partition != clusterstate.WritePartition {
+		return damaged(errors.New("a temporal table cannot have deletion markers or other partitions"))
+	}
+	local := proto.CloneOf(seg)
+	local.Encryption, local.KmsKey, local.EncryptedBy = "", "", ""
+	t.verified = append(t.verified, &pb.Change{Entity: &pb.Change_Segment{Segment: local}})
+	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || seg.Rows == 0 && seg.Uri == "" {
+		return nil
+	}
+	path := t.nextPath()
+	if err := t.download(ctx, seg.Uri, path); errors.Is(err, objstore.ErrNotFound) {
+		return damaged(err)
+	} else if err != nil {
+		return err
+	}
+	meta, err := t.addFile(path)
+	if err != nil {
+		return damaged(err)
+	}
+	if meta.FirstSeq != seg.FirstSeq {
+		return damaged(errors.New("the file starts at a different row"))
+	}
+	local.Uri, t.sealed = "file://"+filepath.ToSlash(path), append(t.sealed, seg)
+	return nil
+}
+
+// keyOf returns the key of a segment. In a copy of the deep store, the key is a suffix of the URI.
+func (v *verifier) keyOf(ctx context.Context, uri string) (string, error) {
+	if key, err := v.Store.Key(uri); err == nil {
+		return key, nil
+	}
+	for rest, more := uri, true; more; _, rest, more = strings.Cut(rest, "/") {
+		if !strings.HasPrefix(rest, "segments/") && !strings.HasPrefix(rest, "loads/") {
+			continue
+		}
+		key, err := v.Store.Key(strings.TrimSuffix(v.Store.URI("x"), "x") + rest)
+		if err == nil {
+			_, err = v.Store.Head(ctx, key)
+		}
+		if !errors.Is(err, objstore.ErrNotFound) {
+			return key, err
+		}
+	}
+	return "", fmt.Errorf("%s: %w", uri, objstore.ErrNotFound)
+}
+
+func (v *verifier) download(ctx context.Context, uri, path string) error {
+	key, err := v.keyOf(ctx, uri)
+	if err != nil {
+		return err
+	}
+	in, err := v.Store.Get(ctx, key)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, in)
+	return errors.Join(err, out.Close())
+}
+
+// addBlocks adds the unsealed rows. It converts each run of consecutive blocks to a segment.
+func (t *tableCheck) addBlocks(ctx context.Context) error {
+	packs, err := blockarchive.OpenReader(ctx, t.Store, t.st.ClusterID, t.st.Predecessors(), t.table.Id)
+	if err != nil {
+		return err
+	}
+	var run blockRun
+	for b := range t.st.TableBlocks(t.table.Id) {
+		first, end := b.FirstSeq, b.FirstSeq+b.Rows
+		for _, seg := range t.sealed {
+			if seg.FirstSeq <= first {
+				first = max(first, seg.FirstSeq+clusterstate.SeqCount(seg))
+			}
+		}
+		if first >= end && first > b.FirstSeq {
+			continue
+		}
+		rows, err := t.readBlock(ctx, packs, b)
+		if err != nil {
+			return err
+		}
+		if first != run.end || b.SchemaVersion != run.version {
+			if err := t.addRun(ctx, run); err != nil {
+				return err
+			}
+			run = blockRun{first: first, version: b.SchemaVersion}
+		}
+		if run.end = end; first < end {
+			run.batches = append(run.batches, rows.Slice(int(first-b.FirstSeq), rows.N))
+		}
+	}
+	return t.addRun(ctx, run)
+}
+
+// blockRun holds the unsealed rows [first, end), which have one schema version.
+type blockRun struct {
+	first, end uint64
+	version    uint32
+	batches    []*column.Batch
+}
+
+func (t *tableCheck) readBlock(ctx context.Context, packs *blockarchive.Reader, b *pb.WriteBlock) (_ *column.Batch, err error) {
+	if b = proto.CloneOf(b); len(b.Data) == 0 {
+		if b.Data, err = packs.Read(ctx, b); errors.Is(err, blockarchive.ErrNotArchived) {
+			return nil, t.damaged(b.FirstSeq, b.Rows, err)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if t.Receipt != nil {
+		t.verified = append(t.verified, &pb.Change{Entity: &pb.Change_WriteBlock{WriteBlock: b}})
+	}
+	if b.Rows == 0 {
+		return &column.Batch{}, nil
+	}
+	cols, n, err := rowblock.Decode(b.Data[:max(0, len(b.Data)-int(b.RefusedBytes))])
+	if err != nil || uint64(n) != b.Rows {
+		return nil, t.damaged(b.FirstSeq, b.Rows, cmp.Or(err, errors.New("a block has the wrong number of rows")))
+	}
+	rows := &column.Batch{N: n}
+	for i := range cols {
+		rows.Cols = append(rows.Cols, cols[i].Flatten(0, n))
+	}
+	return rows, nil
+}
+
+func (t *tableCheck) addRun(ctx context.Context, run blockRun) error {
+	if len(run.batches) == 0 {
+		return nil
+	}
+	def, err := clusterstate.DecodeTableAsOf(t.table, run.version)
+	if err != nil {
+		return t.damaged(run.first, run.end-run.first, err)
+	}
+	plain := &schema.Table{ID: def.ID, Name: def.Name, Type: def.Type, Schema: def.Schema, Config: &schema.TableConfig{}} // unsorted, no indexes
+	b, err := build.NewBuilder(build.Config{Table: plain, Meta: &segment.Metadata{Name: "unsealed", Streamed: true, FirstSeq: run.first}})
+	if err != nil {
+		return err
+	}
+	for _, rows := range run.batches {
+		if err := b.Add(rows); err != nil {
+			return t.damaged(run.first+uint64(b.Rows()), uint64(rows.N), err)
+		}
+	}
+	path := t.nextPath()
+	if _, err = b.Write(ctx, vfs.OS, path); err == nil {
+		_, err = t.addFile(path)
+	}
+	return err
+}

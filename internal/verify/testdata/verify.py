@@ -1,0 +1,141 @@
+"""An independent verifier for docs/security/hash-format.md. It uses only the standard library.
+
+Usage: verify.py PUBLIC_KEY.pem EVIDENCE.jsonl [RECEIPT.json]
+"""
+import hashlib, json, struct, sys
+from base64 import b64decode
+
+# NIST P-256 (FIPS 186-4, D.1.2.3).
+P = 2**256 - 2**224 + 2**192 + 2**96 - 1
+N = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
+G = (0x6B17D1F2E12C4247F8BCE6E563A440F277037D812DEB33A0F4A13945D898C296,
+     0x4FE342E2FE1A7F9B8EE7EB4A7C0F9E162BCE33576B315ECECBB6406837BF51F5)
+
+
+def require(condition, message):
+    if not condition:
+        sys.exit(message)
+
+
+def add(p, q):
+    if p is None or q is None:
+        return p or q
+    if p[0] == q[0] and (p[1] + q[1]) % P == 0:
+        return None
+    slope = (3 * p[0] ** 2 - 3) * pow(2 * p[1], -1, P) if p == q else (q[1] - p[1]) * pow(q[0] - p[0], -1, P)
+    x = (slope**2 - p[0] - q[0]) % P
+    return x, (slope * (p[0] - x) - p[1]) % P
+
+
+def multiply(k, p):
+    return add(multiply(k >> 1, add(p, p)), p if k & 1 else None) if k else None
+
+
+def open_envelope(envelope, kind, key):
+    der = b64decode(envelope["signature"])
+    r, s = integer(der[4 : 4 + der[3]]), integer(der[6 + der[3] :])
+    require(0 < r < N and 0 < s < N, "invalid signature")
+    z, w = integer(sha((kind + "\n" + envelope["payload"]).encode())), pow(s, -1, N)
+    point = add(multiply(z * w % N, G), multiply(r * w % N, (integer(key[-64:-32]), integer(key[-32:]))))
+    require(point and point[0] % N == r, "invalid signature")
+    return json.loads(envelope["payload"])
+
+
+def sha(b): return hashlib.sha256(b).digest()
+def integer(b): return int.from_bytes(b, "big")
+def num(*values): return b"".join(struct.pack(">Q", int(n) % 2**64) for n in values)
+def blob(b): return num(len(b)) + b
+def text(*values): return b"".join(blob(s.encode()) for s in values)
+def binary(s): return blob(b64decode(s))
+def counted(items, encode): return num(len(items)) + b"".join(map(encode, items))
+def uvarint(n): return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + uvarint(n >> 7)
+def varint(n): return uvarint(2 * n if n >= 0 else -2 * n - 1)
+
+
+def commit_hash(previous, c):
+    require(c["hashFormat"] in (0, 2), "unknown hash format")
+    new = c["hashFormat"] == 2
+    require(new or not c["definitions"], "format 1 has no definitions")
+    b = text("alluvium commit") + num(2) if new else b""
+    b += blob(previous) + num(c["number"], c["timeMicros"], c["index"]) + text(c["author"], c["message"], c["token"])
+    if new:
+        b += num(c["streamed"])
+        b += counted(c["definitions"], lambda d: num(d["commit"], d["id"]) + text(d["kind"], d["name"]) + binary(d["body"]) + num(d["dropped"]))
+        b += num(len(c["tables"]))
+    for t in c["tables"]:
+        b += num(t["tableId"]) + (num(t.get("bucket", 0)) if new else b"") + num(t["firstSeq"], t["endSeq"], t["schemaVersion"], t["rollback"])
+        b += counted(t["blocks"], lambda x: num(x["rows"]) + binary(x["digest"]))
+        r = t["removal"]
+        b += num(r is not None) if new else b""
+        if r is not None:
+            b += num(r["commit"], 2 * r["hasValid"] + r["erased"], r["valid"], r["rows"]) + binary(r["digest"]) + binary(r["rest"]) + num(r["end"])
+            b += counted(r["remainders"], lambda x: num(x["first"], x["last"]) + binary(x["digest"])) if new else b""
+    return sha(b)
+
+
+def packed(values):
+    b = b""
+    for i in range(0, len(values), 4096):
+        group = values[i : i + 4096]
+        low = min(group)
+        width = next(w for w in (0, 1, 2, 4, 8) if max(group) - low < 256**w)
+        b += bytes([width]) + varint(low) + b"".join((n - low).to_bytes(width, "little") for n in group)
+    return b
+
+
+def decimal(s):
+    whole, _, fraction = s.partition(".")
+    if s[-1].isdigit() and len(fraction) <= 253 and -(2**63) <= int(whole + fraction) < 2**63:
+        return bytes([len(fraction)]) + varint(int(whole + fraction))
+    return b"\xff" + uvarint(len(s)) + s.encode()
+
+
+SCALARS = {"bool": struct.Struct("?").pack, "float32": struct.Struct("<I").pack, "float64": struct.Struct("<Q").pack,
+           "interval": lambda v: struct.pack("<iiq", *v), "decimal": decimal}
+
+
+def column(kind, values):
+    nulls = [i for i, v in enumerate(values) if v is None]
+    b, values = uvarint(len(nulls)) + packed(nulls), [v for v in values if v is not None]
+    if kind.endswith("[]"):
+        return b + packed([len(v) for v in values]) + column(kind[:-2], [x for v in values for x in v])
+    if kind == "bytes":
+        values = [b64decode(v) for v in values]
+        return b + packed([len(v) for v in values]) + b"".join(values)
+    return b + (packed(values) if kind == "int" else b"".join(map(SCALARS[kind], values)))
+
+
+def result_hash(result):
+    rows = sorted(sha(b"".join(num(0) if v is None else num(1) + text(v) for v in row)) for row in result["rows"])
+    return sha(counted(result["columns"], lambda c: text(c["name"], c["type"])) + b"".join(map(blob, rows))).hex()
+
+
+def main(key_file, evidence_file, receipt_file=None):
+    key = b64decode("".join(line for line in open(key_file) if "-----" not in line))
+    hashes, digests, signed, rows = [b""], [[]], 0, 0
+    for line in open(evidence_file, encoding="utf-8"):
+        [(kind, x)] = json.loads(line).items()
+        if kind == "commit":
+            hashes.append(commit_hash(hashes[-1], x))
+            digests.append([b64decode(b["digest"]) for t in x["tables"] for b in t["blocks"]])
+        elif kind == "head":
+            head = open_envelope(x, "alluvium chain head 1", key)
+            signed = head["commit"]
+            require(signed < len(hashes) and hashes[signed].hex() == head["hash"], "the chain does not match the signed head")
+        elif len(b64decode(x["digest"])) == 33:  # older digests have no version byte
+            n = len(x["columns"][0]["values"])
+            digest = b"\x02" + sha(uvarint(n) + b"".join(column(**c) for c in x["columns"]))
+            require(digest in digests[x["commit"]], f"commit {x['commit']}: the rows do not match their digest")
+            rows += n
+    if receipt_file:
+        document = json.load(open(receipt_file, encoding="utf-8"))
+        receipt = open_envelope(document, "alluvium receipt 1", key)
+        require(receipt["head"] < len(hashes) and hashes[receipt["head"]].hex() == receipt["headHash"], "the chain does not match the receipt")
+        require(result_hash(document["result"]) == receipt["resultHash"], "the result does not match the receipt")
+        signed = max(signed, receipt["head"])
+    require(signed == len(hashes) - 1 > 0, f"the commits after {signed} are not signed")
+    print(f"verified {signed} commits and {rows} rows")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

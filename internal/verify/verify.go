@@ -1,0 +1,199 @@
+// Package verify checks temporal tables and receipts offline. It trusts only the public keys that
+// the caller supplies, and never writes to the deep store.
+//
+// A signed head or a receipt authenticates the hash chain. The chain authenticates the definitions
+// and the digests of the rows. The result of a receipt is recomputed from the verified files by a
+// temporary standalone node.
+package verify
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
+	"github.com/alluviumdb/alluvium/server/expiry"
+)
+
+// Verification can fail with these errors, a *ForgeryError, attestation.ErrWrongKey or
+// attestation.ErrBadSignature.
+var (
+	ErrTruncated      = errors.New("the hash chain ends too early")
+	ErrUnsigned       = errors.New("commits are not signed")
+	ErrExpired        = errors.New("the data of the receipt has expired")
+	ErrErased         = errors.New("the data of the receipt has been erased")
+	ErrResultMismatch = errors.New("the result does not match the receipt")
+)
+
+// ForgeryError names the commit that the contents of the deep store contradict.
+type ForgeryError = expiry.MismatchError
+
+func forged(commit uint64, format string, args ...any) error {
+	return &ForgeryError{First: commit, Last: commit, Reason: fmt.Sprintf(format, args...)}
+}
+
+// Options selects what to verify.
+type Options struct {
+	Store objstore.Store
+	Keys  attestation.PublicKeys
+	// Cluster may be "" if the store holds only one cluster.
+	Cluster string
+	// Receipt is the output of the RECEIPT statement. If it is nil, Tables names the tables to verify,
+	// and no names mean all temporal tables.
+	Receipt []byte
+	Tables  []string
+	// AllowUnsigned accepts commits after the last signature, which a running cluster usually has.
+	AllowUnsigned bool
+	// Export, if set, receives the evidence as JSON lines for an independent verifier.
+	Export io.Writer
+}
+
+// Report describes a successful verification.
+type Report struct {
+	Cluster string
+	Commits uint64
+	// Head is the latest signed head, or nil. Signed is the latest commit that it or the receipt covers.
+	Head    *attestation.Head
+	Signed  uint64
+	Tables  []TableReport
+	Receipt *attestation.Receipt
+	// Rounded is true if the recomputed result differs by floating-point rounding.
+	Rounded bool
+}
+
+// TableReport has the row counts of expiry.RowVerifier.
+type TableReport struct {
+	Name                         string
+	Verified, Removed, Uncovered uint64
+}
+
+// verifier is the state of one verification.
+type verifier struct {
+	Options
+	report  Report
+	dir     string // temporary
+	st      *state.State
+	heads   []string     // keys of the signed heads, oldest first
+	commits []*pb.Commit // as stored
+	hashes  [][]byte     // of commits, recomputed
+	// verified holds the tables, segments and blocks from which a receipt is recomputed.
+	verified []*pb.Change
+}
+
+// Run verifies the hash chain, the definitions, and either tables or a receipt.
+func Run(ctx context.Context, opt Options) (_ *Report, err error) {
+	v := &verifier{Options: opt}
+	var signed attestation.SignedReceipt
+	if opt.Receipt != nil {
+		if v.report.Receipt, err = openReceipt(opt, &signed); err != nil {
+			return nil, fmt.Errorf("receipt: %w", err)
+		}
+	}
+	if v.dir, err = os.MkdirTemp("", "alluvium-verify-"); err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(v.dir)
+	for _, step := range []func(context.Context) error{v.readState, v.readChain, v.checkSignatures, v.checkMetadata, v.checkTables} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if opt.Receipt != nil {
+		err = v.checkResult(ctx, signed.Result)
+	} else {
+		err = v.checkSigned(v.report.Commits)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &v.report, nil
+}
+
+func openReceipt(opt Options, signed *attestation.SignedReceipt) (*attestation.Receipt, error) {
+	if err := json.Unmarshal(opt.Receipt, signed); err != nil {
+		return nil, fmt.Errorf("not the output of a RECEIPT statement: %w", err)
+	}
+	r := &attestation.Receipt{}
+	if err := signed.Open(opt.Keys, r); err != nil {
+		return nil, err
+	}
+	if signed.Result != nil && signed.Result.Hash() != r.ResultHash {
+		return nil, fmt.Errorf("%w: the rows in the file do not have the signed hash", ErrResultMismatch)
+	}
+	return r, nil
+}
+
+// readState lists the signed heads before it reads the state. A running cluster writes them in the
+// opposite order, so no listed head is newer than the state.
+func (v *verifier) readState(ctx context.Context) error {
+	ids, err := archive.Clusters(ctx, v.Store)
+	if err != nil {
+		return err
+	}
+	if v.Cluster == "" && len(ids) == 1 {
+		v.Cluster = ids[0]
+	}
+	if v.Cluster != "" {
+		if v.heads, err = attestation.ListHeads(ctx, v.Store, v.Cluster); err != nil {
+			return err
+		}
+	}
+	v.report.Cluster = v.Cluster
+	v.st, err = archive.Read(ctx, v.Store, v.Cluster, "")
+	return err
+}
+
+// checkSigned fails if no signature covers a commit.
+func (v *verifier) checkSigned(commit uint64) error {
+	switch signed := v.report.Signed; {
+	case signed == 0:
+		return fmt.Errorf("%w: the deep store has no signed head; the controllers need --signing-key", ErrUnsigned)
+	case commit > signed && !v.AllowUnsigned:
+		return fmt.Errorf("%w: no signature covers commits %d to %d; if the cluster is running, retry or pass --allow-unsigned", ErrUnsigned, signed+1, commit)
+	}
+	return nil
+}
+
+// selectTables returns the tables whose rows are verified.
+func (v *verifier) selectTables() (tables []*pb.Table, _ error) {
+	if r := v.report.Receipt; r != nil {
+		for _, id := range r.Tables {
+			if v.st.Table(id) == nil {
+				return nil, v.droppedError(id)
+			}
+			tables = append(tables, v.st.Table(id))
+		}
+		return tables, nil
+	}
+	for _, name := range v.Tables {
+		t := v.st.TableByName(name)
+		if !t.GetTemporal() {
+			return nil, fmt.Errorf("temporal table %q does not exist", name)
+		}
+		tables = append(tables, t)
+	}
+	if len(tables) > 0 {
+		return tables, nil
+	}
+	return slices.DeleteFunc(slices.Collect(v.st.Tables()), func(t *pb.Table) bool { return !t.Temporal || t.Pending != nil }), nil
+}
+
+func (v *verifier) droppedError(table uint32) error {
+	for _, c := range v.commits {
+		for _, d := range c.Definitions {
+			if d.Id == table && d.Dropped {
+				return cmp.Or(v.checkSigned(c.Number), fmt.Errorf("%w: commit %d dropped table %q", ErrErased, c.Number, d.Name))
+			}
+		}
+	}
+	return fmt.Errorf("table %d of the receipt does not exist", table)
+}

@@ -126,7 +126,7 @@ SELECT * FROM third FOR SYSTEM_TIME AS OF VERSION 1
 SELECT string_agg(id || ' by ' || _commit, ', ' ORDER BY id) FROM third
 > 1 by 1, 2 by 2, 3 by 8
 
-SELECT string_agg(message, ', ' ORDER BY commit) FROM system.commits WHERE commit IN (6, 10, 11)
+SELECT string_agg(message, ', ' ORDER BY commit) FROM system.commits WHERE commit IN (6, 10, 12)
 > a clone of rates, a clone of twin, restored from backup b
 `)
 	if got := answer(c.conn, "VERIFY third"); strings.Count(got, "|ok") != 8 || strings.Count(got, "|") != 16 {

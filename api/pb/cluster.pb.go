@@ -4203,7 +4203,9 @@ type Commit struct {
 	Hash       []byte                 `protobuf:"bytes,8,opt,name=hash,proto3" json:"hash,omitempty"` // SHA-256 of the previous commit's hash and the fields above
 	// The rows came from a stream. The token describes their offsets and is not used for
 	// deduplication.
-	Streamed      bool `protobuf:"varint,9,opt,name=streamed,proto3" json:"streamed,omitempty"`
+	Streamed      bool          `protobuf:"varint,9,opt,name=streamed,proto3" json:"streamed,omitempty"`
+	HashFormat    uint32        `protobuf:"varint,40,opt,name=hash_format,json=hashFormat,proto3" json:"hash_format,omitempty"` // see clusterstate.CommitHash; 0 means format 1
+	Definitions   []*Definition `protobuf:"bytes,41,rep,name=definitions,proto3" json:"definitions,omitempty"`                  // in the order in which they apply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4301,6 +4303,167 @@ func (x *Commit) GetStreamed() bool {
 	return false
 }
 
+func (x *Commit) GetHashFormat() uint32 {
+	if x != nil {
+		return x.HashFormat
+	}
+	return 0
+}
+
+func (x *Commit) GetDefinitions() []*Definition {
+	if x != nil {
+		return x.Definitions
+	}
+	return nil
+}
+
+// Definition records in the hash chain that a temporal table or a SQL object was created, changed
+// or dropped.
+type Definition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Commit        uint64                 `protobuf:"varint,1,opt,name=commit,proto3" json:"commit,omitempty"`
+	Id            uint32                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"` // table, view, function, tag or hold
+	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Body          []byte                 `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"` // see clusterstate.CoveredDefinitions
+	Dropped       bool                   `protobuf:"varint,6,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Definition) Reset() {
+	*x = Definition{}
+	mi := &file_pb_cluster_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Definition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Definition) ProtoMessage() {}
+
+func (x *Definition) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Definition.ProtoReflect.Descriptor instead.
+func (*Definition) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Definition) GetCommit() uint64 {
+	if x != nil {
+		return x.Commit
+	}
+	return 0
+}
+
+func (x *Definition) GetId() uint32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Definition) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Definition) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Definition) GetBody() []byte {
+	if x != nil {
+		return x.Body
+	}
+	return nil
+}
+
+func (x *Definition) GetDropped() bool {
+	if x != nil {
+		return x.Dropped
+	}
+	return false
+}
+
+// Remainder is the digest of the remaining rows of the commits in [first, last] that have lost rows.
+type Remainder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	Digest        []byte                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Remainder) Reset() {
+	*x = Remainder{}
+	mi := &file_pb_cluster_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Remainder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Remainder) ProtoMessage() {}
+
+func (x *Remainder) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Remainder.ProtoReflect.Descriptor instead.
+func (*Remainder) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *Remainder) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Remainder) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *Remainder) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
 // CommitRun summarizes consecutive archived commits for time travel. The full CommitRecords are in
 // the deep store, or in the state if there is none.
 type CommitRun struct {
@@ -4315,14 +4478,15 @@ type CommitRun struct {
 	Times         []byte         `protobuf:"bytes,6,opt,name=times,proto3" json:"times,omitempty"`
 	Tables        []*TableRun    `protobuf:"bytes,7,rep,name=tables,proto3" json:"tables,omitempty"`
 	Tokens        []*CommitToken `protobuf:"bytes,8,rep,name=tokens,proto3" json:"tokens,omitempty"`
-	Object        string         `protobuf:"bytes,9,opt,name=object,proto3" json:"object,omitempty"` // key of the records in the deep store
+	Object        string         `protobuf:"bytes,9,opt,name=object,proto3" json:"object,omitempty"`            // key of the records in the deep store
+	Definitions   []*Definition  `protobuf:"bytes,40,rep,name=definitions,proto3" json:"definitions,omitempty"` // of all commits of the run, in order
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CommitRun) Reset() {
 	*x = CommitRun{}
-	mi := &file_pb_cluster_proto_msgTypes[37]
+	mi := &file_pb_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4334,7 +4498,7 @@ func (x *CommitRun) String() string {
 func (*CommitRun) ProtoMessage() {}
 
 func (x *CommitRun) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[37]
+	mi := &file_pb_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4347,7 +4511,7 @@ func (x *CommitRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRun.ProtoReflect.Descriptor instead.
 func (*CommitRun) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{37}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CommitRun) GetFirst() uint64 {
@@ -4413,6 +4577,13 @@ func (x *CommitRun) GetObject() string {
 	return ""
 }
 
+func (x *CommitRun) GetDefinitions() []*Definition {
+	if x != nil {
+		return x.Definitions
+	}
+	return nil
+}
+
 // TableRun summarizes the changes of a CommitRun to one table.
 type TableRun struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -4430,7 +4601,7 @@ type TableRun struct {
 
 func (x *TableRun) Reset() {
 	*x = TableRun{}
-	mi := &file_pb_cluster_proto_msgTypes[38]
+	mi := &file_pb_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4442,7 +4613,7 @@ func (x *TableRun) String() string {
 func (*TableRun) ProtoMessage() {}
 
 func (x *TableRun) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[38]
+	mi := &file_pb_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4455,7 +4626,7 @@ func (x *TableRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRun.ProtoReflect.Descriptor instead.
 func (*TableRun) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{38}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TableRun) GetTableId() uint32 {
@@ -4521,7 +4692,7 @@ type CommitMark struct {
 
 func (x *CommitMark) Reset() {
 	*x = CommitMark{}
-	mi := &file_pb_cluster_proto_msgTypes[39]
+	mi := &file_pb_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4533,7 +4704,7 @@ func (x *CommitMark) String() string {
 func (*CommitMark) ProtoMessage() {}
 
 func (x *CommitMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[39]
+	mi := &file_pb_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4546,7 +4717,7 @@ func (x *CommitMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMark.ProtoReflect.Descriptor instead.
 func (*CommitMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{39}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CommitMark) GetNumber() uint64 {
@@ -4596,7 +4767,7 @@ type CommitToken struct {
 
 func (x *CommitToken) Reset() {
 	*x = CommitToken{}
-	mi := &file_pb_cluster_proto_msgTypes[40]
+	mi := &file_pb_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4608,7 +4779,7 @@ func (x *CommitToken) String() string {
 func (*CommitToken) ProtoMessage() {}
 
 func (x *CommitToken) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[40]
+	mi := &file_pb_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +4792,7 @@ func (x *CommitToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitToken.ProtoReflect.Descriptor instead.
 func (*CommitToken) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{40}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CommitToken) GetToken() string {
@@ -4657,7 +4828,7 @@ type CommitRecords struct {
 
 func (x *CommitRecords) Reset() {
 	*x = CommitRecords{}
-	mi := &file_pb_cluster_proto_msgTypes[41]
+	mi := &file_pb_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4669,7 +4840,7 @@ func (x *CommitRecords) String() string {
 func (*CommitRecords) ProtoMessage() {}
 
 func (x *CommitRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[41]
+	mi := &file_pb_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4682,7 +4853,7 @@ func (x *CommitRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecords.ProtoReflect.Descriptor instead.
 func (*CommitRecords) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{41}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CommitRecords) GetFirst() uint64 {
@@ -4709,7 +4880,7 @@ type PackedCommits struct {
 
 func (x *PackedCommits) Reset() {
 	*x = PackedCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[42]
+	mi := &file_pb_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4721,7 +4892,7 @@ func (x *PackedCommits) String() string {
 func (*PackedCommits) ProtoMessage() {}
 
 func (x *PackedCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[42]
+	mi := &file_pb_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4734,7 +4905,7 @@ func (x *PackedCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedCommits.ProtoReflect.Descriptor instead.
 func (*PackedCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{42}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PackedCommits) GetBefore() []byte {
@@ -4769,7 +4940,7 @@ type TableCommit struct {
 
 func (x *TableCommit) Reset() {
 	*x = TableCommit{}
-	mi := &file_pb_cluster_proto_msgTypes[43]
+	mi := &file_pb_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4781,7 +4952,7 @@ func (x *TableCommit) String() string {
 func (*TableCommit) ProtoMessage() {}
 
 func (x *TableCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[43]
+	mi := &file_pb_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4794,7 +4965,7 @@ func (x *TableCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCommit.ProtoReflect.Descriptor instead.
 func (*TableCommit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{43}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TableCommit) GetTableId() uint32 {
@@ -4857,16 +5028,18 @@ type Removal struct {
 	Rows   uint64 `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
 	Digest []byte `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
 	// The digest of the remaining rows of blocks that lost rows in this or an earlier commit.
-	Rest          []byte `protobuf:"bytes,6,opt,name=rest,proto3" json:"rest,omitempty"`
-	Erased        bool   `protobuf:"varint,7,opt,name=erased,proto3" json:"erased,omitempty"` // removed by ERASE, regardless of retention
-	End           uint64 `protobuf:"varint,8,opt,name=end,proto3" json:"end,omitempty"`       // rest covers only rows below this sequence number
+	Rest   []byte `protobuf:"bytes,6,opt,name=rest,proto3" json:"rest,omitempty"`
+	Erased bool   `protobuf:"varint,7,opt,name=erased,proto3" json:"erased,omitempty"` // removed by ERASE, regardless of retention
+	End    uint64 `protobuf:"varint,8,opt,name=end,proto3" json:"end,omitempty"`       // rest covers only rows below this sequence number
+	// The same rows as rest, by commit, so that verification can name a commit that was altered.
+	Remainders    []*Remainder `protobuf:"bytes,40,rep,name=remainders,proto3" json:"remainders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_pb_cluster_proto_msgTypes[44]
+	mi := &file_pb_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4878,7 +5051,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[44]
+	mi := &file_pb_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4891,7 +5064,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{44}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Removal) GetCommit() uint64 {
@@ -4950,6 +5123,13 @@ func (x *Removal) GetEnd() uint64 {
 	return 0
 }
 
+func (x *Removal) GetRemainders() []*Remainder {
+	if x != nil {
+		return x.Remainders
+	}
+	return nil
+}
+
 // CommitBlock is a range of a commit's rows, with the digest that VERIFY checks.
 type CommitBlock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4961,7 +5141,7 @@ type CommitBlock struct {
 
 func (x *CommitBlock) Reset() {
 	*x = CommitBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[45]
+	mi := &file_pb_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4973,7 +5153,7 @@ func (x *CommitBlock) String() string {
 func (*CommitBlock) ProtoMessage() {}
 
 func (x *CommitBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[45]
+	mi := &file_pb_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4986,7 +5166,7 @@ func (x *CommitBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitBlock.ProtoReflect.Descriptor instead.
 func (*CommitBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{45}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CommitBlock) GetRows() uint64 {
@@ -5023,7 +5203,7 @@ type CommitInfo struct {
 
 func (x *CommitInfo) Reset() {
 	*x = CommitInfo{}
-	mi := &file_pb_cluster_proto_msgTypes[46]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5035,7 +5215,7 @@ func (x *CommitInfo) String() string {
 func (*CommitInfo) ProtoMessage() {}
 
 func (x *CommitInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[46]
+	mi := &file_pb_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5048,7 +5228,7 @@ func (x *CommitInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitInfo.ProtoReflect.Descriptor instead.
 func (*CommitInfo) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{46}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CommitInfo) GetAuthor() string {
@@ -5119,7 +5299,7 @@ type CommitKeys struct {
 
 func (x *CommitKeys) Reset() {
 	*x = CommitKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5131,7 +5311,7 @@ func (x *CommitKeys) String() string {
 func (*CommitKeys) ProtoMessage() {}
 
 func (x *CommitKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[47]
+	mi := &file_pb_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5144,7 +5324,7 @@ func (x *CommitKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitKeys.ProtoReflect.Descriptor instead.
 func (*CommitKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{47}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CommitKeys) GetTableId() uint32 {
@@ -5181,7 +5361,7 @@ type Writer struct {
 
 func (x *Writer) Reset() {
 	*x = Writer{}
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5193,7 +5373,7 @@ func (x *Writer) String() string {
 func (*Writer) ProtoMessage() {}
 
 func (x *Writer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[48]
+	mi := &file_pb_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5206,7 +5386,7 @@ func (x *Writer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Writer.ProtoReflect.Descriptor instead.
 func (*Writer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{48}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Writer) GetId() string {
@@ -5250,7 +5430,7 @@ type PartitionStop struct {
 
 func (x *PartitionStop) Reset() {
 	*x = PartitionStop{}
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5262,7 +5442,7 @@ func (x *PartitionStop) String() string {
 func (*PartitionStop) ProtoMessage() {}
 
 func (x *PartitionStop) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[49]
+	mi := &file_pb_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5275,7 +5455,7 @@ func (x *PartitionStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStop.ProtoReflect.Descriptor instead.
 func (*PartitionStop) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{49}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PartitionStop) GetSegment() string {
@@ -5321,7 +5501,7 @@ type PartitionResume struct {
 
 func (x *PartitionResume) Reset() {
 	*x = PartitionResume{}
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5333,7 +5513,7 @@ func (x *PartitionResume) String() string {
 func (*PartitionResume) ProtoMessage() {}
 
 func (x *PartitionResume) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[50]
+	mi := &file_pb_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5346,7 +5526,7 @@ func (x *PartitionResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionResume.ProtoReflect.Descriptor instead.
 func (*PartitionResume) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{50}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PartitionResume) GetSegment() string {
@@ -5397,7 +5577,7 @@ type PartitionEnd struct {
 
 func (x *PartitionEnd) Reset() {
 	*x = PartitionEnd{}
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5409,7 +5589,7 @@ func (x *PartitionEnd) String() string {
 func (*PartitionEnd) ProtoMessage() {}
 
 func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[51]
+	mi := &file_pb_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5422,7 +5602,7 @@ func (x *PartitionEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionEnd.ProtoReflect.Descriptor instead.
 func (*PartitionEnd) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{51}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PartitionEnd) GetNextSequence() uint64 {
@@ -5471,7 +5651,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5483,7 +5663,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[52]
+	mi := &file_pb_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5496,7 +5676,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{52}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Gap) GetTableId() uint32 {
@@ -5590,7 +5770,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5602,7 +5782,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[53]
+	mi := &file_pb_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5615,7 +5795,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{53}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *User) GetName() string {
@@ -5707,7 +5887,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5719,7 +5899,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[54]
+	mi := &file_pb_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5732,7 +5912,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{54}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Membership) GetRole() string {
@@ -5780,7 +5960,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5792,7 +5972,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[55]
+	mi := &file_pb_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5805,7 +5985,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{55}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WatchRequest) GetProtocolVersion() uint32 {
@@ -5876,7 +6056,7 @@ type WatchEvent struct {
 
 func (x *WatchEvent) Reset() {
 	*x = WatchEvent{}
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5888,7 +6068,7 @@ func (x *WatchEvent) String() string {
 func (*WatchEvent) ProtoMessage() {}
 
 func (x *WatchEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[56]
+	mi := &file_pb_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5901,7 +6081,7 @@ func (x *WatchEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEvent.ProtoReflect.Descriptor instead.
 func (*WatchEvent) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{56}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WatchEvent) GetIndex() uint64 {
@@ -5974,7 +6154,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5986,7 +6166,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[57]
+	mi := &file_pb_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5999,7 +6179,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{57}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Change) GetDeleted() bool {
@@ -6272,7 +6452,7 @@ type SQLObject struct {
 
 func (x *SQLObject) Reset() {
 	*x = SQLObject{}
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6284,7 +6464,7 @@ func (x *SQLObject) String() string {
 func (*SQLObject) ProtoMessage() {}
 
 func (x *SQLObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[58]
+	mi := &file_pb_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6297,7 +6477,7 @@ func (x *SQLObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SQLObject.ProtoReflect.Descriptor instead.
 func (*SQLObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{58}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SQLObject) GetId() uint32 {
@@ -6392,7 +6572,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6404,7 +6584,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[59]
+	mi := &file_pb_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6417,7 +6597,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{59}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Job) GetId() string {
@@ -6557,7 +6737,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6569,7 +6749,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[60]
+	mi := &file_pb_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6582,7 +6762,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{60}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Setting) GetKey() string {
@@ -6609,7 +6789,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6621,7 +6801,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[61]
+	mi := &file_pb_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6634,7 +6814,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{61}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RegisterRequest) GetProtocolVersion() uint32 {
@@ -6662,7 +6842,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6674,7 +6854,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[62]
+	mi := &file_pb_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6687,7 +6867,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RegisterResponse) GetClusterId() string {
@@ -6727,7 +6907,7 @@ type SegmentReport struct {
 
 func (x *SegmentReport) Reset() {
 	*x = SegmentReport{}
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6739,7 +6919,7 @@ func (x *SegmentReport) String() string {
 func (*SegmentReport) ProtoMessage() {}
 
 func (x *SegmentReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[63]
+	mi := &file_pb_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6752,7 +6932,7 @@ func (x *SegmentReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentReport.ProtoReflect.Descriptor instead.
 func (*SegmentReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SegmentReport) GetName() string {
@@ -6840,7 +7020,7 @@ type ConsumerReport struct {
 
 func (x *ConsumerReport) Reset() {
 	*x = ConsumerReport{}
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6852,7 +7032,7 @@ func (x *ConsumerReport) String() string {
 func (*ConsumerReport) ProtoMessage() {}
 
 func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[64]
+	mi := &file_pb_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6865,7 +7045,7 @@ func (x *ConsumerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerReport.ProtoReflect.Descriptor instead.
 func (*ConsumerReport) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ConsumerReport) GetTableId() uint32 {
@@ -7028,7 +7208,7 @@ type HeartbeatRequest struct {
 
 func (x *HeartbeatRequest) Reset() {
 	*x = HeartbeatRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7040,7 +7220,7 @@ func (x *HeartbeatRequest) String() string {
 func (*HeartbeatRequest) ProtoMessage() {}
 
 func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[65]
+	mi := &file_pb_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7053,7 +7233,7 @@ func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *HeartbeatRequest) GetProtocolVersion() uint32 {
@@ -7175,7 +7355,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7187,7 +7367,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[66]
+	mi := &file_pb_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7200,7 +7380,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Usage) GetCpu() float64 {
@@ -7250,7 +7430,7 @@ type HeartbeatResponse struct {
 
 func (x *HeartbeatResponse) Reset() {
 	*x = HeartbeatResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7262,7 +7442,7 @@ func (x *HeartbeatResponse) String() string {
 func (*HeartbeatResponse) ProtoMessage() {}
 
 func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[67]
+	mi := &file_pb_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7275,7 +7455,7 @@ func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *HeartbeatResponse) GetLeaseMillis() int64 {
@@ -7319,7 +7499,7 @@ type ProposePartitionsRequest struct {
 
 func (x *ProposePartitionsRequest) Reset() {
 	*x = ProposePartitionsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7331,7 +7511,7 @@ func (x *ProposePartitionsRequest) String() string {
 func (*ProposePartitionsRequest) ProtoMessage() {}
 
 func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[68]
+	mi := &file_pb_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7344,7 +7524,7 @@ func (x *ProposePartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitionsRequest.ProtoReflect.Descriptor instead.
 func (*ProposePartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ProposePartitionsRequest) GetProtocolVersion() uint32 {
@@ -7409,7 +7589,7 @@ type EndSegmentRequest struct {
 
 func (x *EndSegmentRequest) Reset() {
 	*x = EndSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7421,7 +7601,7 @@ func (x *EndSegmentRequest) String() string {
 func (*EndSegmentRequest) ProtoMessage() {}
 
 func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[69]
+	mi := &file_pb_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7434,7 +7614,7 @@ func (x *EndSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentRequest.ProtoReflect.Descriptor instead.
 func (*EndSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *EndSegmentRequest) GetProtocolVersion() uint32 {
@@ -7552,7 +7732,7 @@ type EndSegmentResponse struct {
 
 func (x *EndSegmentResponse) Reset() {
 	*x = EndSegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7564,7 +7744,7 @@ func (x *EndSegmentResponse) String() string {
 func (*EndSegmentResponse) ProtoMessage() {}
 
 func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[70]
+	mi := &file_pb_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7577,7 +7757,7 @@ func (x *EndSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegmentResponse.ProtoReflect.Descriptor instead.
 func (*EndSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *EndSegmentResponse) GetEnded() *Segment {
@@ -7617,7 +7797,7 @@ type PublishSegmentRequest struct {
 
 func (x *PublishSegmentRequest) Reset() {
 	*x = PublishSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7629,7 +7809,7 @@ func (x *PublishSegmentRequest) String() string {
 func (*PublishSegmentRequest) ProtoMessage() {}
 
 func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[71]
+	mi := &file_pb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7642,7 +7822,7 @@ func (x *PublishSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishSegmentRequest.ProtoReflect.Descriptor instead.
 func (*PublishSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *PublishSegmentRequest) GetProtocolVersion() uint32 {
@@ -7758,7 +7938,7 @@ type DurableSegmentRequest struct {
 
 func (x *DurableSegmentRequest) Reset() {
 	*x = DurableSegmentRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7770,7 +7950,7 @@ func (x *DurableSegmentRequest) String() string {
 func (*DurableSegmentRequest) ProtoMessage() {}
 
 func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[72]
+	mi := &file_pb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7783,7 +7963,7 @@ func (x *DurableSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableSegmentRequest.ProtoReflect.Descriptor instead.
 func (*DurableSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DurableSegmentRequest) GetProtocolVersion() uint32 {
@@ -7844,7 +8024,7 @@ type SegmentResponse struct {
 
 func (x *SegmentResponse) Reset() {
 	*x = SegmentResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7856,7 +8036,7 @@ func (x *SegmentResponse) String() string {
 func (*SegmentResponse) ProtoMessage() {}
 
 func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[73]
+	mi := &file_pb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7869,7 +8049,7 @@ func (x *SegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentResponse.ProtoReflect.Descriptor instead.
 func (*SegmentResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SegmentResponse) GetSegment() *Segment {
@@ -7892,7 +8072,7 @@ type StopPartitionRequest struct {
 
 func (x *StopPartitionRequest) Reset() {
 	*x = StopPartitionRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7904,7 +8084,7 @@ func (x *StopPartitionRequest) String() string {
 func (*StopPartitionRequest) ProtoMessage() {}
 
 func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[74]
+	mi := &file_pb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7917,7 +8097,7 @@ func (x *StopPartitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopPartitionRequest.ProtoReflect.Descriptor instead.
 func (*StopPartitionRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *StopPartitionRequest) GetProtocolVersion() uint32 {
@@ -7961,7 +8141,7 @@ type ServeSegmentsRequest struct {
 
 func (x *ServeSegmentsRequest) Reset() {
 	*x = ServeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7973,7 +8153,7 @@ func (x *ServeSegmentsRequest) String() string {
 func (*ServeSegmentsRequest) ProtoMessage() {}
 
 func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[75]
+	mi := &file_pb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7986,7 +8166,7 @@ func (x *ServeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*ServeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ServeSegmentsRequest) GetProtocolVersion() uint32 {
@@ -8029,7 +8209,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8041,7 +8221,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[76]
+	mi := &file_pb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8054,7 +8234,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ApplyRequest) GetProtocolVersion() uint32 {
@@ -8083,7 +8263,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8095,7 +8275,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[77]
+	mi := &file_pb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8108,7 +8288,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ApplyResponse) GetIndex() uint64 {
@@ -8149,7 +8329,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8161,7 +8341,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[78]
+	mi := &file_pb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8174,7 +8354,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *StatusRequest) GetLatest() bool {
@@ -8199,7 +8379,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8211,7 +8391,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[79]
+	mi := &file_pb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8224,7 +8404,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *StatusResponse) GetLeaderId() string {
@@ -8288,6 +8468,9 @@ type Command struct {
 	User       string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`       // requesting user; "" for internal commands
 	// The owner of the table or object that the command creates; "" if an administrator creates it.
 	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Record changed definitions in the hash chain, and use hash format 2. The leader sets this field
+	// once every node has been upgraded.
+	ChainDefinitions bool `protobuf:"varint,400,opt,name=chain_definitions,json=chainDefinitions,proto3" json:"chain_definitions,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_Bootstrap
@@ -8356,7 +8539,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8368,7 +8551,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[80]
+	mi := &file_pb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8381,7 +8564,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -8431,6 +8614,13 @@ func (x *Command) GetOwner() string {
 		return x.Owner
 	}
 	return ""
+}
+
+func (x *Command) GetChainDefinitions() bool {
+	if x != nil {
+		return x.ChainDefinitions
+	}
+	return false
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -9342,7 +9532,7 @@ type DrawNumbers struct {
 
 func (x *DrawNumbers) Reset() {
 	*x = DrawNumbers{}
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9354,7 +9544,7 @@ func (x *DrawNumbers) String() string {
 func (*DrawNumbers) ProtoMessage() {}
 
 func (x *DrawNumbers) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[81]
+	mi := &file_pb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9367,7 +9557,7 @@ func (x *DrawNumbers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawNumbers.ProtoReflect.Descriptor instead.
 func (*DrawNumbers) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DrawNumbers) GetObjectId() uint32 {
@@ -9402,7 +9592,7 @@ type CommitWrites struct {
 
 func (x *CommitWrites) Reset() {
 	*x = CommitWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9414,7 +9604,7 @@ func (x *CommitWrites) String() string {
 func (*CommitWrites) ProtoMessage() {}
 
 func (x *CommitWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9427,7 +9617,7 @@ func (x *CommitWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitWrites.ProtoReflect.Descriptor instead.
 func (*CommitWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *CommitWrites) GetTables() []*TableWrites {
@@ -9492,7 +9682,7 @@ type RequestKey struct {
 
 func (x *RequestKey) Reset() {
 	*x = RequestKey{}
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9504,7 +9694,7 @@ func (x *RequestKey) String() string {
 func (*RequestKey) ProtoMessage() {}
 
 func (x *RequestKey) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9517,7 +9707,7 @@ func (x *RequestKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestKey.ProtoReflect.Descriptor instead.
 func (*RequestKey) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RequestKey) GetKey() []byte {
@@ -9559,7 +9749,7 @@ type ValidateReads struct {
 
 func (x *ValidateReads) Reset() {
 	*x = ValidateReads{}
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9571,7 +9761,7 @@ func (x *ValidateReads) String() string {
 func (*ValidateReads) ProtoMessage() {}
 
 func (x *ValidateReads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9584,7 +9774,7 @@ func (x *ValidateReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
 func (*ValidateReads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ValidateReads) GetTables() []*TableRead {
@@ -9608,7 +9798,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9620,7 +9810,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9633,7 +9823,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -9688,7 +9878,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9700,7 +9890,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9713,7 +9903,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Lock) GetShared() bool {
@@ -9776,7 +9966,7 @@ type LockOwner struct {
 
 func (x *LockOwner) Reset() {
 	*x = LockOwner{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9788,7 +9978,7 @@ func (x *LockOwner) String() string {
 func (*LockOwner) ProtoMessage() {}
 
 func (x *LockOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9801,7 +9991,7 @@ func (x *LockOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
 func (*LockOwner) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *LockOwner) GetLease() string {
@@ -9831,7 +10021,7 @@ type SessionLocks struct {
 
 func (x *SessionLocks) Reset() {
 	*x = SessionLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9843,7 +10033,7 @@ func (x *SessionLocks) String() string {
 func (*SessionLocks) ProtoMessage() {}
 
 func (x *SessionLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9856,7 +10046,7 @@ func (x *SessionLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
 func (*SessionLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SessionLocks) GetSession() uint64 {
@@ -9902,7 +10092,7 @@ type LockLease struct {
 
 func (x *LockLease) Reset() {
 	*x = LockLease{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9914,7 +10104,7 @@ func (x *LockLease) String() string {
 func (*LockLease) ProtoMessage() {}
 
 func (x *LockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9927,7 +10117,7 @@ func (x *LockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
 func (*LockLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LockLease) GetId() string {
@@ -9990,7 +10180,7 @@ type UpdateLocks struct {
 
 func (x *UpdateLocks) Reset() {
 	*x = UpdateLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10002,7 +10192,7 @@ func (x *UpdateLocks) String() string {
 func (*UpdateLocks) ProtoMessage() {}
 
 func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10015,7 +10205,7 @@ func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
 func (*UpdateLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *UpdateLocks) GetLease() string {
@@ -10083,7 +10273,7 @@ type UpdateLocksResult struct {
 
 func (x *UpdateLocksResult) Reset() {
 	*x = UpdateLocksResult{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10095,7 +10285,7 @@ func (x *UpdateLocksResult) String() string {
 func (*UpdateLocksResult) ProtoMessage() {}
 
 func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10108,7 +10298,7 @@ func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
 func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *UpdateLocksResult) GetOutcome() LockOutcome {
@@ -10129,7 +10319,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10141,7 +10331,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10154,7 +10344,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -10181,7 +10371,7 @@ type KeepWrites struct {
 
 func (x *KeepWrites) Reset() {
 	*x = KeepWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10193,7 +10383,7 @@ func (x *KeepWrites) String() string {
 func (*KeepWrites) ProtoMessage() {}
 
 func (x *KeepWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10206,7 +10396,7 @@ func (x *KeepWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepWrites.ProtoReflect.Descriptor instead.
 func (*KeepWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *KeepWrites) GetKept() []*KeptWrites {
@@ -10238,7 +10428,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10250,7 +10440,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10263,7 +10453,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -10354,7 +10544,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10366,7 +10556,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10379,7 +10569,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -10438,7 +10628,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10450,7 +10640,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10463,7 +10653,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -10513,7 +10703,7 @@ type DeadRows struct {
 
 func (x *DeadRows) Reset() {
 	*x = DeadRows{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10525,7 +10715,7 @@ func (x *DeadRows) String() string {
 func (*DeadRows) ProtoMessage() {}
 
 func (x *DeadRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10538,7 +10728,7 @@ func (x *DeadRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadRows.ProtoReflect.Descriptor instead.
 func (*DeadRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *DeadRows) GetSegment() string {
@@ -10573,7 +10763,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10585,7 +10775,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10598,7 +10788,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -10624,7 +10814,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10636,7 +10826,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10649,7 +10839,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -10668,7 +10858,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10680,7 +10870,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10693,7 +10883,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -10716,7 +10906,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10728,7 +10918,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10741,7 +10931,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -10788,7 +10978,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10800,7 +10990,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10813,7 +11003,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -10835,7 +11025,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10847,7 +11037,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10860,7 +11050,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -10905,7 +11095,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10917,7 +11107,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10930,7 +11120,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -10992,7 +11182,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11004,7 +11194,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11017,7 +11207,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -11136,7 +11326,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11148,7 +11338,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11161,7 +11351,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -11187,7 +11377,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11199,7 +11389,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11212,7 +11402,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -11234,7 +11424,7 @@ type OtherHalf struct {
 
 func (x *OtherHalf) Reset() {
 	*x = OtherHalf{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11246,7 +11436,7 @@ func (x *OtherHalf) String() string {
 func (*OtherHalf) ProtoMessage() {}
 
 func (x *OtherHalf) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11259,7 +11449,7 @@ func (x *OtherHalf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OtherHalf.ProtoReflect.Descriptor instead.
 func (*OtherHalf) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *OtherHalf) GetExpectedVersion() uint32 {
@@ -11295,7 +11485,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11307,7 +11497,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11320,7 +11510,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -11354,7 +11544,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11366,7 +11556,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11379,7 +11569,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -11399,7 +11589,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11411,7 +11601,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11424,7 +11614,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -11453,7 +11643,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11465,7 +11655,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11478,7 +11668,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -11515,7 +11705,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11527,7 +11717,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11540,7 +11730,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -11586,7 +11776,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11598,7 +11788,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11611,7 +11801,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -11661,7 +11851,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11673,7 +11863,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11686,7 +11876,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -11715,7 +11905,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11727,7 +11917,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11740,7 +11930,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -11771,7 +11961,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11783,7 +11973,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11796,7 +11986,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -11852,7 +12042,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11864,7 +12054,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11877,7 +12067,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -11904,7 +12094,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11916,7 +12106,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11929,7 +12119,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -11956,7 +12146,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11968,7 +12158,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11981,7 +12171,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -12011,7 +12201,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12023,7 +12213,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12036,7 +12226,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -12084,7 +12274,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12096,7 +12286,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12109,7 +12299,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -12139,7 +12329,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12151,7 +12341,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12164,7 +12354,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -12202,7 +12392,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12214,7 +12404,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12227,7 +12417,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -12275,7 +12465,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12287,7 +12477,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12300,7 +12490,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -12322,7 +12512,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12334,7 +12524,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12347,7 +12537,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -12389,7 +12579,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12401,7 +12591,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12414,7 +12604,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -12457,7 +12647,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12469,7 +12659,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12482,7 +12672,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -12566,7 +12756,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12578,7 +12768,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12591,7 +12781,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -12619,7 +12809,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12631,7 +12821,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12644,7 +12834,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -12673,7 +12863,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12685,7 +12875,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12698,7 +12888,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -12733,7 +12923,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12745,7 +12935,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12758,7 +12948,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -12785,7 +12975,7 @@ type TidyLoads struct {
 
 func (x *TidyLoads) Reset() {
 	*x = TidyLoads{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12797,7 +12987,7 @@ func (x *TidyLoads) String() string {
 func (*TidyLoads) ProtoMessage() {}
 
 func (x *TidyLoads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12810,7 +13000,7 @@ func (x *TidyLoads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TidyLoads.ProtoReflect.Descriptor instead.
 func (*TidyLoads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *TidyLoads) GetLoads() []uint64 {
@@ -12834,7 +13024,7 @@ type TuneInstance struct {
 
 func (x *TuneInstance) Reset() {
 	*x = TuneInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12846,7 +13036,7 @@ func (x *TuneInstance) String() string {
 func (*TuneInstance) ProtoMessage() {}
 
 func (x *TuneInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12859,7 +13049,7 @@ func (x *TuneInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstance.ProtoReflect.Descriptor instead.
 func (*TuneInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *TuneInstance) GetId() string {
@@ -12907,7 +13097,7 @@ type TuneInstances struct {
 
 func (x *TuneInstances) Reset() {
 	*x = TuneInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12919,7 +13109,7 @@ func (x *TuneInstances) String() string {
 func (*TuneInstances) ProtoMessage() {}
 
 func (x *TuneInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12932,7 +13122,7 @@ func (x *TuneInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstances.ProtoReflect.Descriptor instead.
 func (*TuneInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *TuneInstances) GetInstances() []*TuneInstance {
@@ -12951,7 +13141,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12963,7 +13153,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12976,7 +13166,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *TagList) GetTags() []string {
@@ -12997,7 +13187,7 @@ type DivideInstances struct {
 
 func (x *DivideInstances) Reset() {
 	*x = DivideInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13009,7 +13199,7 @@ func (x *DivideInstances) String() string {
 func (*DivideInstances) ProtoMessage() {}
 
 func (x *DivideInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13022,7 +13212,7 @@ func (x *DivideInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DivideInstances.ProtoReflect.Descriptor instead.
 func (*DivideInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *DivideInstances) GetTableId() uint32 {
@@ -13050,7 +13240,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13062,7 +13252,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13075,7 +13265,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -13101,7 +13291,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13113,7 +13303,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13126,7 +13316,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -13190,7 +13380,7 @@ type SteerJob struct {
 
 func (x *SteerJob) Reset() {
 	*x = SteerJob{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13202,7 +13392,7 @@ func (x *SteerJob) String() string {
 func (*SteerJob) ProtoMessage() {}
 
 func (x *SteerJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13215,7 +13405,7 @@ func (x *SteerJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerJob.ProtoReflect.Descriptor instead.
 func (*SteerJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *SteerJob) GetId() string {
@@ -13255,7 +13445,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13267,7 +13457,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13280,7 +13470,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -13345,7 +13535,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13357,7 +13547,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13370,7 +13560,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -13411,7 +13601,7 @@ type ForgetJobs struct {
 
 func (x *ForgetJobs) Reset() {
 	*x = ForgetJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13423,7 +13613,7 @@ func (x *ForgetJobs) String() string {
 func (*ForgetJobs) ProtoMessage() {}
 
 func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13436,7 +13626,7 @@ func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetJobs.ProtoReflect.Descriptor instead.
 func (*ForgetJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ForgetJobs) GetJobs() []uint64 {
@@ -13460,7 +13650,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13472,7 +13662,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13485,7 +13675,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Answer) GetKey() string {
@@ -13557,7 +13747,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13569,7 +13759,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13582,7 +13772,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -13925,7 +14115,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13937,7 +14127,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13950,7 +14140,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -14006,7 +14196,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14018,7 +14208,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14031,7 +14221,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -14058,7 +14248,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14070,7 +14260,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14083,7 +14273,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -14109,7 +14299,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14121,7 +14311,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14134,7 +14324,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -14153,7 +14343,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14165,7 +14355,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14178,7 +14368,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -14204,7 +14394,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14216,7 +14406,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14229,7 +14419,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -14293,7 +14483,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14305,7 +14495,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14318,7 +14508,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -14362,7 +14552,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14374,7 +14564,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14387,7 +14577,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -14422,7 +14612,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14434,7 +14624,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14447,7 +14637,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -14486,7 +14676,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14498,7 +14688,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14511,7 +14701,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -14576,7 +14766,7 @@ type LeaseUnitsRequest struct {
 
 func (x *LeaseUnitsRequest) Reset() {
 	*x = LeaseUnitsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14588,7 +14778,7 @@ func (x *LeaseUnitsRequest) String() string {
 func (*LeaseUnitsRequest) ProtoMessage() {}
 
 func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14601,7 +14791,7 @@ func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsRequest.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *LeaseUnitsRequest) GetProtocolVersion() uint32 {
@@ -14648,7 +14838,7 @@ type LeaseUnitsResponse struct {
 
 func (x *LeaseUnitsResponse) Reset() {
 	*x = LeaseUnitsResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14660,7 +14850,7 @@ func (x *LeaseUnitsResponse) String() string {
 func (*LeaseUnitsResponse) ProtoMessage() {}
 
 func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14673,7 +14863,7 @@ func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsResponse.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *LeaseUnitsResponse) GetUnits() []*TaskUnit {
@@ -14703,7 +14893,7 @@ type TaskUnit struct {
 
 func (x *TaskUnit) Reset() {
 	*x = TaskUnit{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14715,7 +14905,7 @@ func (x *TaskUnit) String() string {
 func (*TaskUnit) ProtoMessage() {}
 
 func (x *TaskUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14728,7 +14918,7 @@ func (x *TaskUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUnit.ProtoReflect.Descriptor instead.
 func (*TaskUnit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *TaskUnit) GetLoad() uint64 {
@@ -14827,7 +15017,7 @@ type ReportUnitRequest struct {
 
 func (x *ReportUnitRequest) Reset() {
 	*x = ReportUnitRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14839,7 +15029,7 @@ func (x *ReportUnitRequest) String() string {
 func (*ReportUnitRequest) ProtoMessage() {}
 
 func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14852,7 +15042,7 @@ func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitRequest.ProtoReflect.Descriptor instead.
 func (*ReportUnitRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ReportUnitRequest) GetProtocolVersion() uint32 {
@@ -14942,7 +15132,7 @@ type ReportUnitResponse struct {
 
 func (x *ReportUnitResponse) Reset() {
 	*x = ReportUnitResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14954,7 +15144,7 @@ func (x *ReportUnitResponse) String() string {
 func (*ReportUnitResponse) ProtoMessage() {}
 
 func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14967,7 +15157,7 @@ func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitResponse.ProtoReflect.Descriptor instead.
 func (*ReportUnitResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ReportUnitResponse) GetLost() bool {
@@ -15003,7 +15193,7 @@ type DefineRequest struct {
 
 func (x *DefineRequest) Reset() {
 	*x = DefineRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15015,7 +15205,7 @@ func (x *DefineRequest) String() string {
 func (*DefineRequest) ProtoMessage() {}
 
 func (x *DefineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15028,7 +15218,7 @@ func (x *DefineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineRequest.ProtoReflect.Descriptor instead.
 func (*DefineRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *DefineRequest) GetProtocolVersion() uint32 {
@@ -15092,7 +15282,7 @@ type DefineResponse struct {
 
 func (x *DefineResponse) Reset() {
 	*x = DefineResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15104,7 +15294,7 @@ func (x *DefineResponse) String() string {
 func (*DefineResponse) ProtoMessage() {}
 
 func (x *DefineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15117,7 +15307,7 @@ func (x *DefineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineResponse.ProtoReflect.Descriptor instead.
 func (*DefineResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *DefineResponse) GetIndex() uint64 {
@@ -15159,7 +15349,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15171,7 +15361,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15184,7 +15374,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -15224,7 +15414,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15236,7 +15426,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15249,7 +15439,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -15367,7 +15557,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15379,7 +15569,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15392,7 +15582,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -15456,7 +15646,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15468,7 +15658,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15481,7 +15671,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -15517,7 +15707,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15529,7 +15719,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15542,7 +15732,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -15575,7 +15765,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15587,7 +15777,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15600,7 +15790,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -15619,7 +15809,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15631,7 +15821,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15644,7 +15834,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -15674,7 +15864,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15686,7 +15876,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15699,7 +15889,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -15794,7 +15984,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15806,7 +15996,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15819,7 +16009,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -15879,7 +16069,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15891,7 +16081,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15904,7 +16094,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -15962,7 +16152,7 @@ type TendAudit struct {
 
 func (x *TendAudit) Reset() {
 	*x = TendAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15974,7 +16164,7 @@ func (x *TendAudit) String() string {
 func (*TendAudit) ProtoMessage() {}
 
 func (x *TendAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15987,7 +16177,7 @@ func (x *TendAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendAudit.ProtoReflect.Descriptor instead.
 func (*TendAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *TendAudit) GetArchived() *AuditBlock {
@@ -16033,7 +16223,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16045,7 +16235,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16058,7 +16248,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -16114,7 +16304,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16126,7 +16316,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16139,7 +16329,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -16540,7 +16730,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04data\x18\r \x01(\fR\x04data\x12#\n" +
 	"\rrefused_bytes\x18\x0e \x01(\rR\frefusedBytes\x12\x1d\n" +
 	"\n" +
-	"key_hashes\x18< \x03(\aR\tkeyHashes\"\x81\x02\n" +
+	"key_hashes\x18< \x03(\aR\tkeyHashes\"\xdd\x02\n" +
 	"\x06Commit\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1f\n" +
 	"\vtime_micros\x18\x02 \x01(\x03R\n" +
@@ -16551,7 +16741,22 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05token\x18\x06 \x01(\tR\x05token\x120\n" +
 	"\x06tables\x18\a \x03(\v2\x18.alluvium.v1.TableCommitR\x06tables\x12\x12\n" +
 	"\x04hash\x18\b \x01(\fR\x04hash\x12\x1a\n" +
-	"\bstreamed\x18\t \x01(\bR\bstreamed\"\x98\x02\n" +
+	"\bstreamed\x18\t \x01(\bR\bstreamed\x12\x1f\n" +
+	"\vhash_format\x18( \x01(\rR\n" +
+	"hashFormat\x129\n" +
+	"\vdefinitions\x18) \x03(\v2\x17.alluvium.v1.DefinitionR\vdefinitions\"\x8a\x01\n" +
+	"\n" +
+	"Definition\x12\x16\n" +
+	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\rR\x02id\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
+	"\x04body\x18\x05 \x01(\fR\x04body\x12\x18\n" +
+	"\adropped\x18\x06 \x01(\bR\adropped\"M\n" +
+	"\tRemainder\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x16\n" +
+	"\x06digest\x18\x03 \x01(\fR\x06digest\"\xd3\x02\n" +
 	"\tCommitRun\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1f\n" +
@@ -16563,7 +16768,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05times\x18\x06 \x01(\fR\x05times\x12-\n" +
 	"\x06tables\x18\a \x03(\v2\x15.alluvium.v1.TableRunR\x06tables\x120\n" +
 	"\x06tokens\x18\b \x03(\v2\x18.alluvium.v1.CommitTokenR\x06tokens\x12\x16\n" +
-	"\x06object\x18\t \x01(\tR\x06object\"\xce\x01\n" +
+	"\x06object\x18\t \x01(\tR\x06object\x129\n" +
+	"\vdefinitions\x18( \x03(\v2\x17.alluvium.v1.DefinitionR\vdefinitions\"\xce\x01\n" +
 	"\bTableRun\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
@@ -16596,7 +16802,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x04 \x01(\rR\rschemaVersion\x12\x1a\n" +
 	"\brollback\x18\x05 \x01(\x04R\brollback\x120\n" +
 	"\x06blocks\x18\x06 \x03(\v2\x18.alluvium.v1.CommitBlockR\x06blocks\x12.\n" +
-	"\aremoval\x18\a \x01(\v2\x14.alluvium.v1.RemovalR\aremoval\"\xbe\x01\n" +
+	"\aremoval\x18\a \x01(\v2\x14.alluvium.v1.RemovalR\aremoval\"\xf6\x01\n" +
 	"\aRemoval\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x1b\n" +
 	"\thas_valid\x18\x02 \x01(\bR\bhasValid\x12\x14\n" +
@@ -16605,7 +16811,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06digest\x18\x05 \x01(\fR\x06digest\x12\x12\n" +
 	"\x04rest\x18\x06 \x01(\fR\x04rest\x12\x16\n" +
 	"\x06erased\x18\a \x01(\bR\x06erased\x12\x10\n" +
-	"\x03end\x18\b \x01(\x04R\x03end\"9\n" +
+	"\x03end\x18\b \x01(\x04R\x03end\x126\n" +
+	"\n" +
+	"remainders\x18( \x03(\v2\x16.alluvium.v1.RemainderR\n" +
+	"remainders\"9\n" +
 	"\vCommitBlock\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xe8\x01\n" +
@@ -16941,7 +17150,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"heartbeats\x120\n" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
-	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xea\x1e\n" +
+	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\x98\x1f\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
@@ -16950,7 +17159,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"timeMicros\x12\x18\n" +
 	"\arelease\x18\x05 \x01(\tR\arelease\x12\x12\n" +
 	"\x04user\x18\x06 \x01(\tR\x04user\x12\x14\n" +
-	"\x05owner\x18\a \x01(\tR\x05owner\x126\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\x12,\n" +
+	"\x11chain_definitions\x18\x90\x03 \x01(\bR\x10chainDefinitions\x126\n" +
 	"\tbootstrap\x18\n" +
 	" \x01(\v2\x16.alluvium.v1.BootstrapH\x00R\tbootstrap\x12=\n" +
 	"\fput_instance\x18\v \x01(\v2\x18.alluvium.v1.PutInstanceH\x00R\vputInstance\x12F\n" +
@@ -17695,7 +17905,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 185)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 187)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.v1.SegmentStatus
@@ -17742,165 +17952,167 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*KeptWrites)(nil),               // 42: alluvium.v1.KeptWrites
 	(*WriteBlock)(nil),               // 43: alluvium.v1.WriteBlock
 	(*Commit)(nil),                   // 44: alluvium.v1.Commit
-	(*CommitRun)(nil),                // 45: alluvium.v1.CommitRun
-	(*TableRun)(nil),                 // 46: alluvium.v1.TableRun
-	(*CommitMark)(nil),               // 47: alluvium.v1.CommitMark
-	(*CommitToken)(nil),              // 48: alluvium.v1.CommitToken
-	(*CommitRecords)(nil),            // 49: alluvium.v1.CommitRecords
-	(*PackedCommits)(nil),            // 50: alluvium.v1.PackedCommits
-	(*TableCommit)(nil),              // 51: alluvium.v1.TableCommit
-	(*Removal)(nil),                  // 52: alluvium.v1.Removal
-	(*CommitBlock)(nil),              // 53: alluvium.v1.CommitBlock
-	(*CommitInfo)(nil),               // 54: alluvium.v1.CommitInfo
-	(*CommitKeys)(nil),               // 55: alluvium.v1.CommitKeys
-	(*Writer)(nil),                   // 56: alluvium.v1.Writer
-	(*PartitionStop)(nil),            // 57: alluvium.v1.PartitionStop
-	(*PartitionResume)(nil),          // 58: alluvium.v1.PartitionResume
-	(*PartitionEnd)(nil),             // 59: alluvium.v1.PartitionEnd
-	(*Gap)(nil),                      // 60: alluvium.v1.Gap
-	(*User)(nil),                     // 61: alluvium.v1.User
-	(*Membership)(nil),               // 62: alluvium.v1.Membership
-	(*WatchRequest)(nil),             // 63: alluvium.v1.WatchRequest
-	(*WatchEvent)(nil),               // 64: alluvium.v1.WatchEvent
-	(*Change)(nil),                   // 65: alluvium.v1.Change
-	(*SQLObject)(nil),                // 66: alluvium.v1.SQLObject
-	(*Job)(nil),                      // 67: alluvium.v1.Job
-	(*Setting)(nil),                  // 68: alluvium.v1.Setting
-	(*RegisterRequest)(nil),          // 69: alluvium.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 70: alluvium.v1.RegisterResponse
-	(*SegmentReport)(nil),            // 71: alluvium.v1.SegmentReport
-	(*ConsumerReport)(nil),           // 72: alluvium.v1.ConsumerReport
-	(*HeartbeatRequest)(nil),         // 73: alluvium.v1.HeartbeatRequest
-	(*Usage)(nil),                    // 74: alluvium.v1.Usage
-	(*HeartbeatResponse)(nil),        // 75: alluvium.v1.HeartbeatResponse
-	(*ProposePartitionsRequest)(nil), // 76: alluvium.v1.ProposePartitionsRequest
-	(*EndSegmentRequest)(nil),        // 77: alluvium.v1.EndSegmentRequest
-	(*EndSegmentResponse)(nil),       // 78: alluvium.v1.EndSegmentResponse
-	(*PublishSegmentRequest)(nil),    // 79: alluvium.v1.PublishSegmentRequest
-	(*DurableSegmentRequest)(nil),    // 80: alluvium.v1.DurableSegmentRequest
-	(*SegmentResponse)(nil),          // 81: alluvium.v1.SegmentResponse
-	(*StopPartitionRequest)(nil),     // 82: alluvium.v1.StopPartitionRequest
-	(*ServeSegmentsRequest)(nil),     // 83: alluvium.v1.ServeSegmentsRequest
-	(*ApplyRequest)(nil),             // 84: alluvium.v1.ApplyRequest
-	(*ApplyResponse)(nil),            // 85: alluvium.v1.ApplyResponse
-	(*StatusRequest)(nil),            // 86: alluvium.v1.StatusRequest
-	(*StatusResponse)(nil),           // 87: alluvium.v1.StatusResponse
-	(*Command)(nil),                  // 88: alluvium.v1.Command
-	(*DrawNumbers)(nil),              // 89: alluvium.v1.DrawNumbers
-	(*CommitWrites)(nil),             // 90: alluvium.v1.CommitWrites
-	(*RequestKey)(nil),               // 91: alluvium.v1.RequestKey
-	(*ValidateReads)(nil),            // 92: alluvium.v1.ValidateReads
-	(*TableRead)(nil),                // 93: alluvium.v1.TableRead
-	(*Lock)(nil),                     // 94: alluvium.v1.Lock
-	(*LockOwner)(nil),                // 95: alluvium.v1.LockOwner
-	(*SessionLocks)(nil),             // 96: alluvium.v1.SessionLocks
-	(*LockLease)(nil),                // 97: alluvium.v1.LockLease
-	(*UpdateLocks)(nil),              // 98: alluvium.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 99: alluvium.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 100: alluvium.v1.ArchiveCommits
-	(*KeepWrites)(nil),               // 101: alluvium.v1.KeepWrites
-	(*TableWrites)(nil),              // 102: alluvium.v1.TableWrites
-	(*KeyWrites)(nil),                // 103: alluvium.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 104: alluvium.v1.WrittenKeys
-	(*DeadRows)(nil),                 // 105: alluvium.v1.DeadRows
-	(*Bootstrap)(nil),                // 106: alluvium.v1.Bootstrap
-	(*PutInstance)(nil),              // 107: alluvium.v1.PutInstance
-	(*RemoveInstance)(nil),           // 108: alluvium.v1.RemoveInstance
-	(*PutSchema)(nil),                // 109: alluvium.v1.PutSchema
-	(*DeleteSchema)(nil),             // 110: alluvium.v1.DeleteSchema
-	(*CreateTable)(nil),              // 111: alluvium.v1.CreateTable
-	(*UpdateTable)(nil),              // 112: alluvium.v1.UpdateTable
-	(*ChangeTable)(nil),              // 113: alluvium.v1.ChangeTable
-	(*PutObject)(nil),                // 114: alluvium.v1.PutObject
-	(*DeleteObject)(nil),             // 115: alluvium.v1.DeleteObject
-	(*OtherHalf)(nil),                // 116: alluvium.v1.OtherHalf
-	(*MoveBoundary)(nil),             // 117: alluvium.v1.MoveBoundary
-	(*Batch)(nil),                    // 118: alluvium.v1.Batch
-	(*DeleteTable)(nil),              // 119: alluvium.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 120: alluvium.v1.ResumePartitions
-	(*PauseTable)(nil),               // 121: alluvium.v1.PauseTable
-	(*DisableTable)(nil),             // 122: alluvium.v1.DisableTable
-	(*CommitSegments)(nil),           // 123: alluvium.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 124: alluvium.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 125: alluvium.v1.OffsetMove
-	(*Placement)(nil),                // 126: alluvium.v1.Placement
-	(*ProposePartitions)(nil),        // 127: alluvium.v1.ProposePartitions
-	(*EndSegment)(nil),               // 128: alluvium.v1.EndSegment
-	(*Assignment)(nil),               // 129: alluvium.v1.Assignment
-	(*AssignSegments)(nil),           // 130: alluvium.v1.AssignSegments
-	(*ServeSegments)(nil),            // 131: alluvium.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 132: alluvium.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 133: alluvium.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 134: alluvium.v1.PutUser
-	(*PutSetting)(nil),               // 135: alluvium.v1.PutSetting
-	(*BeginLoad)(nil),                // 136: alluvium.v1.BeginLoad
-	(*StageSegment)(nil),             // 137: alluvium.v1.StageSegment
-	(*CommitLoad)(nil),               // 138: alluvium.v1.CommitLoad
-	(*AbortLoad)(nil),                // 139: alluvium.v1.AbortLoad
-	(*RevertLoad)(nil),               // 140: alluvium.v1.RevertLoad
-	(*TidyLoads)(nil),                // 141: alluvium.v1.TidyLoads
-	(*TuneInstance)(nil),             // 142: alluvium.v1.TuneInstance
-	(*TuneInstances)(nil),            // 143: alluvium.v1.TuneInstances
-	(*TagList)(nil),                  // 144: alluvium.v1.TagList
-	(*DivideInstances)(nil),          // 145: alluvium.v1.DivideInstances
-	(*BeginJob)(nil),                 // 146: alluvium.v1.BeginJob
-	(*AdvanceJob)(nil),               // 147: alluvium.v1.AdvanceJob
-	(*SteerJob)(nil),                 // 148: alluvium.v1.SteerJob
-	(*BeginSwap)(nil),                // 149: alluvium.v1.BeginSwap
-	(*StageSwap)(nil),                // 150: alluvium.v1.StageSwap
-	(*ForgetJobs)(nil),               // 151: alluvium.v1.ForgetJobs
-	(*Answer)(nil),                   // 152: alluvium.v1.Answer
-	(*SnapshotRecord)(nil),           // 153: alluvium.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 154: alluvium.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 155: alluvium.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 156: alluvium.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 157: alluvium.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 158: alluvium.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 159: alluvium.v1.JoinRequest
-	(*JoinResponse)(nil),             // 160: alluvium.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 161: alluvium.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 162: alluvium.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 163: alluvium.v1.ControllerMember
-	(*LeaseUnitsRequest)(nil),        // 164: alluvium.v1.LeaseUnitsRequest
-	(*LeaseUnitsResponse)(nil),       // 165: alluvium.v1.LeaseUnitsResponse
-	(*TaskUnit)(nil),                 // 166: alluvium.v1.TaskUnit
-	(*ReportUnitRequest)(nil),        // 167: alluvium.v1.ReportUnitRequest
-	(*ReportUnitResponse)(nil),       // 168: alluvium.v1.ReportUnitResponse
-	(*DefineRequest)(nil),            // 169: alluvium.v1.DefineRequest
-	(*DefineResponse)(nil),           // 170: alluvium.v1.DefineResponse
-	(*CommitRecordsRequest)(nil),     // 171: alluvium.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 172: alluvium.v1.UsageCounts
-	(*UsageRow)(nil),                 // 173: alluvium.v1.UsageRow
-	(*RecordUsage)(nil),              // 174: alluvium.v1.RecordUsage
-	(*UsageMark)(nil),                // 175: alluvium.v1.UsageMark
-	(*UsageRequest)(nil),             // 176: alluvium.v1.UsageRequest
-	(*UsageRows)(nil),                // 177: alluvium.v1.UsageRows
-	(*AuditBlock)(nil),               // 178: alluvium.v1.AuditBlock
-	(*AuditHead)(nil),                // 179: alluvium.v1.AuditHead
-	(*RecordAudit)(nil),              // 180: alluvium.v1.RecordAudit
-	(*TendAudit)(nil),                // 181: alluvium.v1.TendAudit
-	(*AuditRequest)(nil),             // 182: alluvium.v1.AuditRequest
-	(*AuditPage)(nil),                // 183: alluvium.v1.AuditPage
-	nil,                              // 184: alluvium.v1.Table.SecretsEntry
-	nil,                              // 185: alluvium.v1.Table.TaskMarksEntry
-	nil,                              // 186: alluvium.v1.User.AttributesEntry
-	nil,                              // 187: alluvium.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 188: alluvium.v1.UpdateTable.SecretsEntry
-	nil,                              // 189: alluvium.v1.ChangeTable.RenamedEntry
-	nil,                              // 190: alluvium.v1.ChangeTable.SecretsEntry
-	nil,                              // 191: alluvium.v1.OtherHalf.SecretsEntry
-	nil,                              // 192: alluvium.v1.AuditHead.SentEntry
+	(*Definition)(nil),               // 45: alluvium.v1.Definition
+	(*Remainder)(nil),                // 46: alluvium.v1.Remainder
+	(*CommitRun)(nil),                // 47: alluvium.v1.CommitRun
+	(*TableRun)(nil),                 // 48: alluvium.v1.TableRun
+	(*CommitMark)(nil),               // 49: alluvium.v1.CommitMark
+	(*CommitToken)(nil),              // 50: alluvium.v1.CommitToken
+	(*CommitRecords)(nil),            // 51: alluvium.v1.CommitRecords
+	(*PackedCommits)(nil),            // 52: alluvium.v1.PackedCommits
+	(*TableCommit)(nil),              // 53: alluvium.v1.TableCommit
+	(*Removal)(nil),                  // 54: alluvium.v1.Removal
+	(*CommitBlock)(nil),              // 55: alluvium.v1.CommitBlock
+	(*CommitInfo)(nil),               // 56: alluvium.v1.CommitInfo
+	(*CommitKeys)(nil),               // 57: alluvium.v1.CommitKeys
+	(*Writer)(nil),                   // 58: alluvium.v1.Writer
+	(*PartitionStop)(nil),            // 59: alluvium.v1.PartitionStop
+	(*PartitionResume)(nil),          // 60: alluvium.v1.PartitionResume
+	(*PartitionEnd)(nil),             // 61: alluvium.v1.PartitionEnd
+	(*Gap)(nil),                      // 62: alluvium.v1.Gap
+	(*User)(nil),                     // 63: alluvium.v1.User
+	(*Membership)(nil),               // 64: alluvium.v1.Membership
+	(*WatchRequest)(nil),             // 65: alluvium.v1.WatchRequest
+	(*WatchEvent)(nil),               // 66: alluvium.v1.WatchEvent
+	(*Change)(nil),                   // 67: alluvium.v1.Change
+	(*SQLObject)(nil),                // 68: alluvium.v1.SQLObject
+	(*Job)(nil),                      // 69: alluvium.v1.Job
+	(*Setting)(nil),                  // 70: alluvium.v1.Setting
+	(*RegisterRequest)(nil),          // 71: alluvium.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 72: alluvium.v1.RegisterResponse
+	(*SegmentReport)(nil),            // 73: alluvium.v1.SegmentReport
+	(*ConsumerReport)(nil),           // 74: alluvium.v1.ConsumerReport
+	(*HeartbeatRequest)(nil),         // 75: alluvium.v1.HeartbeatRequest
+	(*Usage)(nil),                    // 76: alluvium.v1.Usage
+	(*HeartbeatResponse)(nil),        // 77: alluvium.v1.HeartbeatResponse
+	(*ProposePartitionsRequest)(nil), // 78: alluvium.v1.ProposePartitionsRequest
+	(*EndSegmentRequest)(nil),        // 79: alluvium.v1.EndSegmentRequest
+	(*EndSegmentResponse)(nil),       // 80: alluvium.v1.EndSegmentResponse
+	(*PublishSegmentRequest)(nil),    // 81: alluvium.v1.PublishSegmentRequest
+	(*DurableSegmentRequest)(nil),    // 82: alluvium.v1.DurableSegmentRequest
+	(*SegmentResponse)(nil),          // 83: alluvium.v1.SegmentResponse
+	(*StopPartitionRequest)(nil),     // 84: alluvium.v1.StopPartitionRequest
+	(*ServeSegmentsRequest)(nil),     // 85: alluvium.v1.ServeSegmentsRequest
+	(*ApplyRequest)(nil),             // 86: alluvium.v1.ApplyRequest
+	(*ApplyResponse)(nil),            // 87: alluvium.v1.ApplyResponse
+	(*StatusRequest)(nil),            // 88: alluvium.v1.StatusRequest
+	(*StatusResponse)(nil),           // 89: alluvium.v1.StatusResponse
+	(*Command)(nil),                  // 90: alluvium.v1.Command
+	(*DrawNumbers)(nil),              // 91: alluvium.v1.DrawNumbers
+	(*CommitWrites)(nil),             // 92: alluvium.v1.CommitWrites
+	(*RequestKey)(nil),               // 93: alluvium.v1.RequestKey
+	(*ValidateReads)(nil),            // 94: alluvium.v1.ValidateReads
+	(*TableRead)(nil),                // 95: alluvium.v1.TableRead
+	(*Lock)(nil),                     // 96: alluvium.v1.Lock
+	(*LockOwner)(nil),                // 97: alluvium.v1.LockOwner
+	(*SessionLocks)(nil),             // 98: alluvium.v1.SessionLocks
+	(*LockLease)(nil),                // 99: alluvium.v1.LockLease
+	(*UpdateLocks)(nil),              // 100: alluvium.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 101: alluvium.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 102: alluvium.v1.ArchiveCommits
+	(*KeepWrites)(nil),               // 103: alluvium.v1.KeepWrites
+	(*TableWrites)(nil),              // 104: alluvium.v1.TableWrites
+	(*KeyWrites)(nil),                // 105: alluvium.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 106: alluvium.v1.WrittenKeys
+	(*DeadRows)(nil),                 // 107: alluvium.v1.DeadRows
+	(*Bootstrap)(nil),                // 108: alluvium.v1.Bootstrap
+	(*PutInstance)(nil),              // 109: alluvium.v1.PutInstance
+	(*RemoveInstance)(nil),           // 110: alluvium.v1.RemoveInstance
+	(*PutSchema)(nil),                // 111: alluvium.v1.PutSchema
+	(*DeleteSchema)(nil),             // 112: alluvium.v1.DeleteSchema
+	(*CreateTable)(nil),              // 113: alluvium.v1.CreateTable
+	(*UpdateTable)(nil),              // 114: alluvium.v1.UpdateTable
+	(*ChangeTable)(nil),              // 115: alluvium.v1.ChangeTable
+	(*PutObject)(nil),                // 116: alluvium.v1.PutObject
+	(*DeleteObject)(nil),             // 117: alluvium.v1.DeleteObject
+	(*OtherHalf)(nil),                // 118: alluvium.v1.OtherHalf
+	(*MoveBoundary)(nil),             // 119: alluvium.v1.MoveBoundary
+	(*Batch)(nil),                    // 120: alluvium.v1.Batch
+	(*DeleteTable)(nil),              // 121: alluvium.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 122: alluvium.v1.ResumePartitions
+	(*PauseTable)(nil),               // 123: alluvium.v1.PauseTable
+	(*DisableTable)(nil),             // 124: alluvium.v1.DisableTable
+	(*CommitSegments)(nil),           // 125: alluvium.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 126: alluvium.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 127: alluvium.v1.OffsetMove
+	(*Placement)(nil),                // 128: alluvium.v1.Placement
+	(*ProposePartitions)(nil),        // 129: alluvium.v1.ProposePartitions
+	(*EndSegment)(nil),               // 130: alluvium.v1.EndSegment
+	(*Assignment)(nil),               // 131: alluvium.v1.Assignment
+	(*AssignSegments)(nil),           // 132: alluvium.v1.AssignSegments
+	(*ServeSegments)(nil),            // 133: alluvium.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 134: alluvium.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 135: alluvium.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 136: alluvium.v1.PutUser
+	(*PutSetting)(nil),               // 137: alluvium.v1.PutSetting
+	(*BeginLoad)(nil),                // 138: alluvium.v1.BeginLoad
+	(*StageSegment)(nil),             // 139: alluvium.v1.StageSegment
+	(*CommitLoad)(nil),               // 140: alluvium.v1.CommitLoad
+	(*AbortLoad)(nil),                // 141: alluvium.v1.AbortLoad
+	(*RevertLoad)(nil),               // 142: alluvium.v1.RevertLoad
+	(*TidyLoads)(nil),                // 143: alluvium.v1.TidyLoads
+	(*TuneInstance)(nil),             // 144: alluvium.v1.TuneInstance
+	(*TuneInstances)(nil),            // 145: alluvium.v1.TuneInstances
+	(*TagList)(nil),                  // 146: alluvium.v1.TagList
+	(*DivideInstances)(nil),          // 147: alluvium.v1.DivideInstances
+	(*BeginJob)(nil),                 // 148: alluvium.v1.BeginJob
+	(*AdvanceJob)(nil),               // 149: alluvium.v1.AdvanceJob
+	(*SteerJob)(nil),                 // 150: alluvium.v1.SteerJob
+	(*BeginSwap)(nil),                // 151: alluvium.v1.BeginSwap
+	(*StageSwap)(nil),                // 152: alluvium.v1.StageSwap
+	(*ForgetJobs)(nil),               // 153: alluvium.v1.ForgetJobs
+	(*Answer)(nil),                   // 154: alluvium.v1.Answer
+	(*SnapshotRecord)(nil),           // 155: alluvium.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 156: alluvium.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 157: alluvium.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 158: alluvium.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 159: alluvium.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 160: alluvium.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 161: alluvium.v1.JoinRequest
+	(*JoinResponse)(nil),             // 162: alluvium.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 163: alluvium.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 164: alluvium.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 165: alluvium.v1.ControllerMember
+	(*LeaseUnitsRequest)(nil),        // 166: alluvium.v1.LeaseUnitsRequest
+	(*LeaseUnitsResponse)(nil),       // 167: alluvium.v1.LeaseUnitsResponse
+	(*TaskUnit)(nil),                 // 168: alluvium.v1.TaskUnit
+	(*ReportUnitRequest)(nil),        // 169: alluvium.v1.ReportUnitRequest
+	(*ReportUnitResponse)(nil),       // 170: alluvium.v1.ReportUnitResponse
+	(*DefineRequest)(nil),            // 171: alluvium.v1.DefineRequest
+	(*DefineResponse)(nil),           // 172: alluvium.v1.DefineResponse
+	(*CommitRecordsRequest)(nil),     // 173: alluvium.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 174: alluvium.v1.UsageCounts
+	(*UsageRow)(nil),                 // 175: alluvium.v1.UsageRow
+	(*RecordUsage)(nil),              // 176: alluvium.v1.RecordUsage
+	(*UsageMark)(nil),                // 177: alluvium.v1.UsageMark
+	(*UsageRequest)(nil),             // 178: alluvium.v1.UsageRequest
+	(*UsageRows)(nil),                // 179: alluvium.v1.UsageRows
+	(*AuditBlock)(nil),               // 180: alluvium.v1.AuditBlock
+	(*AuditHead)(nil),                // 181: alluvium.v1.AuditHead
+	(*RecordAudit)(nil),              // 182: alluvium.v1.RecordAudit
+	(*TendAudit)(nil),                // 183: alluvium.v1.TendAudit
+	(*AuditRequest)(nil),             // 184: alluvium.v1.AuditRequest
+	(*AuditPage)(nil),                // 185: alluvium.v1.AuditPage
+	nil,                              // 186: alluvium.v1.Table.SecretsEntry
+	nil,                              // 187: alluvium.v1.Table.TaskMarksEntry
+	nil,                              // 188: alluvium.v1.User.AttributesEntry
+	nil,                              // 189: alluvium.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 190: alluvium.v1.UpdateTable.SecretsEntry
+	nil,                              // 191: alluvium.v1.ChangeTable.RenamedEntry
+	nil,                              // 192: alluvium.v1.ChangeTable.SecretsEntry
+	nil,                              // 193: alluvium.v1.OtherHalf.SecretsEntry
+	nil,                              // 194: alluvium.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.v1.Instance.role:type_name -> alluvium.v1.Role
 	10,  // 1: alluvium.v1.InstancePartitions.groups:type_name -> alluvium.v1.InstanceGroup
 	21,  // 2: alluvium.v1.Table.column_ids:type_name -> alluvium.v1.ColumnID
 	22,  // 3: alluvium.v1.Table.schema_history:type_name -> alluvium.v1.Schema
-	184, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
+	186, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
 	9,   // 5: alluvium.v1.Table.instance_partitions:type_name -> alluvium.v1.InstancePartitions
 	20,  // 6: alluvium.v1.Table.pause:type_name -> alluvium.v1.TablePause
 	20,  // 7: alluvium.v1.Table.disabled:type_name -> alluvium.v1.TablePause
-	185, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
+	187, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
 	19,  // 9: alluvium.v1.Table.boundary:type_name -> alluvium.v1.TimeBoundary
 	18,  // 10: alluvium.v1.Table.pending:type_name -> alluvium.v1.PendingTable
 	15,  // 11: alluvium.v1.Table.keys:type_name -> alluvium.v1.TableKeys
@@ -17915,7 +18127,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	11,  // 20: alluvium.v1.Manifest.table:type_name -> alluvium.v1.Table
 	39,  // 21: alluvium.v1.Manifest.partitions:type_name -> alluvium.v1.Partition
 	24,  // 22: alluvium.v1.Manifest.segments:type_name -> alluvium.v1.Segment
-	60,  // 23: alluvium.v1.Manifest.gaps:type_name -> alluvium.v1.Gap
+	62,  // 23: alluvium.v1.Manifest.gaps:type_name -> alluvium.v1.Gap
 	25,  // 24: alluvium.v1.Manifest.offline:type_name -> alluvium.v1.Manifest
 	39,  // 25: alluvium.v1.Seal.written:type_name -> alluvium.v1.Partition
 	24,  // 26: alluvium.v1.Seal.next:type_name -> alluvium.v1.Segment
@@ -17928,255 +18140,258 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	3,   // 33: alluvium.v1.Load.status:type_name -> alluvium.v1.LoadStatus
 	38,  // 34: alluvium.v1.Load.ranges:type_name -> alluvium.v1.RereadRange
 	37,  // 35: alluvium.v1.Load.marks:type_name -> alluvium.v1.TaskMark
-	57,  // 36: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
-	58,  // 37: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
-	59,  // 38: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
+	59,  // 36: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
+	60,  // 37: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
+	61,  // 38: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
 	42,  // 39: alluvium.v1.Partition.kept:type_name -> alluvium.v1.KeptWrites
 	40,  // 40: alluvium.v1.Partition.fed:type_name -> alluvium.v1.FedPartition
 	40,  // 41: alluvium.v1.FedRange.from:type_name -> alluvium.v1.FedPartition
 	40,  // 42: alluvium.v1.FedRange.to:type_name -> alluvium.v1.FedPartition
-	60,  // 43: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
-	51,  // 44: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
-	46,  // 45: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
-	48,  // 46: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
-	47,  // 47: alluvium.v1.TableRun.marks:type_name -> alluvium.v1.CommitMark
-	44,  // 48: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
-	53,  // 49: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
-	52,  // 50: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
-	55,  // 51: alluvium.v1.CommitInfo.read_keys:type_name -> alluvium.v1.CommitKeys
-	62,  // 52: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
-	186, // 53: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
-	8,   // 54: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
-	65,  // 55: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
-	8,   // 56: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
-	11,  // 57: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
-	24,  // 58: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
-	39,  // 59: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
-	60,  // 60: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
-	61,  // 61: alluvium.v1.Change.user:type_name -> alluvium.v1.User
-	22,  // 62: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
-	68,  // 63: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
-	67,  // 64: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
-	23,  // 65: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
-	43,  // 66: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
-	66,  // 67: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
-	34,  // 68: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
-	44,  // 69: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
-	45,  // 70: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
-	4,   // 71: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
-	8,   // 72: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
-	71,  // 73: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
-	72,  // 74: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
-	187, // 75: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
-	74,  // 76: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
-	39,  // 77: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
-	60,  // 78: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
-	24,  // 79: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
-	24,  // 80: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
-	24,  // 81: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
-	73,  // 82: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
-	106, // 83: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
-	107, // 84: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
-	108, // 85: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
-	109, // 86: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
-	110, // 87: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
-	111, // 88: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
-	119, // 89: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
-	127, // 90: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
-	128, // 91: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
-	79,  // 92: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
-	80,  // 93: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
-	130, // 94: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
-	132, // 95: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
-	133, // 96: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
-	134, // 97: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
-	135, // 98: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
-	136, // 99: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
-	137, // 100: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
-	138, // 101: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
-	139, // 102: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
-	141, // 103: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
-	112, // 104: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
-	82,  // 105: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
-	120, // 106: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
-	131, // 107: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
-	146, // 108: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
-	147, // 109: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
-	148, // 110: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
-	143, // 111: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
-	145, // 112: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
-	113, // 113: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
-	121, // 114: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
-	123, // 115: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
-	124, // 116: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
-	118, // 117: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
-	149, // 118: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
-	150, // 119: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
-	37,  // 120: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
-	151, // 121: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
-	117, // 122: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
-	122, // 123: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
-	140, // 124: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
-	90,  // 125: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
-	101, // 126: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
-	100, // 127: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
-	92,  // 128: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
-	98,  // 129: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
-	114, // 130: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
-	115, // 131: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
-	89,  // 132: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
-	174, // 133: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
-	180, // 134: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
-	181, // 135: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
-	27,  // 136: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
-	29,  // 137: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
-	30,  // 138: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
-	31,  // 139: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
-	32,  // 140: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
-	33,  // 141: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
-	102, // 142: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
-	54,  // 143: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
-	95,  // 144: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
-	91,  // 145: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
-	93,  // 146: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
-	94,  // 147: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
-	94,  // 148: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
-	96,  // 149: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
-	96,  // 150: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
-	5,   // 151: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
-	45,  // 152: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
-	42,  // 153: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
-	105, // 154: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
-	43,  // 155: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
-	103, // 156: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
-	105, // 157: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
-	41,  // 158: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
-	13,  // 159: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
-	61,  // 160: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
-	8,   // 161: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
-	22,  // 162: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
-	15,  // 163: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
-	11,  // 164: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
-	22,  // 165: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
-	188, // 166: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
-	15,  // 167: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
-	189, // 168: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
-	190, // 169: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
-	15,  // 170: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
-	116, // 171: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
-	66,  // 172: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
-	191, // 173: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
-	19,  // 174: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
-	19,  // 175: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
-	88,  // 176: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
-	125, // 177: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
-	76,  // 178: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
-	126, // 179: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
-	77,  // 180: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
-	126, // 181: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
-	129, // 182: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
-	61,  // 183: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
-	61,  // 184: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
-	2,   // 185: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
-	24,  // 186: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
-	144, // 187: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
-	142, // 188: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
-	9,   // 189: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
-	67,  // 190: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
-	4,   // 191: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
-	4,   // 192: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
-	37,  // 193: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
-	24,  // 194: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
-	154, // 195: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
-	65,  // 196: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
-	135, // 197: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
-	152, // 198: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
-	24,  // 199: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
-	156, // 200: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
-	36,  // 201: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
-	155, // 202: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
-	56,  // 203: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
-	104, // 204: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
-	49,  // 205: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
-	97,  // 206: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
-	91,  // 207: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
-	55,  // 208: alluvium.v1.SnapshotRecord.commit_keys:type_name -> alluvium.v1.CommitKeys
-	173, // 209: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
-	175, // 210: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
-	178, // 211: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
-	175, // 212: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
-	179, // 213: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
-	26,  // 214: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
-	32,  // 215: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
-	163, // 216: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
-	166, // 217: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
-	11,  // 218: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
-	24,  // 219: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
-	24,  // 220: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
-	11,  // 221: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
-	6,   // 222: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
-	24,  // 223: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
-	88,  // 224: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
-	88,  // 225: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
-	102, // 226: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
-	88,  // 227: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
-	65,  // 228: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
-	7,   // 229: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
-	172, // 230: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
-	173, // 231: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
-	173, // 232: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
-	192, // 233: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
-	178, // 234: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
-	178, // 235: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
-	169, // 236: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
-	69,  // 237: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
-	73,  // 238: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
-	63,  // 239: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
-	76,  // 240: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
-	77,  // 241: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
-	79,  // 242: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
-	80,  // 243: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
-	84,  // 244: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
-	84,  // 245: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
-	86,  // 246: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
-	159, // 247: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
-	161, // 248: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
-	133, // 249: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
-	82,  // 250: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
-	157, // 251: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
-	83,  // 252: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
-	164, // 253: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
-	167, // 254: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
-	171, // 255: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
-	176, // 256: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
-	182, // 257: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
-	170, // 258: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
-	70,  // 259: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
-	75,  // 260: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
-	64,  // 261: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
-	85,  // 262: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
-	78,  // 263: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
-	81,  // 264: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
-	81,  // 265: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
-	85,  // 266: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
-	85,  // 267: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
-	87,  // 268: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
-	160, // 269: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
-	162, // 270: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
-	85,  // 271: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
-	85,  // 272: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
-	158, // 273: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
-	85,  // 274: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
-	165, // 275: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
-	168, // 276: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
-	49,  // 277: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
-	177, // 278: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
-	183, // 279: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
-	258, // [258:280] is the sub-list for method output_type
-	236, // [236:258] is the sub-list for method input_type
-	236, // [236:236] is the sub-list for extension type_name
-	236, // [236:236] is the sub-list for extension extendee
-	0,   // [0:236] is the sub-list for field type_name
+	62,  // 43: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
+	53,  // 44: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
+	45,  // 45: alluvium.v1.Commit.definitions:type_name -> alluvium.v1.Definition
+	48,  // 46: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
+	50,  // 47: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
+	45,  // 48: alluvium.v1.CommitRun.definitions:type_name -> alluvium.v1.Definition
+	49,  // 49: alluvium.v1.TableRun.marks:type_name -> alluvium.v1.CommitMark
+	44,  // 50: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
+	55,  // 51: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
+	54,  // 52: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
+	46,  // 53: alluvium.v1.Removal.remainders:type_name -> alluvium.v1.Remainder
+	57,  // 54: alluvium.v1.CommitInfo.read_keys:type_name -> alluvium.v1.CommitKeys
+	64,  // 55: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
+	188, // 56: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
+	8,   // 57: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
+	67,  // 58: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
+	8,   // 59: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
+	11,  // 60: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
+	24,  // 61: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
+	39,  // 62: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
+	62,  // 63: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
+	63,  // 64: alluvium.v1.Change.user:type_name -> alluvium.v1.User
+	22,  // 65: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
+	70,  // 66: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
+	69,  // 67: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
+	23,  // 68: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
+	43,  // 69: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
+	68,  // 70: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
+	34,  // 71: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
+	44,  // 72: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
+	47,  // 73: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
+	4,   // 74: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
+	8,   // 75: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
+	73,  // 76: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
+	74,  // 77: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
+	189, // 78: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
+	76,  // 79: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
+	39,  // 80: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
+	62,  // 81: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
+	24,  // 82: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
+	24,  // 83: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
+	24,  // 84: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
+	75,  // 85: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
+	108, // 86: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
+	109, // 87: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
+	110, // 88: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
+	111, // 89: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
+	112, // 90: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
+	113, // 91: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
+	121, // 92: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
+	129, // 93: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
+	130, // 94: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
+	81,  // 95: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
+	82,  // 96: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
+	132, // 97: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
+	134, // 98: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
+	135, // 99: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
+	136, // 100: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
+	137, // 101: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
+	138, // 102: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
+	139, // 103: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
+	140, // 104: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
+	141, // 105: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
+	143, // 106: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
+	114, // 107: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
+	84,  // 108: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
+	122, // 109: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
+	133, // 110: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
+	148, // 111: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
+	149, // 112: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
+	150, // 113: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
+	145, // 114: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
+	147, // 115: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
+	115, // 116: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
+	123, // 117: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
+	125, // 118: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
+	126, // 119: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
+	120, // 120: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
+	151, // 121: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
+	152, // 122: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
+	37,  // 123: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
+	153, // 124: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
+	119, // 125: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
+	124, // 126: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
+	142, // 127: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
+	92,  // 128: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
+	103, // 129: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
+	102, // 130: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
+	94,  // 131: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
+	100, // 132: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
+	116, // 133: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
+	117, // 134: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
+	91,  // 135: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
+	176, // 136: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
+	182, // 137: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
+	183, // 138: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
+	27,  // 139: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
+	29,  // 140: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
+	30,  // 141: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
+	31,  // 142: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
+	32,  // 143: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
+	33,  // 144: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
+	104, // 145: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
+	56,  // 146: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
+	97,  // 147: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
+	93,  // 148: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
+	95,  // 149: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
+	96,  // 150: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
+	96,  // 151: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
+	98,  // 152: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
+	98,  // 153: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
+	5,   // 154: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
+	47,  // 155: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
+	42,  // 156: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
+	107, // 157: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
+	43,  // 158: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
+	105, // 159: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
+	107, // 160: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
+	41,  // 161: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
+	13,  // 162: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
+	63,  // 163: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
+	8,   // 164: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
+	22,  // 165: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
+	15,  // 166: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
+	11,  // 167: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
+	22,  // 168: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
+	190, // 169: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
+	15,  // 170: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
+	191, // 171: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
+	192, // 172: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
+	15,  // 173: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
+	118, // 174: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
+	68,  // 175: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
+	193, // 176: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
+	19,  // 177: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
+	19,  // 178: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
+	90,  // 179: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
+	127, // 180: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
+	78,  // 181: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
+	128, // 182: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
+	79,  // 183: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
+	128, // 184: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
+	131, // 185: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
+	63,  // 186: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
+	63,  // 187: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
+	2,   // 188: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
+	24,  // 189: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
+	146, // 190: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
+	144, // 191: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
+	9,   // 192: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
+	69,  // 193: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
+	4,   // 194: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
+	4,   // 195: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
+	37,  // 196: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
+	24,  // 197: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
+	156, // 198: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
+	67,  // 199: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
+	137, // 200: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
+	154, // 201: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
+	24,  // 202: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
+	158, // 203: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
+	36,  // 204: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
+	157, // 205: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
+	58,  // 206: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
+	106, // 207: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
+	51,  // 208: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
+	99,  // 209: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
+	93,  // 210: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
+	57,  // 211: alluvium.v1.SnapshotRecord.commit_keys:type_name -> alluvium.v1.CommitKeys
+	175, // 212: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
+	177, // 213: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
+	180, // 214: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
+	177, // 215: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
+	181, // 216: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
+	26,  // 217: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
+	32,  // 218: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
+	165, // 219: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
+	168, // 220: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
+	11,  // 221: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
+	24,  // 222: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
+	24,  // 223: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
+	11,  // 224: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
+	6,   // 225: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
+	24,  // 226: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
+	90,  // 227: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
+	90,  // 228: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
+	104, // 229: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
+	90,  // 230: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
+	67,  // 231: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
+	7,   // 232: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
+	174, // 233: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
+	175, // 234: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
+	175, // 235: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
+	194, // 236: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
+	180, // 237: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
+	180, // 238: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
+	171, // 239: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
+	71,  // 240: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
+	75,  // 241: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
+	65,  // 242: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
+	78,  // 243: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
+	79,  // 244: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
+	81,  // 245: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
+	82,  // 246: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
+	86,  // 247: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
+	86,  // 248: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
+	88,  // 249: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
+	161, // 250: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
+	163, // 251: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
+	135, // 252: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
+	84,  // 253: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
+	159, // 254: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
+	85,  // 255: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
+	166, // 256: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
+	169, // 257: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
+	173, // 258: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
+	178, // 259: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
+	184, // 260: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
+	172, // 261: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
+	72,  // 262: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
+	77,  // 263: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
+	66,  // 264: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
+	87,  // 265: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
+	80,  // 266: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
+	83,  // 267: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
+	83,  // 268: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
+	87,  // 269: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
+	87,  // 270: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
+	89,  // 271: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
+	162, // 272: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
+	164, // 273: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
+	87,  // 274: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
+	87,  // 275: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
+	160, // 276: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
+	87,  // 277: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
+	167, // 278: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
+	170, // 279: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
+	51,  // 280: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
+	179, // 281: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
+	185, // 282: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
+	261, // [261:283] is the sub-list for method output_type
+	239, // [239:261] is the sub-list for method input_type
+	239, // [239:239] is the sub-list for extension type_name
+	239, // [239:239] is the sub-list for extension extendee
+	0,   // [0:239] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -18184,7 +18399,7 @@ func file_pb_cluster_proto_init() {
 	if File_pb_cluster_proto != nil {
 		return
 	}
-	file_pb_cluster_proto_msgTypes[57].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[59].OneofWrappers = []any{
 		(*Change_Instance)(nil),
 		(*Change_Table)(nil),
 		(*Change_Segment)(nil),
@@ -18201,8 +18416,8 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[66].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[80].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[68].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[82].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),
 		(*Command_RemoveInstance)(nil),
@@ -18263,8 +18478,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[134].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[145].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[136].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[147].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -18293,7 +18508,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   185,
+			NumMessages:   187,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

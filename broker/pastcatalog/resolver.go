@@ -120,6 +120,9 @@ func idOf(rel *plan.Relation) uint32 {
 
 func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation, error) {
 	name, ok := ref.Tag.(*plan.Const)
+	if !ok && r.pinned != nil { // checkNeverChanged could reject the query when it is recomputed
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the tag of %q must be a constant", ref.Name)
+	}
 	if !ok {
 		return ref.Current, r.checkNeverChanged(ref)
 	}
@@ -193,7 +196,7 @@ func (r *Resolver) checkNeverChanged(ref plan.RelationRef) error {
 	if reused || now.anyDependency(id, map[uint32]bool{}, func(d *pb.Definition) bool {
 		return slices.ContainsFunc(history, func(old *pb.Definition) bool { return old.Id == d.Id && string(old.Body) != string(d.Body) })
 	}) {
-		return sqlerr.Unsupported(fmt.Sprintf("a parameter as the tag of %q, whose definition depends on the tag,", ref.Name)).WithHint("Write the name of the tag as a literal.")
+		return sqlerr.Unsupported(fmt.Sprintf("a parameter, column or subquery as the tag of %q, whose definition depends on the tag,", ref.Name)).WithHint("Write the name of the tag as a literal.")
 	}
 	return nil
 }
@@ -209,9 +212,6 @@ func (r *Resolver) recorded(id uint32) bool {
 }
 
 func (r *Resolver) checkCovered(found *plan.Relation, ref plan.RelationRef) error {
-	if v := found.Virtual; v != nil && v.Schema == "system" && v.Name == "commits" { // HISTORY reads it
-		return nil
-	}
 	if found.Virtual != nil || !r.recorded(idOf(found)) {
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the hash chain does not cover %q as of commit %d", ref.Name, r.pinned.commit).
 			WithHint("The query can read only temporal tables and views of temporal tables.")

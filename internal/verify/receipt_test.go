@@ -147,3 +147,33 @@ func TestReceiptForStreamedTable(t *testing.T) {
 		t.Errorf("got %+v, %v", r, err)
 	}
 }
+
+// TestReceiptForStandardSQL recomputes a receipt whose points in time are relative to the latest
+// commit, after more commits.
+func TestReceiptForStandardSQL(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	c := startCluster(t)
+	c.run(`
+		CREATE TABLE p (k int PRIMARY KEY, v int, s timestamptz GENERATED ALWAYS AS ROW START, e timestamptz GENERATED ALWAYS AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)) WITH SYSTEM VERSIONING
+		INSERT INTO p VALUES (1, 1), (2, 2), (3, 3)
+		UPDATE p SET k = 4, v = 4 WHERE k = 2`)
+	c.seal("p")
+	c.run(`
+		DELETE FROM p WHERE k = 3
+		CREATE VIEW total AS SELECT sum(v) AS x FROM p
+		CREATE TAG 'close'
+		SELECT x, asserted_at = committed_at, h.author FROM HISTORY(total) h JOIN system.commits ON commit = sys_from ORDER BY commit => 6 t admin 8 t admin 5 t admin
+		RECEIPT FOR SELECT * FROM p FOR SYSTEM_TIME AS OF VERSION (SELECT max(commit) FROM system.commits) => 55000
+		RECEIPT FOR SELECT * FROM total FOR SYSTEM_TIME AS OF TAG (SELECT 'close' FROM p LIMIT 1) => 55000`)
+	receipt := c.receipt(`SELECT * FROM total FOR SYSTEM_TIME AS OF VERSION (SELECT min(v) FROM p), p FOR SYSTEM_TIME ALL,
+		HISTORY(total), DIFF(total, VERSION 1, PENDING) a, DIFF(p, VERSION 1, PENDING) b, DIFF(total, VERSION 1, TAG 'close') c`)
+	c.run(`
+		UPDATE p SET v = v + 1
+		CREATE OR REPLACE VIEW total AS SELECT -sum(v) AS x FROM p`)
+	opt := c.stop()
+	opt.Receipt = receipt
+	if _, err := Run(t.Context(), opt); err != nil {
+		t.Error(err)
+	}
+}

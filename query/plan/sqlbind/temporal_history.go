@@ -72,6 +72,7 @@ func (b *binder) bindGenerated(what string, stmt *sql.Statement, sc *scoping.Sco
 	err = b.within(stmt, b.opt.Catalog, what, func(sel *pg.SelectStmt) (err error) {
 		if trusted != nil {
 			b.opt.Catalog, b.opt.Guard, b.Dialect, b.PinotRules = trusted, nil, fn.Postgres, plan.PinotRules{}
+			b.opt.ResolveAtTag = nil
 		}
 		if q, err = b.query(sel, sc); err == nil {
 			err = b.ResolveUnknownColumns(q, -1)

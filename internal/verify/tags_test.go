@@ -101,3 +101,27 @@ func TestPublishedFigureCannotChange(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestDiffAndHistoryAtTag checks which definitions DIFF and HISTORY use.
+func TestDiffAndHistoryAtTag(t *testing.T) {
+	t.Parallel()
+	startCluster(t).run(`
+		CREATE TABLE p (k int PRIMARY KEY, v int) WITH SYSTEM VERSIONING
+		CREATE TABLE q (k int PRIMARY KEY, v int) WITH SYSTEM VERSIONING
+		INSERT INTO p VALUES (1, 1)
+		CREATE VIEW total AS SELECT sum(v) AS x FROM p
+		CREATE TAG '2024-01-31' VALID_TIME '2024-01-30'
+		SELECT x FROM total FOR SYSTEM_TIME AS OF TAG (SELECT max(tag) FROM system.tags) => 1
+		SELECT * FROM DIFF(p, VERSION 0, COMMITTED, VALID_TIME AS OF TAG '2024-01-31') => 0A000
+		INSERT INTO q VALUES (1, 5)
+		CREATE OR REPLACE VIEW total AS SELECT sum(v) AS x FROM q
+		SELECT x FROM total FOR SYSTEM_TIME AS OF TAG (SELECT max(tag) FROM system.tags) => 0A000
+		SELECT old_x, new_x FROM DIFF(total, TAG '2024-01-31', PENDING) => 1 5
+		SET SYSTEM_TIME = TAG '2024-01-31'
+		SELECT x FROM HISTORY(total) => 5
+		RESET SYSTEM_TIME
+		ALTER TABLE p RENAME TO old_p
+		ALTER TABLE q RENAME TO p
+		SELECT change FROM DIFF(p, TAG '2024-01-31', COMMITTED) => ADDED
+		SELECT change FROM DIFF(p, TAG '2024-01-31', PENDING) => ADDED`)
+}

@@ -113,7 +113,7 @@ func (d *diffBuilder) states() []*pg.Node {
 	}
 	state := func(at, other sql.TimePoint, bound string) *pg.Node {
 		if at.Kind == sql.PointPending || other.Kind == sql.PointPending { // the changes cover only commits
-			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at})
+			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, Current: true})
 		}
 		if d.expired { // a state may be retained without the changes since
 			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, To: other})

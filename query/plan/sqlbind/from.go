@@ -65,9 +65,13 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, 
 			schemaName = strings.ToLower(schemaName)
 		}
 	}
+	system, err := b.systemClause(r, sc)
+	if err != nil {
+		return nil, nil, typecheck.ErrorAt(err, loc)
+	}
 	found, err := b.opt.Catalog.Relation(b.Ctx, schemaName, id.Name, id.Quoted)
 	if err == nil {
-		found, err = b.resolveAtTag(r, sc, plan.RelationRef{Schema: schemaName, Name: id.Name, Quoted: id.Quoted, Current: found, Nested: len(b.definitions) > 0})
+		found, err = b.resolveAtTag(r, system, plan.RelationRef{Schema: schemaName, Name: id.Name, Quoted: id.Quoted, Current: found, Nested: len(b.definitions) > 0})
 	}
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
@@ -82,7 +86,7 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, 
 	if found.ReadErr != nil {
 		return nil, nil, typecheck.ErrorAt(found.ReadErr, loc)
 	}
-	rel, err := b.withTimes(found, r, sc, func() (*logical.Relation, error) { return b.relationAt(found, r) })
+	rel, err := b.withTimes(found, r, system, sc, func() (*logical.Relation, error) { return b.relationAt(found, r) })
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}

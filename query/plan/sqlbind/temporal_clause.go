@@ -25,9 +25,17 @@ type timeDefaults struct {
 	used          bool // some table has used the clauses
 }
 
+// systemClause binds the FOR SYSTEM_TIME clause of r, or returns nil.
+func (b *binder) systemClause(r *pg.RangeVar, sc *scoping.Scope) (*plan.TimeClause, error) {
+	if own := b.stmt.TimesOf(r); own != nil {
+		return b.timeClause(own.System, schema.TimestampTZ, "FOR SYSTEM_TIME", sc)
+	}
+	return nil, nil
+}
+
 // withTimes binds a relation under the FOR SYSTEM_TIME and FOR VALID_TIME clauses after its name.
-// sc holds the left side of the enclosing join.
-func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, sc *scoping.Scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
+// system is the result of systemClause, and sc holds the left side of the enclosing join.
+func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, system *plan.TimeClause, sc *scoping.Scope, bind func() (*logical.Relation, error)) (*logical.Relation, error) {
 	own := b.stmt.TimesOf(r)
 	if own == nil {
 		return bind()
@@ -35,10 +43,6 @@ func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, sc *scoping.Sco
 	valid := schema.Unknown
 	if found.Table.Model() == schema.ModelTemporal {
 		valid = found.Table.ValidType()
-	}
-	system, err := b.timeClause(own.System, schema.TimestampTZ, "FOR SYSTEM_TIME", sc)
-	if err != nil {
-		return nil, err
 	}
 	period, err := b.timeClause(own.Valid, valid, "FOR VALID_TIME", sc)
 	if err != nil {
@@ -128,17 +132,13 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 }
 
 // resolveAtTag returns the relation that r referred to at its tag, if r is read at a tag.
-func (b *binder) resolveAtTag(r *pg.RangeVar, sc *scoping.Scope, ref plan.RelationRef) (_ *plan.Relation, err error) {
+func (b *binder) resolveAtTag(r *pg.RangeVar, own *plan.TimeClause, ref plan.RelationRef) (*plan.Relation, error) {
 	if b.opt.ResolveAtTag == nil || len(b.inPolicies) > 0 || r == b.stmt.Target {
 		return ref.Current, nil
 	}
 	c := b.opt.SystemTime
-	if own := b.stmt.TimesOf(r); own != nil && own.System != nil {
-		if c = nil; own.System.From.Kind == sql.PointTag {
-			if c, err = b.timeClause(own.System, schema.TimestampTZ, "FOR SYSTEM_TIME", sc); err != nil {
-				return nil, err
-			}
-		}
+	if own != nil {
+		c = own
 	} else if b.times != nil && b.times.system != nil {
 		c = b.times.system
 	}

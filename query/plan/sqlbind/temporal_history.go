@@ -114,6 +114,9 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 	if d.Key != nil {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "DIFF accepts KEY only for a view")
 	}
+	if d.ValidFromKind != sql.PointTime || d.ValidToKind != sql.PointTime {
+		return nil, sqlerr.Unsupported("TAG or VERSION as the valid time in DIFF of a table")
+	}
 	if d.Keys != "" {
 		if err := b.checkKeysPredicate(d.Keys, t.Temporal().Key, sql.Table(space, name, "")); err != nil {
 			return nil, err

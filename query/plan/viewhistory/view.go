@@ -30,7 +30,9 @@ type View struct {
 // Inspect binds a view to find its columns and tables. It fails with 42809 if none is temporal.
 func Inspect(bind scoping.BindFunc, name *pg.RangeVar) (*View, error) {
 	v := &View{bind: bind, name: name, tables: map[uint32]*schema.Table{}}
-	all := sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.From(name)}
+	// The clause overrides SET SYSTEM_TIME, whose tag would select a past definition of the view.
+	latest := sql.Times{System: &sql.TimeClause{From: sql.TimePoint{Node: sql.String("infinity")}}}
+	all := sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.From(v.tree.WithTimes(name, latest))}
 	q, err := bind("DIFF or HISTORY", v.tree.Statement(all.Node()), nil, nil)
 	if err != nil {
 		return nil, err

@@ -125,7 +125,7 @@ func (d *diffBuilder) states() []*pg.Node {
 	from, to := sql.TimePoint{Kind: d.args.FromKind, Node: d.parse(d.args.From)}, sql.TimePoint{Kind: d.args.ToKind, Node: d.parse(d.args.To)}
 	// Current signals that both states are derived from the changes.
 	changes := read(sql.TimeClause{Kind: sql.TimeChanges, From: from, To: to, Current: !d.expired}, "_sys_from", "_sys_to")
-	return []*pg.Node{sql.CTE("h", changes), sql.CTE("a", state(from, to, "_sys_from")), sql.CTE("z", state(to, from, "_sys_to"))}
+	return []*pg.Node{hiddenCTE("h", changes), hiddenCTE("a", state(from, to, "_sys_from")), hiddenCTE("z", state(to, from, "_sys_to"))}
 }
 
 // pieces returns cuts, the period boundaries in both states; c, the pieces between them; and d, the
@@ -146,9 +146,9 @@ func (d *diffBuilder) pieces() []*pg.Node {
 		outputs, differs = append(outputs, sql.As(a, "old_"+v), sql.As(z, "new_"+v)), append(differs, sql.Distinct(a, z))
 	}
 	return []*pg.Node{
-		sql.CTE("cuts", sql.Union(false, bounds("a", "_from_"), bounds("a", "_to_"), bounds("z", "_from_"), bounds("z", "_to_"))),
-		sql.CTE("c", sql.Select{Columns: append(d.key("", "_from_"), sql.As(d.window("lead", "_from_"), "_to_")), From: fromCTE("cuts")}.Node()),
-		sql.CTE("d", sql.Select{
+		hiddenCTE("cuts", sql.Union(false, bounds("a", "_from_"), bounds("a", "_to_"), bounds("z", "_from_"), bounds("z", "_to_"))),
+		hiddenCTE("c", sql.Select{Columns: append(d.key("", "_from_"), sql.As(d.window("lead", "_from_"), "_to_")), From: fromCTE("cuts")}.Node()),
+		hiddenCTE("d", sql.Select{
 			Columns: outputs,
 			From:    sql.LeftJoin(sql.LeftJoin(fromCTE("c")[0], cteRef("a"), covers("a"))[0], cteRef("z"), covers("z")),
 			Where:   []*pg.Node{sql.IsNotNull(sql.Column("c", "_to_")), sql.Or(differs...)},
@@ -176,9 +176,9 @@ func (d *diffBuilder) runs() []*pg.Node {
 	outputs := append(d.key(""), sql.As(sql.Call("min", sql.Column("_from_")), "valid_from"), sql.As(sql.Call("max", sql.Column("_to_")), "valid_to"), change)
 	outputs = append(append(outputs, columns("", d.pairs...)...), sql.As(changed, "changed_columns"))
 	return []*pg.Node{
-		sql.CTE("g", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(sql.Case(sql.And(continues...), sql.Int(0), sql.Int(1)), "_begins_")}, From: fromCTE("d")}.Node()),
-		sql.CTE("n", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(d.window("sum", "_begins_"), "_run_")}, From: fromCTE("g")}.Node()),
-		sql.CTE("r", sql.Select{Columns: outputs, From: fromCTE("n"), GroupBy: append(d.key("", "_run_", "change"), columns("", d.pairs...)...)}.Node()),
+		hiddenCTE("g", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(sql.Case(sql.And(continues...), sql.Int(0), sql.Int(1)), "_begins_")}, From: fromCTE("d")}.Node()),
+		hiddenCTE("n", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(d.window("sum", "_begins_"), "_run_")}, From: fromCTE("g")}.Node()),
+		hiddenCTE("r", sql.Select{Columns: outputs, From: fromCTE("n"), GroupBy: append(d.key("", "_run_", "change"), columns("", d.pairs...)...)}.Node()),
 	}
 }
 
@@ -189,8 +189,8 @@ func (d *diffBuilder) commits() []*pg.Node {
 	added := sql.Select{Columns: append(d.key("", "valid_from"), sql.As(sql.Column("_sys_from"), "_commit_")), From: fromCTE("j")}
 	superseded := sql.Select{Columns: d.key("", "valid_from", "_sys_to"), From: fromCTE("j")}
 	return []*pg.Node{
-		sql.CTE("j", sql.Select{Columns: append(d.key("r", "valid_from"), columns("h", "_sys_from", "_sys_to")...), From: sql.Join(fromCTE("r")[0], cteRef("h"), overlaps)}.Node()),
-		sql.CTE("m", sql.Select{
+		hiddenCTE("j", sql.Select{Columns: append(d.key("r", "valid_from"), columns("h", "_sys_from", "_sys_to")...), From: sql.Join(fromCTE("r")[0], cteRef("h"), overlaps)}.Node()),
+		hiddenCTE("m", sql.Select{
 			Columns: append(d.key("", "valid_from"), sql.As(sql.DistinctSorted(sql.Call("array_agg", sql.Column("_commit_"))), "commits")),
 			From:    []*pg.Node{sql.Subquery(sql.Union(true, added, superseded), "u")},
 			Where:   []*pg.Node{sql.IsNotNull(sql.Column("_commit_"))},
@@ -230,5 +230,9 @@ func columns(relation string, names ...string) (refs []*pg.Node) {
 	return refs
 }
 
-func cteRef(name string) *pg.RangeVar { return sql.Table("", name, "") }
+// hiddenCTE defines a CTE that cannot shadow a table in the arguments of DIFF, because table names
+// cannot begin with a dollar sign.
+func hiddenCTE(name string, query *pg.Node) *pg.Node { return sql.CTE("$"+name, query) }
+
+func cteRef(name string) *pg.RangeVar { return sql.Table("", "$"+name, name) }
 func fromCTE(name string) []*pg.Node  { return sql.From(cteRef(name)) }

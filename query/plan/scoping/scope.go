@@ -186,6 +186,14 @@ func (s *Scope) LookupCTE(name string) *logical.CTEDef {
 	return nil
 }
 
+// OnlyCTEs returns a scope with the CTEs that are visible in s, and no columns.
+func (s *Scope) OnlyCTEs() *Scope {
+	if s == nil {
+		return nil
+	}
+	return &Scope{Parent: s.Parent.OnlyCTEs(), CTEs: s.CTEs}
+}
+
 // UndefinedColumn is the error for a bare name that nothing matches.
 func (s *Scope) UndefinedColumn(id sql.Ident, loc int) error {
 	name := id.Name

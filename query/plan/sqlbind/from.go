@@ -242,7 +242,7 @@ func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scoping.Scope) (logical.
 		return singleItem(rel, "")
 	}
 	items := r.Functions[0].GetList().GetItems()
-	if rel, err := b.historyOf(items[0].GetFuncCall()); rel != nil || err != nil {
+	if rel, err := b.historyOf(items[0].GetFuncCall(), sc); rel != nil || err != nil {
 		if err == nil && r.Alias != nil {
 			rel.Name = r.Alias.Aliasname
 			err = rel.Rename(sqltree.NameParts(r.Alias.Colnames))

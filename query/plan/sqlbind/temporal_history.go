@@ -1,6 +1,8 @@
 package sqlbind
 
 import (
+	"cmp"
+	"context"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -23,7 +25,7 @@ import (
 // table.
 
 // historyOf returns the relation that HISTORY or DIFF in FROM stands for, nil for other functions.
-func (b *binder) historyOf(f *pg.FuncCall) (*logical.Relation, error) {
+func (b *binder) historyOf(f *pg.FuncCall, sc *scoping.Scope) (*logical.Relation, error) {
 	parts := sqltree.NameParts(f.GetFuncname())
 	if len(parts) != 1 || parts[0] != "history" && parts[0] != "diff" || len(f.Args) == 0 || f.Args[0].GetColumnRef() == nil {
 		return nil, nil
@@ -33,38 +35,61 @@ func (b *binder) historyOf(f *pg.FuncCall) (*logical.Relation, error) {
 	if len(table) == 0 || len(table) > 2 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "%s requires a table name", strings.ToUpper(parts[0])).At(loc)
 	}
-	space := ""
+	space, name := "", table[len(table)-1]
 	if len(table) == 2 {
 		space = table[0]
 	}
-	found, err := b.opt.Catalog.Relation(b.Ctx, space, table[len(table)-1], false)
+	found, err := b.opt.Catalog.Relation(b.Ctx, space, name, false)
 	switch {
 	case err != nil:
 		return nil, typecheck.ErrorAt(err, loc)
 	case found == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", strings.Join(table, ".")).At(loc)
 	case found.View != nil:
-		rel, err := b.viewHistory(parts[0], sql.Table(found.View.Schema, found.View.Name, ""), f)
-		return rel, typecheck.ErrorAt(err, loc)
+		space, name = found.View.Schema, found.View.Name
 	case found.Table.Model() != schema.ModelTemporal:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.Qualifier()).At(loc)
+	default:
+		space, _ = schema.SplitSchema(found.Table.Name)
+		name = found.Qualifier()
 	}
-	if space, _ = schema.SplitSchema(found.Table.Name); space == "" {
-		space = schema.PublicSchema
+	space, sc = cmp.Or(space, schema.PublicSchema), sc.OnlyCTEs()
+	defer func(outer plan.Catalog) { b.opt.Catalog = outer }(b.opt.Catalog)
+	b.opt.Catalog = resolvedCatalog{b.opt.Catalog, space, name, found}
+	var stmt *sql.Statement
+	switch {
+	case found.View != nil:
+		rel, err := b.viewHistory(parts[0], sql.Table(space, name, ""), f, sc)
+		return rel, typecheck.ErrorAt(err, loc)
+	case parts[0] == "diff":
+		stmt, err = b.diffQuery(found.Table, space, name, f, sc)
+	default:
+		stmt, err = b.historyQuery(found.Table, space, name, f)
 	}
-	expand := b.historyQuery
-	if parts[0] == "diff" {
-		expand = b.diffQuery
-	}
-	stmt, err := expand(found.Table, space, found.Qualifier(), f)
 	if err != nil {
 		return nil, typecheck.ErrorAt(err, loc)
 	}
-	q, err := b.bindGenerated(strings.ToUpper(parts[0]), stmt, nil, nil)
+	q, err := b.bindGenerated(strings.ToUpper(parts[0]), stmt, sc, nil)
 	if err != nil {
 		return nil, err
 	}
 	return logical.NewQueryRelation(parts[0], q), nil
+}
+
+// resolvedCatalog adds the current name of a relation to a catalog. The catalog of a view knows only
+// the names that its relations had when the view was created.
+type resolvedCatalog struct {
+	plan.Catalog
+	space, name string
+	found       *plan.Relation
+}
+
+// Relation implements plan.Catalog.
+func (c resolvedCatalog) Relation(ctx context.Context, space, name string, quoted bool) (*plan.Relation, error) {
+	if space == c.space && name == c.name {
+		return c.found, nil
+	}
+	return c.Catalog.Relation(ctx, space, name, quoted)
 }
 
 // bindGenerated implements scoping.BindFunc.
@@ -83,7 +108,7 @@ func (b *binder) bindGenerated(what string, stmt *sql.Statement, sc *scoping.Sco
 }
 
 // viewHistory binds the function "history" or "diff" of a view.
-func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall) (*logical.Relation, error) {
+func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall, sc *scoping.Scope) (*logical.Relation, error) {
 	restricted, barriers := len(b.restricted), len(b.barriers)
 	view, err := viewhistory.Inspect(b.bindGenerated, name)
 	b.restricted, b.barriers = b.restricted[:restricted], b.barriers[:barriers] // that query is never run
@@ -91,7 +116,7 @@ func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall)
 	case err != nil:
 		return nil, err
 	case function == "diff":
-		return view.Diff(b.stmt.DiffOf(f))
+		return view.Diff(b.stmt.DiffOf(f), sc)
 	case len(f.Args) != 1 || b.stmt.Shadowed(f):
 		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY of a view accepts only the name of the view")
 	}
@@ -106,7 +131,7 @@ func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCal
 	return desugar.History(t, space, name, b.stmt.Shadowed(f)), nil
 }
 
-func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
+func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, sc *scoping.Scope) (*sql.Statement, error) {
 	d := b.stmt.DiffOf(f)
 	if d == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
@@ -118,7 +143,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) 
 		return nil, sqlerr.Unsupported("TAG or VERSION as the valid time in DIFF of a table")
 	}
 	if d.Keys != "" {
-		if err := b.checkKeysPredicate(d.Keys, t.Temporal().Key, sql.Table(space, name, "")); err != nil {
+		if err := b.checkKeysPredicate(d.Keys, t.Temporal().Key, sql.Table(space, name, ""), sc); err != nil {
 			return nil, err
 		}
 	}
@@ -137,7 +162,7 @@ func (b *binder) hasExpiredHistory(t *schema.Table) bool {
 
 // checkKeysPredicate rejects a KEYS WHERE predicate that references non-key columns. Such a
 // predicate could match only one of the two versions of a changed row.
-func (b *binder) checkKeysPredicate(cond string, key []string, table *pg.RangeVar) error {
+func (b *binder) checkKeysPredicate(cond string, key []string, table *pg.RangeVar, sc *scoping.Scope) error {
 	var tree sql.Builder
 	where, err := tree.Expression(cond)
 	if err != nil {
@@ -149,7 +174,7 @@ func (b *binder) checkKeysPredicate(cond string, key []string, table *pg.RangeVa
 	}
 	q := sql.Select{From: []*pg.Node{keys.As(tree.Alias("keys"))}, Where: []*pg.Node{where}}
 	return b.within(tree.Statement(q.Node()), b.opt.Catalog, "KEYS WHERE", func(sel *pg.SelectStmt) error {
-		_, err := b.query(sel, nil)
+		_, err := b.query(sel, sc)
 		return err
 	})
 }

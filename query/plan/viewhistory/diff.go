@@ -8,13 +8,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Diff returns the relation for DIFF. Rows that are in both states cancel out. If exactly one old
 // and one new row remain for a key, they are reported as one CHANGED row. All other rows are ADDED
-// or REMOVED, once for each duplicate.
-func (v *View) Diff(args *sql.Diff) (*logical.Relation, error) {
+// or REMOVED, once for each duplicate. sc is the scope of the arguments.
+func (v *View) Diff(args *sql.Diff, sc *scoping.Scope) (*logical.Relation, error) {
 	if args == nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a view and two points in time, as in DIFF(v, VERSION 1, VERSION 2)")
 	}
@@ -39,7 +40,7 @@ func (v *View) Diff(args *sql.Diff) (*logical.Relation, error) {
 		result = extend(result)
 		result.Where = []*pg.Node{cond}
 	}
-	q, err := v.bind("DIFF", v.tree.Statement(result.Node()), nil, nil)
+	q, err := v.bind("DIFF", v.tree.Statement(result.Node()), sc, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -68,27 +68,58 @@ func comparesColumns(expression string) bool {
 	return n.GetAExpr().GetLexpr().GetColumnRef() != nil && n.GetAExpr().GetRexpr().GetColumnRef() != nil
 }
 
-// CheckSplitRows fails if a row of t violates one of checks, given the transaction's writes.
+// CheckSplitRows fails if the transaction's writes leave a row of t that violates one of checks. It
+// ignores committed violations, which a NOT VALID constraint or an earlier release may have allowed.
 func CheckSplitRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []schema.Check) error {
 	if _, err := RulesOf(r.Ctx, env, t); err != nil { // authorizes the side effects of the checks
 		return err
 	}
-	var b sql.Builder
+	// Most tables have no violations, which one scan can show.
+	if err := findViolation(env, r, t, checks, false); sqlerr.Code(err) != sqlerr.CheckViolation {
+		return err
+	}
+	return findViolation(env, r, t, checks, true)
+}
+
+// selectViolations returns a query for the rows that violate a check, with or without the pending
+// writes. Its columns are the index of the check, the key and the period.
+func selectViolations(env *stmt.Env, b *sql.Builder, t *schema.Table, checks []schema.Check, state sql.PointKind) (q sql.Select, _ error) {
 	var cases []*pg.Node
 	for i, c := range checks {
 		holds, err := b.Expression(c.Expression)
 		if err != nil {
-			return err
+			return q, err
 		}
 		cases = append(cases, sql.Not(holds), sql.Int(int64(i)))
 	}
-	pending := sql.TimePoint{Kind: sql.PointPending, Node: sql.String("infinity")}
-	times := sql.Times{System: &sql.TimeClause{From: pending, Current: true}, Valid: &sql.TimeClause{Kind: sql.TimeAll}}
-	violated := sql.Case(cases...)
-	parsed := syntax.Unguarded(b.Statement(sql.Select{
-		Columns: []*pg.Node{violated}, From: sql.From(b.WithTimes(env.TableRef(t, ""), times)),
-		Where: []*pg.Node{sql.IsNotNull(violated)}, Limit: sql.Int(1),
-	}.Node()))
+	latest := sql.TimePoint{Kind: state, Node: sql.String("infinity")}
+	times := sql.Times{System: &sql.TimeClause{From: latest, Current: true}, Valid: &sql.TimeClause{Kind: sql.TimeAll}}
+	violated, x := sql.Case(cases...), t.Temporal()
+	q = sql.Select{Columns: []*pg.Node{violated}, From: sql.From(b.WithTimes(env.TableRef(t, ""), times)), Where: []*pg.Node{sql.IsNotNull(violated)}}
+	for _, name := range append(slices.Clone(x.Key), x.ValidFrom, x.ValidTo) {
+		q.Columns = append(q.Columns, sql.Column(name))
+	}
+	return q, nil
+}
+
+// findViolation returns the error for a row that violates a check. onlyNew skips committed rows.
+func findViolation(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []schema.Check, onlyNew bool) error {
+	var b sql.Builder
+	pending, err := selectViolations(env, &b, t, checks, sql.PointPending)
+	if err != nil {
+		return err
+	}
+	rows := pending.Node()
+	if onlyNew {
+		committed, err := selectViolations(env, &b, t, checks, sql.PointTime)
+		if err != nil {
+			return err
+		}
+		rows = sql.Union(false, pending, committed)
+		rows.GetSelectStmt().Op = pg.SetOperation_SETOP_EXCEPT
+	}
+	first := sql.Select{Columns: []*pg.Node{sql.Star()}, From: []*pg.Node{sql.Subquery(rows, "violations")}, Limit: sql.Int(1)}
+	parsed := syntax.Unguarded(b.Statement(first.Node()))
 	q, err := env.PlanIn(r.Ctx, parsed, nil, true, env.Catalog())
 	if err != nil {
 		return err

@@ -45,6 +45,7 @@ func PackCommits(before []byte, list []*pb.Commit) (*pb.CommitRun, []byte, error
 		for _, t := range c.Tables {
 			addToRun(r, c.Number, t)
 		}
+		r.Definitions = append(r.Definitions, c.Definitions...)
 		if c.Token != "" && !c.Streamed {
 			r.Tokens = append(r.Tokens, &pb.CommitToken{Token: c.Token, Number: c.Number, Content: CommitContent(c.Tables)})
 		}
@@ -81,8 +82,8 @@ func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
 	t.Last, t.EndSeq = number, c.EndSeq
 }
 
-// UnpackCommits decodes a run's records and verifies their hash chain against the run.
-func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
+// DecodeCommits decodes a run's records without verifying them. The commits have no hashes.
+func DecodeCommits(records []byte) (*pb.PackedCommits, error) {
 	z, err := commitUnpacker()
 	if err != nil {
 		return nil, err
@@ -94,6 +95,43 @@ func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCommitRecords, err)
+	}
+	return packed, nil
+}
+
+// AllCommits iterates over the commits of runs, whose records read supplies, and then over recent.
+// It stops after the first error.
+func AllCommits(runs []*pb.CommitRun, recent iter.Seq[*pb.Commit], read func(*pb.CommitRun) ([]byte, error)) iter.Seq2[*pb.Commit, error] {
+	return func(yield func(*pb.Commit, error) bool) {
+		for _, r := range runs {
+			var list []*pb.Commit
+			records, err := read(r)
+			if err == nil {
+				list, err = UnpackCommits(r, records)
+			}
+			if err != nil {
+				yield(nil, fmt.Errorf("could not read commits %d to %d: %w", r.First, r.Last, err))
+				return
+			}
+			for _, c := range list {
+				if !yield(c, nil) {
+					return
+				}
+			}
+		}
+		for c := range recent {
+			if !yield(c, nil) {
+				return
+			}
+		}
+	}
+}
+
+// UnpackCommits decodes a run's records and verifies their hash chain against the run.
+func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
+	packed, err := DecodeCommits(records)
+	if err != nil {
+		return nil, err
 	}
 	before := packed.Before
 	for _, c := range packed.Commits {
@@ -133,13 +171,7 @@ type PastCommit struct {
 // PastCommits iterates over the commits of a run.
 func PastCommits(r *pb.CommitRun) iter.Seq[PastCommit] {
 	return func(yield func(PastCommit) bool) {
-		c, rest := PastCommit{}, r.GetTimes()
-		for c.Number = r.GetFirst(); len(rest) > 0; c.Number++ {
-			c.Micros += int64(next(&rest))
-			c.Index += next(&rest)
-			if !yield(c) {
-				return
-			}
+		for c := newTimeCursor(r); c.advance() && yield(c.PastCommit); {
 		}
 	}
 }
@@ -150,17 +182,7 @@ type PastRows struct{ Number, FirstSeq, EndSeq uint64 }
 // PastRowsOf iterates over the commits of a table in a run.
 func PastRowsOf(t *pb.TableRun) iter.Seq[PastRows] {
 	return func(yield func(PastRows) bool) {
-		c, rest, marks := PastRows{Number: t.GetFirst(), EndSeq: t.GetFirstSeq()}, t.GetCommits(), t.GetMarks()
-		for len(rest) > 0 {
-			c.Number += next(&rest)
-			c.FirstSeq = c.EndSeq
-			c.EndSeq += next(&rest)
-			if len(marks) > 0 && marks[0].Number == c.Number {
-				c.FirstSeq, marks = marks[0].FirstSeq, marks[1:]
-			}
-			if !yield(c) {
-				return
-			}
+		for c := newRowCursor(t); c.advance() && yield(c.PastRows); {
 		}
 	}
 }

@@ -124,14 +124,15 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 	if asked.Valid == nil {
 		asked.Valid = r.opt.ValidTime
 	}
-	t := &plan.Temporal{System: plan.TimeSpan{AsOf: true, From: int64(m.now)}, Valid: plan.Always, Past: asked.System != nil}
+	t := &plan.Temporal{System: plan.TimeSpan{AsOf: true, From: int64(m.now)}, Valid: plan.Always}
 	var err error
 	if asked.System != nil {
+		t.Past = asked.System.Kind != sql.TimeAsOf || asked.System.From.Kind != sql.PointPending
 		if t.System, err = m.system(asked.System); err != nil {
 			return nil, err
 		}
 	}
-	if asked.Valid != nil {
+	if asked.Valid != nil && !leaf.Table.Temporal().SystemOnly() {
 		if t.Valid, err = m.valid(asked.Valid, leaf.Table.ValidType()); err != nil {
 			return nil, err
 		}
@@ -210,6 +211,14 @@ func (m *timeResolver) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 		}
 		return r, err
 	}
+	if r, err = m.systemRange(c); c.Symmetric && sqlerr.Code(err) == sqlerr.InvalidPeriod {
+		return m.systemRange(&plan.TimeClause{Kind: c.Kind, From: c.To, To: c.From})
+	}
+	return r, err
+}
+
+// systemRange resolves FROM a TO b or BETWEEN a AND b.
+func (m *timeResolver) systemRange(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 	if err = m.ordered(c); err != nil {
 		return r, err
 	}
@@ -341,6 +350,11 @@ func (m *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
 		return nil, sqlerr.Unsupported("a tag name that varies by row")
 	}
 	name := string(c.Value.B)
+	if m.now < m.st.Head() { // the tag may have been dropped or recreated since
+		if tag, _ := clusterstate.FindTag(m.st.DefinitionHistory(m.now), name); tag != nil {
+			return tag, nil
+		}
+	}
 	for _, o := range m.st.Objects {
 		if o.Kind == catalog.KindTag && o.Name == name {
 			return catalog.ParseTag(o)

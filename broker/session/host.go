@@ -30,6 +30,7 @@ func (s *Session) assemble() {
 		Services: s.eng.services, Host: host{s}, Settings: s.settings, Txn: s.txn, Authz: s.authz,
 		LoginDialect: o.Dialect, LoginLimit: o.DefaultLimit,
 	}
+	s.txn.SearchKeys = s.env.SearchKeys
 }
 
 // host implements stmt.Host, without adding its methods to the API that front ends see.
@@ -62,3 +63,6 @@ func (h host) AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (b
 }
 
 func (h host) FnContext(ctx context.Context) *fn.Context { return h.s.FnContext(ctx) }
+
+// ParseInner implements stmt.Host.
+func (h host) ParseInner(text string) ([]sql.Statement, error) { return h.s.parse(text, false) }

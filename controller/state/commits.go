@@ -78,10 +78,8 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 			}
 		}
 	}
-	for _, id := range info.Reads {
-		if last := t.commits.LastChange(id); last > info.Base {
-			return false, apierr.Conflict("table %q was modified concurrently by commit %d", t.Table(id).GetName(), last)
-		}
+	if err := t.commits.CheckReads(t.entry(), info, t.Table); err != nil {
+		return false, err
 	}
 	t.newCommit.Author, t.newCommit.Message, t.newCommit.Token, t.newCommit.Streamed = info.Author, info.Message, info.Token, fromStream(c) && t.cmd.Version >= cmdversion.WithHorizons
 	return false, nil
@@ -106,7 +104,7 @@ func (s *State) proposedTableCommits(c *pb.CommitWrites) (out []*pb.TableCommit)
 // commit if answer is nil.
 func (t *tx) finishCommit(answer proto.Message) proto.Message {
 	c := t.newCommit
-	if len(c.Tables) == 0 {
+	if len(c.Tables)+len(c.Definitions) == 0 {
 		return answer
 	}
 	t.commits.Append(t.entry(), c)

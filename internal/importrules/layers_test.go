@@ -12,7 +12,7 @@ import (
 // packages of one layer are independent of each other.
 var layers = map[string][]string{
 	"broker": {
-		"snapshot iceberg locks ddl catalog/*", "settings routing", "internal/syntax peers", "catalog", "txn", "authz",
+		"commitlog", "snapshot iceberg locks ddl catalog/*", "settings routing commitview", "internal/syntax peers", "catalog", "txn pastcatalog", "authz",
 		"leaf sequence", "stmt scatter", "write",
 		"stmt/constraint stmt/object", "stmt/dml stmt/grant", "stmt/history", "stmt/define",
 		"stmt/bulk stmt/explain stmt/inspect cursor auditlog",
@@ -33,7 +33,7 @@ var layers = map[string][]string{
 		"jsonfn vectorfn netfn binaryfn geofn", "sysfn pinotfn", "builtins fntest sqltest",
 	},
 	"query/plan": {
-		"optrule sqltree", "desugar .", "pruning storedexpr logical", "norm", "rls typecheck", "scoping", "temporaljoin",
+		"optrule sqltree", "desugar .", "pruning storedexpr logical", "norm", "rls typecheck", "scoping", "temporaljoin viewhistory",
 		"sqlbind costmodel", "rowexpr rewrite fragcodec", "physical finalize", "distribute planprint", "plantest",
 	},
 	"query/rel": {"flow", "sortop unnest", "."},

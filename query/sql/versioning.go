@@ -1,18 +1,27 @@
 package sql
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // Versioning holds the temporal clauses of CREATE TABLE.
 type Versioning struct {
 	Key      []string
-	Forward  bool // VALID_TIME FORWARD (from), else PERIOD FOR VALID_TIME (from, to)
-	From, To string
-	At       int // byte offset of the first clause
+	Forward  bool   // VALID_TIME FORWARD (from), else PERIOD FOR VALID_TIME (from, to)
+	From, To string // empty without valid time
+	At       int    // byte offset of the first clause
 	Retain   Retention
 	// PartitionBy is nil where the statement has no such clause.
 	PartitionBy []PartitionTerm
+	Period      string // the name in PERIOD FOR name, or "" for VALID_TIME
+	// RowStart and RowEnd name the columns GENERATED ALWAYS AS ROW START and ROW END, and SystemPeriod
+	// the columns of PERIOD FOR SYSTEM_TIME.
+	RowStart, RowEnd string
+	SystemPeriod     []string
+	// Implicit is true if the statement has a named period, but not WITH SYSTEM VERSIONING.
+	Implicit bool
 }
 
 // PartitionTerm is a part of PARTITION BY: a column, or unit(column), such as month(vf).
@@ -63,16 +72,15 @@ func versioning(s *source, toks []token, i int) (int, error) {
 			end = last - 1
 		}
 	}
-	switch {
+	switch rowTimes := v.RowStart+v.RowEnd != "" || v.SystemPeriod != nil; {
+	case rowTimes && (!system || !slices.Equal(v.SystemPeriod, []string{v.RowStart, v.RowEnd})):
+		return 0, sqlerr.New(sqlerr.SyntaxError, "ROW START and ROW END columns, PERIOD FOR SYSTEM_TIME (start, end) and WITH SYSTEM VERSIONING must be used together").At(toks[i].start)
 	case v.At < 0 && !system:
 		return 0, nil
-	case !system:
+	case !system && v.Period == "":
 		return 0, sqlerr.New(sqlerr.SyntaxError, "a table with VALID_TIME requires WITH SYSTEM VERSIONING after the column list").At(v.At)
-	case v.From == "":
-		return 0, sqlerr.New(sqlerr.SyntaxError, "a temporal table requires PERIOD FOR VALID_TIME (from, to) or VALID_TIME FORWARD (from) in its column list").At(toks[i].start)
-	case len(v.Key) == 0:
-		return 0, sqlerr.New(sqlerr.SyntaxError, "a temporal table requires KEY (columns)").At(v.At)
 	}
+	v.Implicit = !system
 	s.extend(toks[i].start, extension{Kind: extVersioning, Start: toks[i].start, End: toks[i].start, Versioning: v})
 	return end - i, nil
 }
@@ -85,6 +93,7 @@ func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, e
 	for at := open + 1; at < last; {
 		end := at
 		for ; end < last && toks[end].kind != ','; end++ {
+			s.rowTime(toks, end, at, v)
 			if toks[end].kind == '(' {
 				end = s.closed(toks, end) - 1
 			}
@@ -106,6 +115,22 @@ func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, e
 	return last + 1, nil
 }
 
+// rowTime extracts GENERATED ALWAYS AS ROW START or ROW END at token i, for the column whose name is
+// token name. A repeated clause is left to the parser, which rejects it.
+func (s *source) rowTime(toks []token, i, name int, v *Versioning) {
+	switch {
+	case !s.is(toks, i, "generated") || !s.follows(toks, i, "always", "as", "row"):
+		return
+	case s.is(toks, i+4, "start") && v.RowStart == "":
+		v.RowStart = s.nameAt(toks, name)
+	case s.is(toks, i+4, "end") && v.RowEnd == "":
+		v.RowEnd = s.nameAt(toks, name)
+	default:
+		return
+	}
+	s.blank(toks[i].start, toks[i+4].end)
+}
+
 // versionedPart parses one table element and reports whether it is a temporal clause.
 func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error) {
 	at, dst := i, []*string{&v.From, &v.To}
@@ -114,7 +139,12 @@ func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error)
 		names, err := s.nameList(toks, i+1)
 		v.Key = names
 		return true, err
-	case s.is(toks, i, "period") && s.is(toks, i+1, "for") && s.is(toks, i+2, "valid_time"):
+	case s.is(toks, i, "period") && s.follows(toks, i, "for", "system_time"):
+		names, err := s.nameList(toks, i+3)
+		v.SystemPeriod = append(v.SystemPeriod, names...)
+		return true, err
+	case s.is(toks, i, "period") && s.is(toks, i+1, "for") && s.nameAt(toks, i+2) != "":
+		v.Period = s.periodName(toks, i+2)
 		i += 3
 	case s.is(toks, i, "valid_time") && s.is(toks, i+1, "forward"):
 		v.Forward = true
@@ -136,6 +166,22 @@ func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error)
 		}
 	}
 	return true, err
+}
+
+// nameAt returns the case-folded identifier at token i, or "".
+func (s *source) nameAt(toks []token, i int) string {
+	if names, _ := s.dotted(toks, i); len(names) == 1 {
+		return names[0]
+	}
+	return ""
+}
+
+// periodName is like nameAt, but returns "" for VALID_TIME.
+func (s *source) periodName(toks []token, i int) string {
+	if s.is(toks, i, "valid_time") {
+		return ""
+	}
+	return s.nameAt(toks, i)
 }
 
 // nameList reads names in parentheses.

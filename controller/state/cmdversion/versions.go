@@ -63,11 +63,17 @@ const WithErasure = 7
 // WithLateRows is the version in which servers record the late rows of upsert and dedup tables.
 const WithLateRows = 8
 
+// WithDefinitions is the version in which the hash chain of temporal tables covers definitions.
+const WithDefinitions = 8
+
 // WithLocks is the version that adds locks and the validation of serializable transactions.
 const WithLocks = 8
 
 // WithRequestKeys is the version that adds client-supplied idempotency keys to commits.
 const WithRequestKeys = 8
+
+// WithCommitKeys is the version that detects conflicts on temporal tables per key.
+const WithCommitKeys = 8
 
 // WithLoadAborts is the version in which a schema change that depends on all rows aborts open loads.
 const WithLoadAborts = 8
@@ -316,8 +322,19 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.Partition.purged_index":       WithErasure,
 	"alluvium.v1.Partition.staged_from_micros": WithErasure,
 
+	// commit_writes ignores the hashes unless it has version WithCommitKeys, so proposers need no gate.
+	"alluvium.v1.WriteBlock.key_hashes":      0,
+	"alluvium.v1.CommitInfo.read_keys":       0,
+	"alluvium.v1.SnapshotRecord.commit_keys": WithCommitKeys,
+
 	"alluvium.v1.SnapshotRecord.lock_lease": WithLocks,
 	"alluvium.v1.CommitWrites.lock_owner":   WithLocks,
+
+	"alluvium.v1.Command.chain_definitions": WithDefinitions,
+	"alluvium.v1.Commit.hash_format":        WithDefinitions,
+	"alluvium.v1.Commit.definitions":        WithDefinitions,
+	"alluvium.v1.CommitRun.definitions":     WithDefinitions,
+	"alluvium.v1.Removal.remainders":        WithDefinitions,
 
 	"alluvium.v1.SnapshotRecord.request_key": WithRequestKeys,
 	"alluvium.v1.CommitWrites.request":       WithRequestKeys,

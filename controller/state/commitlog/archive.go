@@ -40,6 +40,9 @@ func (l *Log) Entities(yield func(*pb.Change) bool) bool {
 // AddRun stores a run and indexes its tokens and tables.
 func (l *Log) AddRun(r *pb.CommitRun) {
 	l.runs.Set(sortedmap.Key64(r.GetLast()), r)
+	if r.GetLast() > l.head { // otherwise the commits of the run have been added
+		l.addDefinitions(r.Definitions)
+	}
 	l.head = max(l.head, r.GetLast())
 	for _, k := range r.GetTokens() {
 		l.tokens.Set(k.Token, k.Number)
@@ -49,6 +52,14 @@ func (l *Log) AddRun(r *pb.CommitRun) {
 		last, _ := l.touched.Get(key)
 		l.touched.Set(key, max(last, t.GetLast()))
 	}
+}
+
+// RunsFrom returns the runs that end at or after a commit, in order.
+func (l *Log) RunsFrom(number uint64) (runs []*pb.CommitRun) {
+	for _, r := range sortedmap.From(l.runs, sortedmap.Key64(number)) {
+		runs = append(runs, r)
+	}
+	return runs
 }
 
 // runOf returns the run that contains a commit, or nil if the commit is not archived.
@@ -130,8 +141,11 @@ func (l *Log) Archive(e logentry.Entry, c *pb.ArchiveCommits) (proto.Message, er
 	return nil, nil
 }
 
-// Snapshot emits the inline records of runs. The rest of the log is in Entities.
+// Snapshot emits the key hashes and the inline records of runs. The rest of the log is in Entities.
 func (l *Log) Snapshot(put func(*pb.SnapshotRecord) bool) {
+	for k := range sortedmap.Values(l.keys, "") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitKeys{CommitKeys: k}})
+	}
 	for r := range sortedmap.Values(l.packed, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitRecords{CommitRecords: r}})
 	}

@@ -23,9 +23,12 @@ type Log struct {
 	commits sortedmap.Map[*pb.Commit]        // unarchived commits, by number
 	runs    sortedmap.Map[*pb.CommitRun]     // archived commits, by last number
 	packed  sortedmap.Map[*pb.CommitRecords] // inline records of runs, by first number
+	keys    sortedmap.Map[*pb.CommitKeys]    // key hashes of recent commits, by number and table
 	tokens  sortedmap.Map[uint64]            // commit numbers by idempotency token
 	touched sortedmap.Map[uint64]            // latest commit by table ID
 	head    uint64
+
+	definitions clusterstate.Definitions // as of head; never modified in place
 }
 
 // Head returns the number of the latest commit, or 0.
@@ -48,8 +51,12 @@ func (l *Log) Append(e logentry.Entry, c *pb.Commit) {
 	last := l.Commit(l.head)
 	c.Number, c.Index = l.head+1, e.Index
 	c.TimeMicros = max(e.Command.TimeMicros, last.GetTimeMicros()+1)
+	if e.Command.ChainDefinitions {
+		c.HashFormat = clusterstate.HashFormat
+	}
 	c.Hash = clusterstate.CommitHash(last.GetHash(), c)
 	l.Add(c)
+	l.recordKeys(e, c)
 	e.Emit(commitEntity(c))
 }
 
@@ -70,6 +77,7 @@ func (l *Log) Commit(number uint64) *pb.Commit {
 func (l *Log) Add(c *pb.Commit) {
 	l.commits.Set(sortedmap.Key64(c.GetNumber()), c)
 	l.head = max(l.head, c.GetNumber())
+	l.addDefinitions(c.GetDefinitions())
 	if c.GetToken() != "" && !c.GetStreamed() {
 		l.tokens.Set(c.GetToken(), c.GetNumber())
 	}

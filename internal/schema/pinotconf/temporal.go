@@ -1,8 +1,10 @@
 package pinotconf
 
 import (
+	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -13,15 +15,19 @@ func (r *tableReader) readTemporal(o *object) {
 		return
 	}
 	t := &schema.Temporal{Key: o.names("keyColumns"), PartitionBy: readPartitionBy(o.children("partitionBy"))}
-	switch mode, _ := o.str("mode"); mode {
-	case "PERIOD":
+	mode, _ := o.str("mode")
+	switch mode {
+	case "PERIOD", "SYSTEM":
 	case "FORWARD":
 		t.Forward = true
 	default:
-		o.fail("mode", "%q is neither PERIOD nor FORWARD", mode)
+		o.fail("mode", "%q is not PERIOD, FORWARD or SYSTEM", mode)
 	}
 	t.ValidFrom, _ = o.str("validFrom")
 	t.ValidTo, _ = o.str("validTo")
+	t.PeriodName, _ = o.str("periodName")
+	t.RowStart, _ = o.str("rowStartColumn")
+	t.RowEnd, _ = o.str("rowEndColumn")
 	for name, dst := range map[string]*schema.Period{"retainSystemTime": &t.RetainSystem, "retainValidTime": &t.RetainValid} {
 		text, _ := o.str(name)
 		p, err := schema.ReadPeriod(text)
@@ -34,10 +40,13 @@ func (r *tableReader) readTemporal(o *object) {
 	if len(t.Key) == 0 {
 		o.fail("keyColumns", "is missing")
 	}
-	if t.ValidFrom == "" {
+	switch {
+	case mode != "SYSTEM" && t.ValidFrom == "":
 		o.fail("validFrom", "is missing")
+	case mode == "SYSTEM" && (t.ValidFrom != "" || t.PeriodName != "" || !t.RetainValid.Forever()):
+		o.fail("mode", "SYSTEM has no valid time, so validFrom, periodName and retainValidTime are not allowed")
 	}
-	if t.Forward == (t.ValidTo != "") {
+	if (mode == "PERIOD") != (t.ValidTo != "") {
 		o.fail("validTo", "is required for mode PERIOD and not allowed otherwise")
 	}
 	r.cfg.Temporal = t
@@ -57,18 +66,19 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 		}
 		return
 	}
-	valid := []string{t.ValidFrom}
-	if !t.Forward {
-		valid = append(valid, t.ValidTo)
-	}
+	valid, system := withoutEmpty(t.ValidFrom, t.ValidTo), withoutEmpty(t.RowStart, t.RowEnd)
+	v.systemTimeColumns(system)
 	if t.Forward && !t.RetainValid.Forever() {
 		v.fail("temporalConfig.retainValidTime requires mode PERIOD: a FORWARD table must keep old rows, which become valid again when a newer row is deleted")
 	}
 	v.columns("temporalConfig.keyColumns", t.Key)
 	v.columns("temporalConfig", valid)
 	v.partitionBy(t)
+	if cfg.ReadsChanges() {
+		v.temporalChanges(cfg)
+	}
 	seen := map[string]bool{}
-	for _, name := range append(slices.Clone(t.Key), valid...) {
+	for _, name := range slices.Concat(t.Key, valid, system) {
 		if seen[name] {
 			v.fail("temporalConfig: column %q is specified more than once", name)
 		}
@@ -95,12 +105,33 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 	}
 	for what, is := range map[string]bool{
 		"uniqueKey": cfg.UniqueKey, "upsertConfig": cfg.Upsert != nil, "dedupConfig": cfg.Dedup != nil,
-		"the debezium decoder": cfg.Stream != nil && cfg.Stream.Decoder == "debezium", "segmentsConfig.retentionTimeValue": cfg.Retention > 0, "task": len(cfg.Tasks) > 0,
+		"segmentsConfig.retentionTimeValue": cfg.Retention > 0, "task": len(cfg.Tasks) > 0,
 		"tableIndexConfig.sortedColumn": cfg.Indexing.SortedColumn != "",
 		"a UNIQUE constraint":           len(v.schema.Uniques)+len(v.schema.UniqueIndexes) > 0, "a FOREIGN KEY": len(v.schema.ForeignKeys) > 0,
 	} {
 		if is {
 			v.fail("temporalConfig: %s is not supported yet for temporal tables", what)
+		}
+	}
+}
+
+func withoutEmpty(names ...string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}
+
+// systemTimeColumns validates the ROW START and ROW END columns. They must be generated columns,
+// which no statement or record can write.
+func (v *validator) systemTimeColumns(names []string) {
+	v.columns("temporalConfig", names)
+	for _, name := range names {
+		i := v.schema.Index(name)
+		if i < 0 {
+			continue
+		}
+		f := &v.schema.Fields[i]
+		rounded := f.HasTimePrecision && f.TimePrecision < schema.MaxTimePrecision
+		if f.Type != schema.Timestamp && f.Type != schema.TimestampTZ || rounded || f.NotNull || f.Identity != schema.GeneratedStored {
+			v.fail("temporalConfig: system-time column %q must be a nullable, generated timestamp with microsecond precision", name)
 		}
 	}
 }
@@ -116,7 +147,8 @@ func checkTemporal(old, next *schema.Temporal) error {
 	switch {
 	case old == nil && next == nil:
 		return nil
-	case old == nil || next == nil || old.Forward != next.Forward || old.ValidFrom != next.ValidFrom || old.ValidTo != next.ValidTo || !slices.Equal(old.Key, next.Key):
+	case old == nil || next == nil || old.Forward != next.Forward || old.ValidFrom != next.ValidFrom || old.ValidTo != next.ValidTo || !slices.Equal(old.Key, next.Key),
+		old.PeriodName != next.PeriodName || old.RowStart != next.RowStart || old.RowEnd != next.RowEnd:
 		return errors.New("temporalConfig cannot change, because existing rows depend on it; create a new table")
 	}
 	return nil
@@ -155,5 +187,24 @@ func (v *validator) partitionBy(t *schema.Temporal) {
 		case term.Unit != 0 && term.Unit < schema.GranularityDay && at >= 0 && v.schema.Fields[at].Type.ID == schema.TypeDate:
 			v.fail("%s: %q is a date and cannot be truncated to %s", path, term.Column, term.Unit)
 		}
+	}
+}
+
+// temporalChanges validates a temporal table that ingests change events. An event replaces the one
+// current row of its key, so the source row cannot choose its own period or become several rows.
+func (v *validator) temporalChanges(cfg *schema.TableConfig) {
+	const prefix, sourceTime = "temporalConfig: with the debezium decoder, ", "__source_ts_ms"
+	if i := v.schema.Index(cfg.Temporal.ValidFrom); i >= 0 {
+		f := &v.schema.Fields[i]
+		if cfg.Temporal.Forward || f.Type.ID == schema.TypeDate || strings.TrimPrefix(cmp.Or(f.Path, f.Name), "$.") != sourceTime {
+			v.fail(prefix+"the table must have either no valid time, or a period of timestamps whose start column reads %s", sourceTime)
+		}
+	}
+	if c := cfg.Stream.Commits; c.Op != "" || c.Marker != "" {
+		v.fail(prefix + "stream.op and stream.commit_marker are not supported")
+	}
+	unnests := func(f schema.Field) bool { return strings.Contains(f.Path, "[*]") }
+	if c := cfg.Ingestion.Complex; c != nil && len(c.Unnest) > 0 || slices.ContainsFunc(v.schema.Fields, unnests) {
+		v.fail(prefix + "arrays cannot be unnested into rows")
 	}
 }

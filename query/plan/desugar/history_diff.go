@@ -15,8 +15,7 @@ import (
 // which it was current and the author of the first one. shadowed includes the versions that were
 // overwritten within their own commit.
 func History(t *schema.Table, space, name string, shadowed bool) *sql.Statement {
-	// Both aliases are only used as qualifiers, so no column can collide with them.
-	const rows, commits = "t", "c"
+	const rows = "t" // only used as a qualifier, so no column can collide with it
 	var q sql.Select
 	for i := range t.Schema.Fields {
 		q.Columns = append(q.Columns, sql.Column(rows, t.Schema.Fields[i].Name))
@@ -27,14 +26,15 @@ func History(t *schema.Table, space, name string, shadowed bool) *sql.Statement 
 	for _, c := range []string{"sys_from", "sys_to", "asserted_at"} {
 		q.Columns = append(q.Columns, sql.As(sql.Column(rows, "_"+c), c))
 	}
-	q.Columns = append(q.Columns, sql.Column(commits, "author"), sql.Column(commits, "message"))
+	for _, c := range []string{"author", "message"} { // a join with system.commits could read all commits
+		q.Columns = append(q.Columns, sql.As(sql.Call("_commit_"+c, sql.Column(rows, "_sys_from")), c))
+	}
 	all := &sql.TimeClause{Kind: sql.TimeAll}
 	if shadowed {
 		all.Kind = sql.TimeShadowed
 	}
 	var tree sql.Builder
-	versions := sql.From(tree.WithTimes(sql.Table(space, name, rows), sql.Times{System: all}))[0]
-	q.From = sql.LeftJoin(versions, sql.Table("system", "commits", commits), sql.Equal(sql.Column(commits, "commit"), sql.Column(rows, "_sys_from")))
+	q.From = sql.From(tree.WithTimes(sql.Table(space, name, rows), sql.Times{System: all}))
 	return tree.Statement(q.Node())
 }
 
@@ -61,6 +61,9 @@ func Diff(t *schema.Table, space, name string, args *sql.Diff, expired bool) (*s
 		With:    slices.Concat(d.states(), d.pieces(), d.runs(), d.commits()),
 		Columns: slices.Concat(keys, columns("r", "valid_from", "valid_to", "change"), values, columns("r", "changed_columns"), columns("m", "commits")),
 		From:    sql.LeftJoin(fromCTE("r")[0], cteRef("m"), d.sameKey("m", "r", sql.Equal(sql.Column("m", "valid_from"), sql.Column("r", "valid_from")))),
+	}
+	if t.Temporal().SystemOnly() {
+		q.Columns = slices.Delete(q.Columns, len(keys), len(keys)+2) // valid_from and valid_to
 	}
 	if args.ValidFrom != "" {
 		before := "<"
@@ -109,6 +112,9 @@ func (d *diffBuilder) states() []*pg.Node {
 		return q.Node()
 	}
 	state := func(at, other sql.TimePoint, bound string) *pg.Node {
+		if at.Kind == sql.PointPending || other.Kind == sql.PointPending { // the changes cover only commits
+			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, Current: true})
+		}
 		if d.expired { // a state may be retained without the changes since
 			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, To: other})
 		}
@@ -119,7 +125,7 @@ func (d *diffBuilder) states() []*pg.Node {
 	from, to := sql.TimePoint{Kind: d.args.FromKind, Node: d.parse(d.args.From)}, sql.TimePoint{Kind: d.args.ToKind, Node: d.parse(d.args.To)}
 	// Current signals that both states are derived from the changes.
 	changes := read(sql.TimeClause{Kind: sql.TimeChanges, From: from, To: to, Current: !d.expired}, "_sys_from", "_sys_to")
-	return []*pg.Node{sql.CTE("h", changes), sql.CTE("a", state(from, to, "_sys_from")), sql.CTE("z", state(to, from, "_sys_to"))}
+	return []*pg.Node{hiddenCTE("h", changes), hiddenCTE("a", state(from, to, "_sys_from")), hiddenCTE("z", state(to, from, "_sys_to"))}
 }
 
 // pieces returns cuts, the period boundaries in both states; c, the pieces between them; and d, the
@@ -140,9 +146,9 @@ func (d *diffBuilder) pieces() []*pg.Node {
 		outputs, differs = append(outputs, sql.As(a, "old_"+v), sql.As(z, "new_"+v)), append(differs, sql.Distinct(a, z))
 	}
 	return []*pg.Node{
-		sql.CTE("cuts", sql.Union(false, bounds("a", "_from_"), bounds("a", "_to_"), bounds("z", "_from_"), bounds("z", "_to_"))),
-		sql.CTE("c", sql.Select{Columns: append(d.key("", "_from_"), sql.As(d.window("lead", "_from_"), "_to_")), From: fromCTE("cuts")}.Node()),
-		sql.CTE("d", sql.Select{
+		hiddenCTE("cuts", sql.Union(false, bounds("a", "_from_"), bounds("a", "_to_"), bounds("z", "_from_"), bounds("z", "_to_"))),
+		hiddenCTE("c", sql.Select{Columns: append(d.key("", "_from_"), sql.As(d.window("lead", "_from_"), "_to_")), From: fromCTE("cuts")}.Node()),
+		hiddenCTE("d", sql.Select{
 			Columns: outputs,
 			From:    sql.LeftJoin(sql.LeftJoin(fromCTE("c")[0], cteRef("a"), covers("a"))[0], cteRef("z"), covers("z")),
 			Where:   []*pg.Node{sql.IsNotNull(sql.Column("c", "_to_")), sql.Or(differs...)},
@@ -170,9 +176,9 @@ func (d *diffBuilder) runs() []*pg.Node {
 	outputs := append(d.key(""), sql.As(sql.Call("min", sql.Column("_from_")), "valid_from"), sql.As(sql.Call("max", sql.Column("_to_")), "valid_to"), change)
 	outputs = append(append(outputs, columns("", d.pairs...)...), sql.As(changed, "changed_columns"))
 	return []*pg.Node{
-		sql.CTE("g", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(sql.Case(sql.And(continues...), sql.Int(0), sql.Int(1)), "_begins_")}, From: fromCTE("d")}.Node()),
-		sql.CTE("n", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(d.window("sum", "_begins_"), "_run_")}, From: fromCTE("g")}.Node()),
-		sql.CTE("r", sql.Select{Columns: outputs, From: fromCTE("n"), GroupBy: append(d.key("", "_run_", "change"), columns("", d.pairs...)...)}.Node()),
+		hiddenCTE("g", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(sql.Case(sql.And(continues...), sql.Int(0), sql.Int(1)), "_begins_")}, From: fromCTE("d")}.Node()),
+		hiddenCTE("n", sql.Select{Columns: []*pg.Node{sql.Star(), sql.As(d.window("sum", "_begins_"), "_run_")}, From: fromCTE("g")}.Node()),
+		hiddenCTE("r", sql.Select{Columns: outputs, From: fromCTE("n"), GroupBy: append(d.key("", "_run_", "change"), columns("", d.pairs...)...)}.Node()),
 	}
 }
 
@@ -183,8 +189,8 @@ func (d *diffBuilder) commits() []*pg.Node {
 	added := sql.Select{Columns: append(d.key("", "valid_from"), sql.As(sql.Column("_sys_from"), "_commit_")), From: fromCTE("j")}
 	superseded := sql.Select{Columns: d.key("", "valid_from", "_sys_to"), From: fromCTE("j")}
 	return []*pg.Node{
-		sql.CTE("j", sql.Select{Columns: append(d.key("r", "valid_from"), columns("h", "_sys_from", "_sys_to")...), From: sql.Join(fromCTE("r")[0], cteRef("h"), overlaps)}.Node()),
-		sql.CTE("m", sql.Select{
+		hiddenCTE("j", sql.Select{Columns: append(d.key("r", "valid_from"), columns("h", "_sys_from", "_sys_to")...), From: sql.Join(fromCTE("r")[0], cteRef("h"), overlaps)}.Node()),
+		hiddenCTE("m", sql.Select{
 			Columns: append(d.key("", "valid_from"), sql.As(sql.DistinctSorted(sql.Call("array_agg", sql.Column("_commit_"))), "commits")),
 			From:    []*pg.Node{sql.Subquery(sql.Union(true, added, superseded), "u")},
 			Where:   []*pg.Node{sql.IsNotNull(sql.Column("_commit_"))},
@@ -224,5 +230,9 @@ func columns(relation string, names ...string) (refs []*pg.Node) {
 	return refs
 }
 
-func cteRef(name string) *pg.RangeVar { return sql.Table("", name, "") }
+// hiddenCTE defines a CTE that cannot shadow a table in the arguments of DIFF, because table names
+// cannot begin with a dollar sign.
+func hiddenCTE(name string, query *pg.Node) *pg.Node { return sql.CTE("$"+name, query) }
+
+func cteRef(name string) *pg.RangeVar { return sql.Table("", "$"+name, name) }
 func fromCTE(name string) []*pg.Node  { return sql.From(cteRef(name)) }

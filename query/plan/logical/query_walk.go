@@ -24,10 +24,12 @@ func fromSlots(it FromItem, f func(*plan.Expr)) {
 		if it.Rel.Call != nil {
 			SlotList(it.Rel.Call.Args, f)
 		}
+		it.Rel.Temporal.EachExpr(f)
 	case *JoinItem:
 		fromSlots(it.Left, f)
 		fromSlots(it.Right, f)
 		SlotList(it.On, f)
+		SlotList(it.Periods, f)
 	case *FromGroup:
 		for _, x := range it.Items {
 			fromSlots(x, f)

@@ -65,7 +65,14 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, 
 			schemaName = strings.ToLower(schemaName)
 		}
 	}
+	system, err := b.systemClause(r, sc)
+	if err != nil {
+		return nil, nil, typecheck.ErrorAt(err, loc)
+	}
 	found, err := b.opt.Catalog.Relation(b.Ctx, schemaName, id.Name, id.Quoted)
+	if err == nil {
+		found, err = b.resolveAtTag(r, system, plan.RelationRef{Schema: schemaName, Name: id.Name, Quoted: id.Quoted, Current: found, Nested: len(b.definitions) > 0})
+	}
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}
@@ -79,7 +86,7 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scoping.Scope) (logical.FromItem, 
 	if found.ReadErr != nil {
 		return nil, nil, typecheck.ErrorAt(found.ReadErr, loc)
 	}
-	rel, err := b.withTimes(found, r, sc, func() (*logical.Relation, error) { return b.relationAt(found, r) })
+	rel, err := b.withTimes(found, r, system, sc, func() (*logical.Relation, error) { return b.relationAt(found, r) })
 	if err != nil {
 		return nil, nil, typecheck.ErrorAt(err, loc)
 	}
@@ -122,7 +129,7 @@ func (b *binder) relationAt(found *plan.Relation, r *pg.RangeVar) (*logical.Rela
 	if found.Table != nil {
 		rel.AsOf = b.asOf
 		if found.Table.Model() == schema.ModelTemporal {
-			rel.Temporal = b.temporal()
+			rel.Temporal = b.temporal(found.Table.Temporal())
 			rel.Events = rel.Temporal == nil
 		}
 		b.readsSnapshot = b.readsSnapshot || b.asOf != ""
@@ -235,7 +242,7 @@ func (b *binder) rangeFunction(r *pg.RangeFunction, sc *scoping.Scope) (logical.
 		return singleItem(rel, "")
 	}
 	items := r.Functions[0].GetList().GetItems()
-	if rel, err := b.historyOf(items[0].GetFuncCall()); rel != nil || err != nil {
+	if rel, err := b.historyOf(items[0].GetFuncCall(), sc); rel != nil || err != nil {
 		if err == nil && r.Alias != nil {
 			rel.Name = r.Alias.Aliasname
 			err = rel.Rename(sqltree.NameParts(r.Alias.Colnames))

@@ -90,8 +90,8 @@ func (env *Env) temporalKeyOutputs(parsed *sql.Statement, r *pg.RangeVar, t *sch
 	if !env.Authz.Rights().ReadsAll(o) || len(r.Alias.GetColnames()) > 0 || times != nil && times.System != nil || env.Settings.Parsed().SystemTime != nil {
 		return nil
 	}
-	for _, name := range t.Temporal().Key {
-		outputs = append(outputs, syntax.ResTarget(syntax.InternalColumn(syntax.AliasOrName(r), name)))
+	for _, name := range t.Temporal().Key { // renamed, because ORDER BY matches output names
+		outputs = append(outputs, sql.As(syntax.InternalColumn(syntax.AliasOrName(r), name), "$key"))
 	}
 	return outputs
 }

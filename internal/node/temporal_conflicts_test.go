@@ -35,7 +35,7 @@ func TestTemporalKeyConflicts(t *testing.T) {
 		"INSERT INTO px VALUES (10, 'X', 1, '2024-02-01')",
 		"INSERT INTO px VALUES (10, 'X', 1, '2024-01-01') ON CONFLICT (id, venue) DO UPDATE SET price = px.price + 1",
 		"MERGE INTO px USING (VALUES (10)) v (id) ON px.id = v.id WHEN MATCHED THEN DELETE",
-		"SELECT price FROM px p WHERE id = 10 FOR UPDATE; INSERT INTO notes VALUES (1)",
+		"SELECT id::text FROM px p WHERE id = 10 ORDER BY id FOR UPDATE; INSERT INTO notes VALUES (1)",
 	} {
 		f(mine, put(11, 12), "")
 		f(mine, put(10, 11), conflict)
@@ -44,6 +44,7 @@ func TestTemporalKeyConflicts(t *testing.T) {
 	}
 	post(t, n, "/tables/px/forceCommit", "")
 	f(update, "PUT INTO px VALUES (10, 'Y', 0, '2024-01-01')", "")
+	f(update+"; SET LOCAL search_path = ''", put(11, 4200), "")
 	f(update, "DELETE FROM px WHERE id = 10", conflict)
 	f("UPDATE px SET price = 1", put(1, 1), "")
 	f("UPDATE px SET price = 1", put(4200, 4200), conflict)

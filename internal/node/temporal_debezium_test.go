@@ -78,7 +78,7 @@ func TestDebeziumHistory(t *testing.T) {
 		sql := streamTableSQL(name, "id int, op int NOT NULL, body text NOT NULL, "+columns, brokers, topic, "stream.decoder = debezium, stream.commit_time = '20ms'"+options)
 		return strings.Replace(sql, "WITH", "WITH SYSTEM VERSIONING WITH", 1)
 	}
-	const period = "since timestamptz, until timestamptz, KEY (id), PERIOD FOR VALID_TIME (since, until)"
+	const period = "since timestamptz, until timestamptz NOT NULL DEFAULT '9999-12-31', KEY (id), PERIOD FOR VALID_TIME (since, until)"
 	script(t, conn, create("notes", "PRIMARY KEY (id)", "notes", ""), create("split", "PRIMARY KEY (id)", "split", ""),
 		create("timeline", period, "notes", ", paths = 'since = $.__source_ts_ms'"))
 	scripted(t, conn, create("own_period", period, "notes", "")+" -- 22023")

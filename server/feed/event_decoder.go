@@ -65,6 +65,9 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 		}
 	}
 	r.opt = decode.Options{Runs: true, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: func(f *schema.Field) bool {
+		if t.Config.ReadsChanges() && f.Name == x.ValidTo { // storedVersions finds only open-ended versions
+			return false
+		}
 		return t.FillsDefault(&full.Fields[full.Index(f.Name)])
 	}}
 	_, err := r.decoder()

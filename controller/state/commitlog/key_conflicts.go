@@ -34,11 +34,24 @@ func (l *Log) recordKeys(e logentry.Entry, c *pb.Commit) {
 		}
 	}
 	for _, t := range c.Tables {
+		if t.Removal.GetErased() {
+			l.dropKeys(t.TableId)
+		}
 		if e.Command.Version < cmdversion.WithCommitKeys || t.Rollback > 0 || t.Removal != nil {
 			continue
 		}
 		if hashes := writtenKeys(e.Command.GetCommitWrites(), t.TableId); len(hashes) > 0 {
 			l.AddKeys(&pb.CommitKeys{TableId: t.TableId, Commit: c.Number, Hashes: hashes})
+		}
+	}
+}
+
+// dropKeys drops all key hashes of a table. A short key can be recovered from its hash, so the hashes
+// must not outlive an erasure or the table. Missing hashes only make CheckReads inconclusive.
+func (l *Log) dropKeys(table uint32) {
+	for _, k := range slices.Collect(sortedmap.Values(l.keys, "")) {
+		if k.TableId == table {
+			l.keys.Delete(keysID(k.Commit, table))
 		}
 	}
 }

@@ -41,8 +41,11 @@ func (l *Log) LastChange(tableID uint32) uint64 {
 	return last
 }
 
-// DropTable forgets the LastChange of a dropped table. Its commits stay in the hash chain.
-func (l *Log) DropTable(tableID uint32) { l.touched.Delete(sortedmap.Key32(tableID)) }
+// DropTable forgets the LastChange and the key hashes of a table. Its commits stay in the hash chain.
+func (l *Log) DropTable(tableID uint32) {
+	l.touched.Delete(sortedmap.Key32(tableID))
+	l.dropKeys(tableID)
+}
 
 // Append assigns the number, time and hash of c, and stores it.
 func (l *Log) Append(e logentry.Entry, c *pb.Commit) {

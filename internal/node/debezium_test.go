@@ -259,6 +259,7 @@ skipped.operations=none
 
 // TestDebeziumConnector compares tables with their PostgreSQL sources after random changes. One has
 // the default replica identity and one partition, the other REPLICA IDENTITY FULL and three.
+// Each source fills an upsert table and a system-versioned table.
 func TestDebeziumConnector(t *testing.T) {
 	if *debeziumJars == "" {
 		t.Skip("scripts/services/debezium.sh runs this test")
@@ -285,6 +286,8 @@ func TestDebeziumConnector(t *testing.T) {
 			script(t, source, fmt.Sprintf("ALTER TABLE %s ALTER %s SET STORAGE EXTERNAL", table, long))
 		}
 		script(t, conn, streamTableSQL(table, columns+", __deleted boolean", brokers, "shop.public."+table, cdcOptions+", time_column = changed"))
+		history := streamTableSQL(table+"_history", columns, brokers, "shop.public."+table, "stream.decoder = debezium")
+		script(t, conn, strings.Replace(history, "WITH", "WITH SYSTEM VERSIONING WITH", 1))
 	}
 	script(t, source, "ALTER TABLE spread REPLICA IDENTITY FULL")
 	change := func(n int) {
@@ -301,6 +304,7 @@ func TestDebeziumConnector(t *testing.T) {
 				t.Fatal(err)
 			}
 			awaitTextRows(t, conn, query, want...)
+			awaitTextRows(t, conn, strings.Replace(query, table, table+"_history", 1), want...)
 		}
 		awaitTextRows(t, conn, "SELECT table_name, reason FROM system.ingestion_errors")
 	}

@@ -7,12 +7,17 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // validateReads fails unless every table that a serializable transaction read is unchanged. The
 // transaction's writes follow in the same log entry, so the transaction is equivalent to one that
 // ran entirely at that entry. Comparing whole tables also detects phantoms.
 func (t *tx) validateReads(c *pb.ValidateReads) error {
+	// A leader of the previous release logs a batch with this command, and then rejects the batch.
+	if t.cmd.Version < cmdversion.WithLocks {
+		return api.Errorf(http.StatusUnprocessableEntity, "the transaction cannot commit until all controllers have been upgraded")
+	}
 	for _, read := range c.Tables {
 		tab := t.Table(read.TableId)
 		switch {

@@ -34,8 +34,10 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	if t.writers.Deduplicate(t.entry(), c) {
 		return nil
 	}
-	if err := t.requests.Claim(t.entry(), c.Request); err != nil {
-		return err
+	if t.cmd.Version >= cmdversion.WithRequestKeys { // a leader of the previous release logs the key, but ignores it
+		if err := t.requests.Claim(t.entry(), c.Request); err != nil {
+			return err
+		}
 	}
 	if done, err := t.beginCommit(c); done || err != nil {
 		return err

@@ -114,6 +114,19 @@ func (v *version) superseded(id uint32) bool {
 	})
 }
 
+// readsSupersededView reports whether the current definition of an object depends on a superseded
+// view. The past definition of that view could select rows that the object's owner never exposed.
+func (v *version) readsSupersededView(id uint32, seen map[uint32]bool) bool {
+	if seen[id] {
+		return false
+	}
+	seen[id] = true
+	if v.defs[id].GetKind() == clusterstate.KindView {
+		return v.superseded(id)
+	}
+	return slices.ContainsFunc(v.st.Objects[id].GetUses(), func(used uint32) bool { return v.readsSupersededView(used, seen) })
+}
+
 // catalog returns the recorded definitions as a catalog. Objects that the chain does not record
 // keep their current definitions.
 func (v *version) catalog(current sysinfo.Source) (*catalog.Catalog, error) {

@@ -139,6 +139,9 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 	case d == nil:
 		if ref.Current != nil && ref.Current.View != nil {
 			r.uncovered = append(r.uncovered, fmt.Sprintf("view %q is not covered by tag %q, so the query uses its current definition", ref.Name, tag))
+			if v.readsSupersededView(id, map[uint32]bool{}) {
+				return asInvoker(ref.Current), nil
+			}
 		}
 		return ref.Current, nil
 	case d.Kind == clusterstate.KindView:
@@ -158,6 +161,13 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 		err = sqlerr.New(sqlerr.UndefinedTable, "the table that was named %q at tag %q has been dropped", d.Name, tag)
 	}
 	return found, err
+}
+
+// asInvoker returns a copy of a view that runs with the privileges of the caller.
+func asInvoker(rel *plan.Relation) *plan.Relation {
+	out, view := *rel, *rel.View
+	out.View, view.Invoker = &view, true
+	return &out
 }
 
 // schemasOf returns the schemas in which a reference is looked up. The search ends at the schema of

@@ -101,3 +101,26 @@ func TestPublishedFigureCannotChange(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestNewViewOverPastView checks that a tag cannot restore an old filter inside a newer view.
+func TestNewViewOverPastView(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.run(`
+		CREATE TABLE px (id int, region text` + versioned + `
+		PUT INTO px VALUES (1, 'eu', '2024-01-01'), (2, 'us', '2024-01-01')
+		CREATE VIEW allowed AS SELECT 'us'::text AS region
+		CREATE VIEW report AS SELECT id FROM px JOIN allowed USING (region)
+		CREATE TAG 'old' ON px
+		CREATE OR REPLACE VIEW allowed AS SELECT 'eu'::text AS region
+		CREATE TAG 'new' ON px
+		CREATE VIEW indirect AS SELECT region FROM allowed
+		CREATE VIEW filtered AS SELECT id FROM px JOIN indirect USING (region)
+		CREATE ROLE reader
+		GRANT SELECT ON filtered TO reader
+		SELECT id FROM filtered FOR TAG 'old' => 2 01A04 01A04
+		SET ROLE reader
+		SELECT id FROM filtered FOR TAG 'old' => 42501
+		SELECT id FROM filtered FOR TAG 'new' => 1 01A04 01A04
+		SELECT id FROM filtered => 1`)
+}

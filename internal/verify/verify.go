@@ -9,7 +9,6 @@ package verify
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -119,7 +118,7 @@ func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 }
 
 func openReceipt(opt Options, signed *attestation.SignedReceipt) (*attestation.Receipt, error) {
-	if err := json.Unmarshal(opt.Receipt, signed); err != nil {
+	if err := decodeStrictly(opt.Receipt, signed); err != nil {
 		return nil, fmt.Errorf("not the output of a RECEIPT statement: %w", err)
 	}
 	r := &attestation.Receipt{}

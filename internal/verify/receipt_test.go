@@ -177,3 +177,34 @@ func TestReceiptForStandardSQL(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestReceiptForCapturedChanges recomputes the history of a table that a Debezium topic fills.
+func TestReceiptForCapturedChanges(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	kafka := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "notes")))
+	t.Cleanup(kafka.Close)
+	out := must(kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...), kgo.DefaultProduceTopic("notes")))
+	defer out.Close()
+	for _, event := range []string{
+		`"c", "after": {"id": 1, "body": "a"}`, `"u", "after": {"id": 1, "body": "b"}`, `"t"`,
+		`"c", "after": {"id": 2, "body": "c"}`, `"d", "before": {"id": 2}`, `"c", "after": {"id": 3, "body": "d"}`,
+	} {
+		check(out.ProduceSync(t.Context(), kgo.StringRecord(`{"source": {"ts_ms": 1}, "op": `+event+`}`)).FirstErr())
+	}
+	c := startCluster(t)
+	c.run("CREATE TABLE notes (id int PRIMARY KEY, body text, s timestamptz GENERATED ALWAYS AS ROW START, e timestamptz GENERATED ALWAYS AS ROW END, PERIOD FOR SYSTEM_TIME (s, e)) " +
+		"WITH SYSTEM VERSIONING WITH (stream = kafka, stream.topic = 'notes', stream.start = 'smallest', stream.decoder = debezium, stream.brokers = '" + kafka.ListenAddrs()[0] + "')")
+	testutil.Eventually(t, func() error {
+		if got, err := c.query("SELECT body, isfinite(e) FROM HISTORY(notes) WHERE s = asserted_at ORDER BY 1"); got != "a t b t c t d f" {
+			return errors.Join(err, fmt.Errorf("got %q", got))
+		}
+		return nil
+	})
+	receipt := c.receipt("SELECT * FROM HISTORY(notes)")
+	opt := c.stop()
+	opt.Receipt = receipt
+	if _, err := Run(t.Context(), opt); err != nil {
+		t.Error(err)
+	}
+}

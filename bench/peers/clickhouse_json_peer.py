@@ -9,7 +9,9 @@ import peer
 class Engine(clickhouse_peer.Engine):
     def load(self, table, files, threads, dir):
         self.open(threads, dir)
-        self.query(f"CREATE TABLE {table} (doc JSON) ENGINE = MergeTree ORDER BY tuple()")
+        # Alluvium has the same limit. With the default of 1,024 paths, the rare keys make an insert
+        # open more than 20,000 files.
+        self.query(f"CREATE TABLE {table} (doc JSON(max_dynamic_paths = 256)) ENGINE = MergeTree ORDER BY tuple()")
         start = time.perf_counter()
         for path in files:
             self.query(f"INSERT INTO {table} SELECT * FROM file('{path}', JSONAsObject)")

@@ -2,6 +2,7 @@ package pushed
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -56,6 +57,9 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	read.Fields = slices.Clone(read.Fields)
 	switch spec.format {
 	case "csv":
+		if i := slices.IndexFunc(read.Fields, func(f schema.Field) bool { return f.Path == schema.WholeRecordPath }); i >= 0 {
+			return nil, fmt.Errorf("column %q stores whole JSON records, which CSV cannot provide", read.Fields[i].Name)
+		}
 		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: spec.header, Delimiter: ',', ListDelimiter: ';', Quote: '"'}
 	case "json", "ndjson":
 		if f := read.DocumentColumn(); f != nil && f.Path == "" && t.Schema.DocumentColumn() != nil && len(cfg.Ingestion.Transforms) == 0 {

@@ -41,3 +41,14 @@ func TestRequestsAreIndependent(t *testing.T) {
 		}
 	}
 }
+
+func TestWholeRecordColumnRejectsCSV(t *testing.T) {
+	s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSONB, Path: schema.WholeRecordPath}}}
+	table := &schema.Table{Schema: s, Config: &schema.TableConfig{}}
+	if _, err := newRowDecoder(decoderSpec{table: table, input: s, format: "csv", header: "a,b\n"}); err == nil {
+		t.Error("the decoder accepts CSV, whose values it would drop")
+	}
+	if _, err := newRowDecoder(decoderSpec{table: table, input: s, format: "ndjson"}); err != nil {
+		t.Error(err)
+	}
+}

@@ -179,7 +179,7 @@ func (t *target) putJSON(raw []byte) string {
 
 // fromJSON appends an object or array, which is valid, as JSON text.
 func (t *target) fromJSON(raw []byte) string {
-	if t.typ.ID == schema.TypeJSONB {
+	if t.typ.ID == schema.TypeJSONB || t.verbatim {
 		return t.putJSON(raw)
 	}
 	if t.op != opText && t.op != opJSON {

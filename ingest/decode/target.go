@@ -71,6 +71,7 @@ type target struct {
 	nulls     column.Bitmap // reusable buffer for vec.Nulls
 	maxDepth  int           // opJSON: bounds JSON inside strings
 
+	verbatim  bool          // json: as Options.VerbatimJSON
 	unchecked bool          // jsonb: as Options.UncheckedJSONB
 	parser    *jsonb.Parser // jsonb: shared by the values of a record; nil if unchecked or outside a decoder
 }
@@ -189,6 +190,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.length, t.padded = int(typ.Length), typ.ID == schema.TypeChar
 	case schema.TypeJSON, schema.TypeJSONB:
 		t.op, t.unchecked = opJSON, opt.UncheckedJSONB != nil && opt.UncheckedJSONB(f)
+		t.verbatim = opt.VerbatimJSON
 	case schema.TypeBytea:
 		t.op = opBytes
 	case schema.TypeUUID:

@@ -83,6 +83,7 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	opt := transform.Options(t)
 	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes) // The time column can have a default.
 	opt.ParseSQL = parseSQL
+	opt.VerbatimJSON = len(cfg.Ingestion.Transforms) == 0 && cfg.Ingestion.Filter == "" // Expressions see the same text as in a stream.
 	d.Decoder, err = transform.NewDecoder(&cfg, &read, opt)
 	return d, err
 }

@@ -52,3 +52,18 @@ func TestWholeRecordColumnRejectsCSV(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestJSONColumnKeepsItsText(t *testing.T) {
+	const value = `{"b": 1,  "a": [ 2 ]}`
+	for path, body := range map[string]string{schema.WholeRecordPath: value, "": `{"doc": ` + value + ` }`} {
+		s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSON, Path: path}}}
+		var got string
+		_, err := Decode(&schema.Table{Schema: s, Config: &schema.TableConfig{}}, s, nil, "ndjson", []byte(body), func(rows *column.Batch, _ []*column.Vector, _ []int32) error {
+			got += string(rows.Cols[0].Data)
+			return nil
+		}, func(_ int32, reason string) { t.Error(reason) })
+		if err != nil || got != value {
+			t.Errorf("path %q: got %s, %v", path, got, err)
+		}
+	}
+}

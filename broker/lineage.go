@@ -22,18 +22,18 @@ func (s *source) Lineage() []sysinfo.LineageEntry {
 // segmentLineage returns the range of commits whose rows each segment contains.
 func segmentLineage(t *clusterview.Table) (out []sysinfo.LineageEntry) {
 	for _, g := range t.Sorted() {
-		if !clusterstate.Visible(g) || g.Partition != clusterstate.WritePartition {
+		if !clusterstate.Visible(g) || !schema.IsWritePartition(g.Partition) {
 			continue
 		}
 		x := sysinfo.LineageEntry{Table: t.Def.Name, Kind: "segment", Name: g.Name, Rows: g.Rows, Removed: g.Purged, Parts: clusterstate.LastSequence(g) - g.Sequence + 1, At: micros(max(g.CommittedMicros, g.CreatedMicros))}
 		end := g.FirstSeq + clusterstate.SeqCount(g)
 		if g.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-			end = t.Written()
+			end = t.BucketOf(g.Partition).NextSeq()
 			x.Rows = end - g.FirstSeq
 		}
 		if g.FirstSeq < end {
-			x.From, _ = t.CommitOf(g.FirstSeq)
-			x.To, _ = t.CommitOf(end - 1)
+			x.From, _ = t.BucketOf(g.Partition).CommitOf(g.FirstSeq)
+			x.To, _ = t.BucketOf(g.Partition).CommitOf(end - 1)
 		}
 		out = append(out, x)
 	}

@@ -38,7 +38,7 @@ type fullTables struct {
 const fullTablesTTL = time.Second
 
 // Stage implements txn.Writer.
-func (w *quotaWriter) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
+func (w *quotaWriter) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) ([]*pb.WriteBlock, error) {
 	if err := w.checkQuota(t); err != nil {
 		return nil, err
 	}

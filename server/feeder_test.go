@@ -241,7 +241,7 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 		c.srv.peerSlots <- struct{}{}
 	}
 	st := c.srv.View().State()
-	if !c.srv.feeds.PeerCanFeed(st.Instances[c.id], st.TableByName("fed").WriteSegment()) {
+	if !c.srv.feeds.PeerCanFeed(st.Instances[c.id], st.TableByName("fed").Bucket(0).Segment()) {
 		t.Error("a busy server is considered unreachable")
 	}
 	if gaps := c.gaps(1); gaps[0].Partition != 1 || gaps[0].Missing != 1 {

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/exchange"
@@ -54,7 +55,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 		f.Dead = append(f.Dead, plan.DeadRows{Segment: d.Segment, Rows: d.Rows})
 	}
 	for _, b := range r.Private {
-		f.Private = append(f.Private, plan.PrivateBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+		f.Private = append(f.Private, plan.PrivateBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, Bucket: schema.Bucket(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
 	}
 	st, err := g.s.Execute(out.Context(), r.QueryId, f, func(b *column.Batch) error {
 		raw, err := batchcodec.Encode(b)

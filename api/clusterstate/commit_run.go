@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // ErrCommitRecords is wrapped by errors for records that are corrupt or do not match their run.
@@ -65,7 +66,9 @@ func PackCommits(before []byte, list []*pb.Commit) (*pb.CommitRun, []byte, error
 }
 
 func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
-	at := slices.IndexFunc(r.Tables, func(t *pb.TableRun) bool { return t.TableId == c.TableId })
+	at := slices.IndexFunc(r.Tables, func(t *pb.TableRun) bool {
+		return t.TableId == c.TableId && schema.BucketOfSeq(t.FirstSeq) == schema.BucketOfSeq(c.FirstSeq)
+	})
 	version, first := uint32(0), at < 0
 	if first {
 		at = len(r.Tables)
@@ -148,7 +151,9 @@ func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 // same statements with the same rows yield the same blocks and hash.
 func CommitContent(tables []*pb.TableCommit) []byte {
 	tables = slices.Clone(tables)
-	slices.SortStableFunc(tables, func(a, b *pb.TableCommit) int { return cmp.Compare(a.TableId, b.TableId) })
+	slices.SortStableFunc(tables, func(a, b *pb.TableCommit) int {
+		return cmp.Or(cmp.Compare(a.TableId, b.TableId), cmp.Compare(schema.BucketOfSeq(a.FirstSeq), schema.BucketOfSeq(b.FirstSeq)))
+	})
 	var b []byte
 	for _, t := range tables {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.TableId)), t.Rollback)

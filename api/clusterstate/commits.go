@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Values of Error.Code that map to their own SQLSTATE.
@@ -98,7 +99,7 @@ func CommitHash(before []byte, c *pb.Commit) []byte {
 func (h *HashInput) rowRange(t *pb.TableCommit, extended bool) {
 	h.Number(uint64(t.GetTableId()))
 	if extended {
-		h.Number(0) // the bucket; every table has a single bucket
+		h.Number(uint64(schema.BucketOfSeq(t.GetFirstSeq())))
 	}
 	h.Number(t.GetFirstSeq())
 	h.Number(t.GetEndSeq())

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// WritePartition is the partition that rows written by SQL go to. No batch load uses it.
+// WritePartition is the partition of bucket 0. See schema.WritePartition.
 const WritePartition = schema.WritePartition
 
 // StagedFor is how long after its first write a transaction can be committed. Servers keep
@@ -54,5 +54,24 @@ const LoadPartition = WritePartition + 1
 // InPlace reports whether seg covers an offset range of a stream partition or the write partition.
 // Batch segments do not.
 func InPlace(tableType string, seg *pb.Segment) bool {
-	return tableType == "REALTIME" && seg.GetPartition() != LoadPartition || seg.GetPartition() == WritePartition
+	return tableType == "REALTIME" && seg.GetPartition() != LoadPartition || schema.IsWritePartition(seg.GetPartition())
 }
+
+// Buckets returns the number of a table's buckets, which is at least 1.
+func Buckets(tab *pb.Table) schema.Bucket { return schema.Bucket(tab.GetLastBucket()) + 1 }
+
+// WritePartitions returns the partitions to propose before a table's first write, one per bucket.
+func WritePartitions(buckets schema.Bucket) []*pb.Partition {
+	out := make([]*pb.Partition, buckets)
+	for b := range buckets {
+		out[b] = &pb.Partition{Id: b.Partition(), Name: "writes", StartOffset: WriteOffset(b.FirstSeq()), StartOffsetText: WriteOffsetText(b.FirstSeq())}
+		if buckets > 1 {
+			out[b].Name = "bucket " + strconv.Itoa(int(b))
+		}
+	}
+	return out
+}
+
+// NextSeq returns the sequence number of a bucket's next row. p is the bucket's partition, which is
+// nil before the table's first write.
+func NextSeq(b schema.Bucket, p *pb.Partition) uint64 { return max(p.GetWritten(), b.FirstSeq()) }

@@ -855,6 +855,7 @@ type Table struct {
 	// The first schema version that honors continueOnError; 0 for none. Older releases ignored the
 	// option, and all replicas must decode a segment identically.
 	LenientFrom   uint32 `protobuf:"varint,230,opt,name=lenient_from,json=lenientFrom,proto3" json:"lenient_from,omitempty"`
+	LastBucket    uint32 `protobuf:"varint,231,opt,name=last_bucket,json=lastBucket,proto3" json:"last_bucket,omitempty"` // one less than the number of buckets; see schema.Bucket
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1064,6 +1065,13 @@ func (x *Table) GetLenientFrom() uint32 {
 	return 0
 }
 
+func (x *Table) GetLastBucket() uint32 {
+	if x != nil {
+		return x.LastBucket
+	}
+	return 0
+}
+
 // Ancestor is a temporal table whose commits up to last are inherited by another table.
 type Ancestor struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1126,11 +1134,13 @@ type Horizon struct {
 	HasValid bool   `protobuf:"varint,2,opt,name=has_valid,json=hasValid,proto3" json:"has_valid,omitempty"`
 	Valid    int64  `protobuf:"varint,3,opt,name=valid,proto3" json:"valid,omitempty"`
 	// Older ranges retained for tags and legal holds.
-	Pins          []*Pin `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`
-	Number        uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`   // of the commit that set the horizon
-	Written       uint64 `protobuf:"varint,6,opt,name=written,proto3" json:"written,omitempty"` // rows written to the table as of that commit
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Pins   []*Pin `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`
+	Number uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"` // of the commit that set the horizon
+	// The next sequence number of bucket 0, and of each further bucket, as of that commit.
+	Written        uint64   `protobuf:"varint,6,opt,name=written,proto3" json:"written,omitempty"`
+	FurtherWritten []uint64 `protobuf:"varint,7,rep,packed,name=further_written,json=furtherWritten,proto3" json:"further_written,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Horizon) Reset() {
@@ -1203,6 +1213,13 @@ func (x *Horizon) GetWritten() uint64 {
 		return x.Written
 	}
 	return 0
+}
+
+func (x *Horizon) GetFurtherWritten() []uint64 {
+	if x != nil {
+		return x.FurtherWritten
+	}
+	return nil
 }
 
 // Pin is a range of commits retained for a tag or legal hold.
@@ -2633,6 +2650,9 @@ type Seal struct {
 	// no write partition.
 	Written *Partition `protobuf:"bytes,4,opt,name=written,proto3" json:"written,omitempty"`
 	Next    *Segment   `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"`
+	// The same for each further bucket.
+	FurtherWritten []*Partition `protobuf:"bytes,6,rep,name=further_written,json=furtherWritten,proto3" json:"further_written,omitempty"`
+	FurtherNext    []*Segment   `protobuf:"bytes,7,rep,name=further_next,json=furtherNext,proto3" json:"further_next,omitempty"`
 	// For a temporal table: the latest commit and the table's horizon at the time of the seal.
 	Head          uint64   `protobuf:"varint,200,opt,name=head,proto3" json:"head,omitempty"`
 	Horizon       *Horizon `protobuf:"bytes,201,opt,name=horizon,proto3" json:"horizon,omitempty"`
@@ -2701,6 +2721,20 @@ func (x *Seal) GetWritten() *Partition {
 func (x *Seal) GetNext() *Segment {
 	if x != nil {
 		return x.Next
+	}
+	return nil
+}
+
+func (x *Seal) GetFurtherWritten() []*Partition {
+	if x != nil {
+		return x.FurtherWritten
+	}
+	return nil
+}
+
+func (x *Seal) GetFurtherNext() []*Segment {
+	if x != nil {
+		return x.FurtherNext
 	}
 	return nil
 }
@@ -3604,9 +3638,9 @@ type Partition struct {
 	Stop       *PartitionStop   `protobuf:"bytes,11,opt,name=stop,proto3" json:"stop,omitempty"`     // unset unless consumption has stopped
 	Resume     *PartitionResume `protobuf:"bytes,12,opt,name=resume,proto3" json:"resume,omitempty"` // pending resume or skip request
 	End        *PartitionEnd    `protobuf:"bytes,13,opt,name=end,proto3" json:"end,omitempty"`       // where a done partition ended
-	// Write partition only: the number of committed rows, which is the next sequence number.
+	// Write partition only: the next sequence number of the bucket.
 	Written uint64 `protobuf:"varint,40,opt,name=written,proto3" json:"written,omitempty"`
-	// Write partition only: the first row whose key hashes are retained, and their total weight.
+	// Bucket 0 only: the table's row count from which key hashes are retained, and their total weight.
 	KeysFrom uint64 `protobuf:"varint,41,opt,name=keys_from,json=keysFrom,proto3" json:"keys_from,omitempty"`
 	KeysKept uint64 `protobuf:"varint,42,opt,name=keys_kept,json=keysKept,proto3" json:"keys_kept,omitempty"`
 	// Write partition only: the size of inline blocks (WriteBlock.data), the first row that may be
@@ -3614,11 +3648,11 @@ type Partition struct {
 	HeldBytes uint64        `protobuf:"varint,43,opt,name=held_bytes,json=heldBytes,proto3" json:"held_bytes,omitempty"`
 	HeldFrom  uint64        `protobuf:"varint,44,opt,name=held_from,json=heldFrom,proto3" json:"held_from,omitempty"`
 	Kept      []*KeptWrites `protobuf:"bytes,45,rep,name=kept,proto3" json:"kept,omitempty"`
-	// Write partition only: the committed offsets of transactional stream ingestion.
+	// Bucket 0 only: the committed offsets of transactional stream ingestion.
 	Fed []*FedPartition `protobuf:"bytes,51,rep,name=fed,proto3" json:"fed,omitempty"`
 	// Log index of the last purge, or 0. Older primary-key indexes must be rebuilt.
 	PurgedIndex uint64 `protobuf:"varint,320,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`
-	// Write partition only: blocks staged before this time are durable or can no longer commit, so
+	// Bucket 0 only: blocks staged before this time are durable or can no longer commit, so
 	// servers may delete them.
 	StagedFromMicros int64 `protobuf:"varint,321,opt,name=staged_from_micros,json=stagedFromMicros,proto3" json:"staged_from_micros,omitempty"`
 	unknownFields    protoimpl.UnknownFields
@@ -3968,7 +4002,7 @@ type KeptWrites struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Server        string                 `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
-	Below         uint64                 `protobuf:"varint,3,opt,name=below,proto3" json:"below,omitempty"` // all rows below this sequence number are persisted
+	Below         uint64                 `protobuf:"varint,3,opt,name=below,proto3" json:"below,omitempty"` // all rows of its bucket below this sequence number are persisted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4050,6 +4084,7 @@ type WriteBlock struct {
 	// The distinct hashes of a temporal table's keys, ascending; empty if the block has too many rows.
 	// The commit moves them to CommitKeys.
 	KeyHashes     []uint32 `protobuf:"fixed32,60,rep,packed,name=key_hashes,json=keyHashes,proto3" json:"key_hashes,omitempty"`
+	Bucket        uint32   `protobuf:"varint,61,opt,name=bucket,proto3" json:"bucket,omitempty"` // of all its rows; see schema.Bucket
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4187,6 +4222,13 @@ func (x *WriteBlock) GetKeyHashes() []uint32 {
 		return x.KeyHashes
 	}
 	return nil
+}
+
+func (x *WriteBlock) GetBucket() uint32 {
+	if x != nil {
+		return x.Bucket
+	}
+	return 0
 }
 
 // Commit is one version in the history shared by all temporal tables. Each log entry that writes to
@@ -4922,7 +4964,8 @@ func (x *PackedCommits) GetCommits() []*Commit {
 	return nil
 }
 
-// TableCommit describes a commit's changes to one table.
+// TableCommit describes a commit's changes to one bucket of a table, which first_seq identifies. A
+// change to the whole table, such as a rollback, has a TableCommit for every bucket.
 type TableCommit struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TableId uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
@@ -9789,7 +9832,7 @@ type TableRead struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`     // log index of the snapshot
-	Written       uint64                 `protobuf:"varint,3,opt,name=written,proto3" json:"written,omitempty"` // Partition.written of the write partition at that index
+	Written       uint64                 `protobuf:"varint,3,opt,name=written,proto3" json:"written,omitempty"` // rows written to all buckets at that index
 	Commit        uint64                 `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"`   // latest commit of temporal tables at that index, or an earlier one
 	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`        // of the table at that index; empty if a rename is no conflict
 	unknownFields protoimpl.UnknownFields
@@ -10530,7 +10573,7 @@ func (x *TableWrites) GetHorizon() *Horizon {
 // machine checks later commits.
 type KeyWrites struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
-	Written uint64                 `protobuf:"varint,1,opt,name=written,proto3" json:"written,omitempty"` // Partition.written in the writer's snapshot
+	Written uint64                 `protobuf:"varint,1,opt,name=written,proto3" json:"written,omitempty"` // rows written to all buckets in the writer's snapshot
 	Hashes  []byte                 `protobuf:"bytes,2,opt,name=hashes,proto3" json:"hashes,omitempty"`    // 8 bytes per key, ascending
 	Any     bool                   `protobuf:"varint,3,opt,name=any,proto3" json:"any,omitempty"`         // too many keys to list; conflicts with any key
 	Still   bool                   `protobuf:"varint,4,opt,name=still,proto3" json:"still,omitempty"`     // conflicts with any concurrent insert
@@ -16381,7 +16424,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\v2\x1a.alluvium.v1.InstanceGroupR\x06groups\x12\x14\n" +
 	"\x05fixed\x18\x05 \x01(\bR\x05fixed\"-\n" +
 	"\rInstanceGroup\x12\x1c\n" +
-	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xae\t\n" +
+	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xd0\t\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -16412,7 +16455,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\ahorizon\x186 \x01(\v2\x14.alluvium.v1.HorizonR\ahorizon\x12\x19\n" +
 	"\alineage\x18\x82\x01 \x01(\tR\alineage\x124\n" +
 	"\tancestors\x18\xc8\x01 \x03(\v2\x15.alluvium.v1.AncestorR\tancestors\x12\"\n" +
-	"\flenient_from\x18\xe6\x01 \x01(\rR\vlenientFrom\x1a:\n" +
+	"\flenient_from\x18\xe6\x01 \x01(\rR\vlenientFrom\x12 \n" +
+	"\vlast_bucket\x18\xe7\x01 \x01(\rR\n" +
+	"lastBucket\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
@@ -16421,14 +16466,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"9\n" +
 	"\bAncestor\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x04R\x04last\"\xac\x01\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\"\xd5\x01\n" +
 	"\aHorizon\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x1b\n" +
 	"\thas_valid\x18\x02 \x01(\bR\bhasValid\x12\x14\n" +
 	"\x05valid\x18\x03 \x01(\x03R\x05valid\x12$\n" +
 	"\x04pins\x18\x04 \x03(\v2\x10.alluvium.v1.PinR\x04pins\x12\x16\n" +
 	"\x06number\x18\x05 \x01(\x04R\x06number\x12\x18\n" +
-	"\awritten\x18\x06 \x01(\x04R\awritten\"p\n" +
+	"\awritten\x18\x06 \x01(\x04R\awritten\x12'\n" +
+	"\x0ffurther_written\x18\a \x03(\x04R\x0efurtherWritten\"p\n" +
 	"\x03Pin\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
@@ -16578,13 +16624,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0foffline_lineage\x18\xc8\x01 \x01(\tR\x0eofflineLineage\"I\n" +
 	"\tSealTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12!\n" +
-	"\fleave_stream\x18\x02 \x01(\bR\vleaveStream\"\xf3\x01\n" +
+	"\fleave_stream\x18\x02 \x01(\bR\vleaveStream\"\xed\x02\n" +
 	"\x04Seal\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
 	"\aawaited\x18\x03 \x03(\tR\aawaited\x120\n" +
 	"\awritten\x18\x04 \x01(\v2\x16.alluvium.v1.PartitionR\awritten\x12(\n" +
-	"\x04next\x18\x05 \x01(\v2\x14.alluvium.v1.SegmentR\x04next\x12\x13\n" +
+	"\x04next\x18\x05 \x01(\v2\x14.alluvium.v1.SegmentR\x04next\x12?\n" +
+	"\x0ffurther_written\x18\x06 \x03(\v2\x16.alluvium.v1.PartitionR\x0efurtherWritten\x127\n" +
+	"\ffurther_next\x18\a \x03(\v2\x14.alluvium.v1.SegmentR\vfurtherNext\x12\x13\n" +
 	"\x04head\x18\xc8\x01 \x01(\x04R\x04head\x12/\n" +
 	"\ahorizon\x18\xc9\x01 \x01(\v2\x14.alluvium.v1.HorizonR\ahorizon\"d\n" +
 	"\tPutBackup\x12+\n" +
@@ -16710,7 +16758,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"KeptWrites\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12\x14\n" +
-	"\x05below\x18\x03 \x01(\x04R\x05below\"\x9f\x03\n" +
+	"\x05below\x18\x03 \x01(\x04R\x05below\"\xb7\x03\n" +
 	"\n" +
 	"WriteBlock\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
@@ -16730,7 +16778,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04data\x18\r \x01(\fR\x04data\x12#\n" +
 	"\rrefused_bytes\x18\x0e \x01(\rR\frefusedBytes\x12\x1d\n" +
 	"\n" +
-	"key_hashes\x18< \x03(\aR\tkeyHashes\"\xdd\x02\n" +
+	"key_hashes\x18< \x03(\aR\tkeyHashes\x12\x16\n" +
+	"\x06bucket\x18= \x01(\rR\x06bucket\"\xdd\x02\n" +
 	"\x06Commit\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1f\n" +
 	"\vtime_micros\x18\x02 \x01(\x03R\n" +
@@ -18131,267 +18180,269 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	25,  // 24: alluvium.v1.Manifest.offline:type_name -> alluvium.v1.Manifest
 	39,  // 25: alluvium.v1.Seal.written:type_name -> alluvium.v1.Partition
 	24,  // 26: alluvium.v1.Seal.next:type_name -> alluvium.v1.Segment
-	13,  // 27: alluvium.v1.Seal.horizon:type_name -> alluvium.v1.Horizon
-	26,  // 28: alluvium.v1.PutBackup.backup:type_name -> alluvium.v1.Backup
-	24,  // 29: alluvium.v1.PutBackup.files:type_name -> alluvium.v1.Segment
-	24,  // 30: alluvium.v1.DeleteBackup.files:type_name -> alluvium.v1.Segment
-	25,  // 31: alluvium.v1.AdoptManifest.manifest:type_name -> alluvium.v1.Manifest
-	2,   // 32: alluvium.v1.Load.mode:type_name -> alluvium.v1.LoadMode
-	3,   // 33: alluvium.v1.Load.status:type_name -> alluvium.v1.LoadStatus
-	38,  // 34: alluvium.v1.Load.ranges:type_name -> alluvium.v1.RereadRange
-	37,  // 35: alluvium.v1.Load.marks:type_name -> alluvium.v1.TaskMark
-	59,  // 36: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
-	60,  // 37: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
-	61,  // 38: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
-	42,  // 39: alluvium.v1.Partition.kept:type_name -> alluvium.v1.KeptWrites
-	40,  // 40: alluvium.v1.Partition.fed:type_name -> alluvium.v1.FedPartition
-	40,  // 41: alluvium.v1.FedRange.from:type_name -> alluvium.v1.FedPartition
-	40,  // 42: alluvium.v1.FedRange.to:type_name -> alluvium.v1.FedPartition
-	62,  // 43: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
-	53,  // 44: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
-	45,  // 45: alluvium.v1.Commit.definitions:type_name -> alluvium.v1.Definition
-	48,  // 46: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
-	50,  // 47: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
-	45,  // 48: alluvium.v1.CommitRun.definitions:type_name -> alluvium.v1.Definition
-	49,  // 49: alluvium.v1.TableRun.marks:type_name -> alluvium.v1.CommitMark
-	44,  // 50: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
-	55,  // 51: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
-	54,  // 52: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
-	46,  // 53: alluvium.v1.Removal.remainders:type_name -> alluvium.v1.Remainder
-	57,  // 54: alluvium.v1.CommitInfo.read_keys:type_name -> alluvium.v1.CommitKeys
-	64,  // 55: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
-	188, // 56: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
-	8,   // 57: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
-	67,  // 58: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
-	8,   // 59: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
-	11,  // 60: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
-	24,  // 61: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
-	39,  // 62: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
-	62,  // 63: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
-	63,  // 64: alluvium.v1.Change.user:type_name -> alluvium.v1.User
-	22,  // 65: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
-	70,  // 66: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
-	69,  // 67: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
-	23,  // 68: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
-	43,  // 69: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
-	68,  // 70: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
-	34,  // 71: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
-	44,  // 72: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
-	47,  // 73: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
-	4,   // 74: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
-	8,   // 75: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
-	73,  // 76: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
-	74,  // 77: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
-	189, // 78: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
-	76,  // 79: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
-	39,  // 80: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
-	62,  // 81: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
-	24,  // 82: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
-	24,  // 83: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
-	24,  // 84: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
-	75,  // 85: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
-	108, // 86: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
-	109, // 87: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
-	110, // 88: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
-	111, // 89: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
-	112, // 90: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
-	113, // 91: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
-	121, // 92: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
-	129, // 93: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
-	130, // 94: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
-	81,  // 95: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
-	82,  // 96: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
-	132, // 97: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
-	134, // 98: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
-	135, // 99: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
-	136, // 100: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
-	137, // 101: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
-	138, // 102: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
-	139, // 103: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
-	140, // 104: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
-	141, // 105: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
-	143, // 106: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
-	114, // 107: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
-	84,  // 108: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
-	122, // 109: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
-	133, // 110: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
-	148, // 111: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
-	149, // 112: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
-	150, // 113: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
-	145, // 114: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
-	147, // 115: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
-	115, // 116: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
-	123, // 117: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
-	125, // 118: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
-	126, // 119: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
-	120, // 120: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
-	151, // 121: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
-	152, // 122: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
-	37,  // 123: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
-	153, // 124: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
-	119, // 125: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
-	124, // 126: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
-	142, // 127: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
-	92,  // 128: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
-	103, // 129: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
-	102, // 130: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
-	94,  // 131: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
-	100, // 132: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
-	116, // 133: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
-	117, // 134: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
-	91,  // 135: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
-	176, // 136: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
-	182, // 137: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
-	183, // 138: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
-	27,  // 139: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
-	29,  // 140: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
-	30,  // 141: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
-	31,  // 142: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
-	32,  // 143: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
-	33,  // 144: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
-	104, // 145: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
-	56,  // 146: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
-	97,  // 147: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
-	93,  // 148: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
-	95,  // 149: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
-	96,  // 150: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
-	96,  // 151: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
-	98,  // 152: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
-	98,  // 153: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
-	5,   // 154: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
-	47,  // 155: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
-	42,  // 156: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
-	107, // 157: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
-	43,  // 158: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
-	105, // 159: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
-	107, // 160: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
-	41,  // 161: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
-	13,  // 162: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
-	63,  // 163: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
-	8,   // 164: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
-	22,  // 165: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
-	15,  // 166: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
-	11,  // 167: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
-	22,  // 168: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
-	190, // 169: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
-	15,  // 170: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
-	191, // 171: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
-	192, // 172: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
-	15,  // 173: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
-	118, // 174: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
-	68,  // 175: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
-	193, // 176: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
-	19,  // 177: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
-	19,  // 178: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
-	90,  // 179: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
-	127, // 180: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
-	78,  // 181: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
-	128, // 182: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
-	79,  // 183: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
-	128, // 184: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
-	131, // 185: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
-	63,  // 186: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
-	63,  // 187: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
-	2,   // 188: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
-	24,  // 189: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
-	146, // 190: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
-	144, // 191: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
-	9,   // 192: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
-	69,  // 193: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
-	4,   // 194: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
-	4,   // 195: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
-	37,  // 196: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
-	24,  // 197: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
-	156, // 198: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
-	67,  // 199: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
-	137, // 200: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
-	154, // 201: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
-	24,  // 202: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
-	158, // 203: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
-	36,  // 204: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
-	157, // 205: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
-	58,  // 206: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
-	106, // 207: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
-	51,  // 208: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
-	99,  // 209: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
-	93,  // 210: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
-	57,  // 211: alluvium.v1.SnapshotRecord.commit_keys:type_name -> alluvium.v1.CommitKeys
-	175, // 212: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
-	177, // 213: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
-	180, // 214: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
-	177, // 215: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
-	181, // 216: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
-	26,  // 217: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
-	32,  // 218: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
-	165, // 219: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
-	168, // 220: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
-	11,  // 221: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
-	24,  // 222: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
-	24,  // 223: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
-	11,  // 224: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
-	6,   // 225: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
-	24,  // 226: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
-	90,  // 227: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
-	90,  // 228: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
-	104, // 229: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
-	90,  // 230: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
-	67,  // 231: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
-	7,   // 232: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
-	174, // 233: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
-	175, // 234: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
-	175, // 235: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
-	194, // 236: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
-	180, // 237: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
-	180, // 238: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
-	171, // 239: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
-	71,  // 240: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
-	75,  // 241: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
-	65,  // 242: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
-	78,  // 243: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
-	79,  // 244: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
-	81,  // 245: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
-	82,  // 246: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
-	86,  // 247: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
-	86,  // 248: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
-	88,  // 249: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
-	161, // 250: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
-	163, // 251: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
-	135, // 252: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
-	84,  // 253: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
-	159, // 254: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
-	85,  // 255: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
-	166, // 256: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
-	169, // 257: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
-	173, // 258: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
-	178, // 259: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
-	184, // 260: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
-	172, // 261: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
-	72,  // 262: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
-	77,  // 263: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
-	66,  // 264: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
-	87,  // 265: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
-	80,  // 266: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
-	83,  // 267: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
-	83,  // 268: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
-	87,  // 269: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
-	87,  // 270: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
-	89,  // 271: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
-	162, // 272: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
-	164, // 273: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
-	87,  // 274: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
-	87,  // 275: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
-	160, // 276: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
-	87,  // 277: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
-	167, // 278: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
-	170, // 279: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
-	51,  // 280: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
-	179, // 281: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
-	185, // 282: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
-	261, // [261:283] is the sub-list for method output_type
-	239, // [239:261] is the sub-list for method input_type
-	239, // [239:239] is the sub-list for extension type_name
-	239, // [239:239] is the sub-list for extension extendee
-	0,   // [0:239] is the sub-list for field type_name
+	39,  // 27: alluvium.v1.Seal.further_written:type_name -> alluvium.v1.Partition
+	24,  // 28: alluvium.v1.Seal.further_next:type_name -> alluvium.v1.Segment
+	13,  // 29: alluvium.v1.Seal.horizon:type_name -> alluvium.v1.Horizon
+	26,  // 30: alluvium.v1.PutBackup.backup:type_name -> alluvium.v1.Backup
+	24,  // 31: alluvium.v1.PutBackup.files:type_name -> alluvium.v1.Segment
+	24,  // 32: alluvium.v1.DeleteBackup.files:type_name -> alluvium.v1.Segment
+	25,  // 33: alluvium.v1.AdoptManifest.manifest:type_name -> alluvium.v1.Manifest
+	2,   // 34: alluvium.v1.Load.mode:type_name -> alluvium.v1.LoadMode
+	3,   // 35: alluvium.v1.Load.status:type_name -> alluvium.v1.LoadStatus
+	38,  // 36: alluvium.v1.Load.ranges:type_name -> alluvium.v1.RereadRange
+	37,  // 37: alluvium.v1.Load.marks:type_name -> alluvium.v1.TaskMark
+	59,  // 38: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
+	60,  // 39: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
+	61,  // 40: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
+	42,  // 41: alluvium.v1.Partition.kept:type_name -> alluvium.v1.KeptWrites
+	40,  // 42: alluvium.v1.Partition.fed:type_name -> alluvium.v1.FedPartition
+	40,  // 43: alluvium.v1.FedRange.from:type_name -> alluvium.v1.FedPartition
+	40,  // 44: alluvium.v1.FedRange.to:type_name -> alluvium.v1.FedPartition
+	62,  // 45: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
+	53,  // 46: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
+	45,  // 47: alluvium.v1.Commit.definitions:type_name -> alluvium.v1.Definition
+	48,  // 48: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
+	50,  // 49: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
+	45,  // 50: alluvium.v1.CommitRun.definitions:type_name -> alluvium.v1.Definition
+	49,  // 51: alluvium.v1.TableRun.marks:type_name -> alluvium.v1.CommitMark
+	44,  // 52: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
+	55,  // 53: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
+	54,  // 54: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
+	46,  // 55: alluvium.v1.Removal.remainders:type_name -> alluvium.v1.Remainder
+	57,  // 56: alluvium.v1.CommitInfo.read_keys:type_name -> alluvium.v1.CommitKeys
+	64,  // 57: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
+	188, // 58: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
+	8,   // 59: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
+	67,  // 60: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
+	8,   // 61: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
+	11,  // 62: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
+	24,  // 63: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
+	39,  // 64: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
+	62,  // 65: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
+	63,  // 66: alluvium.v1.Change.user:type_name -> alluvium.v1.User
+	22,  // 67: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
+	70,  // 68: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
+	69,  // 69: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
+	23,  // 70: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
+	43,  // 71: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
+	68,  // 72: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
+	34,  // 73: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
+	44,  // 74: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
+	47,  // 75: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
+	4,   // 76: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
+	8,   // 77: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
+	73,  // 78: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
+	74,  // 79: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
+	189, // 80: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
+	76,  // 81: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
+	39,  // 82: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
+	62,  // 83: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
+	24,  // 84: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
+	24,  // 85: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
+	24,  // 86: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
+	75,  // 87: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
+	108, // 88: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
+	109, // 89: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
+	110, // 90: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
+	111, // 91: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
+	112, // 92: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
+	113, // 93: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
+	121, // 94: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
+	129, // 95: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
+	130, // 96: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
+	81,  // 97: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
+	82,  // 98: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
+	132, // 99: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
+	134, // 100: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
+	135, // 101: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
+	136, // 102: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
+	137, // 103: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
+	138, // 104: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
+	139, // 105: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
+	140, // 106: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
+	141, // 107: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
+	143, // 108: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
+	114, // 109: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
+	84,  // 110: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
+	122, // 111: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
+	133, // 112: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
+	148, // 113: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
+	149, // 114: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
+	150, // 115: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
+	145, // 116: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
+	147, // 117: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
+	115, // 118: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
+	123, // 119: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
+	125, // 120: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
+	126, // 121: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
+	120, // 122: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
+	151, // 123: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
+	152, // 124: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
+	37,  // 125: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
+	153, // 126: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
+	119, // 127: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
+	124, // 128: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
+	142, // 129: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
+	92,  // 130: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
+	103, // 131: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
+	102, // 132: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
+	94,  // 133: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
+	100, // 134: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
+	116, // 135: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
+	117, // 136: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
+	91,  // 137: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
+	176, // 138: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
+	182, // 139: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
+	183, // 140: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
+	27,  // 141: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
+	29,  // 142: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
+	30,  // 143: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
+	31,  // 144: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
+	32,  // 145: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
+	33,  // 146: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
+	104, // 147: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
+	56,  // 148: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
+	97,  // 149: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
+	93,  // 150: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
+	95,  // 151: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
+	96,  // 152: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
+	96,  // 153: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
+	98,  // 154: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
+	98,  // 155: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
+	5,   // 156: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
+	47,  // 157: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
+	42,  // 158: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
+	107, // 159: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
+	43,  // 160: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
+	105, // 161: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
+	107, // 162: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
+	41,  // 163: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
+	13,  // 164: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
+	63,  // 165: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
+	8,   // 166: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
+	22,  // 167: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
+	15,  // 168: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
+	11,  // 169: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
+	22,  // 170: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
+	190, // 171: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
+	15,  // 172: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
+	191, // 173: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
+	192, // 174: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
+	15,  // 175: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
+	118, // 176: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
+	68,  // 177: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
+	193, // 178: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
+	19,  // 179: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
+	19,  // 180: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
+	90,  // 181: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
+	127, // 182: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
+	78,  // 183: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
+	128, // 184: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
+	79,  // 185: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
+	128, // 186: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
+	131, // 187: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
+	63,  // 188: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
+	63,  // 189: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
+	2,   // 190: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
+	24,  // 191: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
+	146, // 192: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
+	144, // 193: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
+	9,   // 194: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
+	69,  // 195: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
+	4,   // 196: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
+	4,   // 197: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
+	37,  // 198: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
+	24,  // 199: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
+	156, // 200: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
+	67,  // 201: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
+	137, // 202: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
+	154, // 203: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
+	24,  // 204: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
+	158, // 205: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
+	36,  // 206: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
+	157, // 207: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
+	58,  // 208: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
+	106, // 209: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
+	51,  // 210: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
+	99,  // 211: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
+	93,  // 212: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
+	57,  // 213: alluvium.v1.SnapshotRecord.commit_keys:type_name -> alluvium.v1.CommitKeys
+	175, // 214: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
+	177, // 215: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
+	180, // 216: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
+	177, // 217: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
+	181, // 218: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
+	26,  // 219: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
+	32,  // 220: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
+	165, // 221: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
+	168, // 222: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
+	11,  // 223: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
+	24,  // 224: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
+	24,  // 225: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
+	11,  // 226: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
+	6,   // 227: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
+	24,  // 228: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
+	90,  // 229: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
+	90,  // 230: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
+	104, // 231: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
+	90,  // 232: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
+	67,  // 233: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
+	7,   // 234: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
+	174, // 235: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
+	175, // 236: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
+	175, // 237: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
+	194, // 238: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
+	180, // 239: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
+	180, // 240: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
+	171, // 241: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
+	71,  // 242: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
+	75,  // 243: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
+	65,  // 244: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
+	78,  // 245: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
+	79,  // 246: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
+	81,  // 247: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
+	82,  // 248: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
+	86,  // 249: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
+	86,  // 250: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
+	88,  // 251: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
+	161, // 252: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
+	163, // 253: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
+	135, // 254: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
+	84,  // 255: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
+	159, // 256: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
+	85,  // 257: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
+	166, // 258: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
+	169, // 259: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
+	173, // 260: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
+	178, // 261: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
+	184, // 262: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
+	172, // 263: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
+	72,  // 264: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
+	77,  // 265: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
+	66,  // 266: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
+	87,  // 267: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
+	80,  // 268: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
+	83,  // 269: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
+	83,  // 270: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
+	87,  // 271: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
+	87,  // 272: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
+	89,  // 273: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
+	162, // 274: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
+	164, // 275: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
+	87,  // 276: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
+	87,  // 277: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
+	160, // 278: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
+	87,  // 279: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
+	167, // 280: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
+	170, // 281: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
+	51,  // 282: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
+	179, // 283: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
+	185, // 284: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
+	263, // [263:285] is the sub-list for method output_type
+	241, // [241:263] is the sub-list for method input_type
+	241, // [241:241] is the sub-list for extension type_name
+	241, // [241:241] is the sub-list for extension extendee
+	0,   // [0:241] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }

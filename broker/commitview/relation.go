@@ -132,8 +132,7 @@ func (r relation) candidates(log commitlog.Log, filter plan.Expr) func(first, la
 		case t != nil && r.descending:
 			return t.LastCommit(last)
 		case t != nil:
-			c, _ := t.NextCommit(first - 1)
-			return c.Number
+			return t.NextCommit(first - 1)
 		case r.descending:
 			return last
 		}

@@ -32,6 +32,14 @@ var options = map[string]func(t *Table, value string) error{
 		t.section("segmentsConfig")["replication"] = strconv.Itoa(n)
 		return nil
 	},
+	"buckets": func(t *Table, v string) error {
+		n, err := strconv.Atoi(v)
+		if err != nil || n < 1 || n > schema.MaxBuckets {
+			return badOption("buckets", v, fmt.Sprintf("an integer from 1 to %d", schema.MaxBuckets))
+		}
+		t.config["buckets"] = n
+		return nil
+	},
 	"tenant": func(t *Table, v string) error {
 		t.section("tenants")["server"], t.section("tenants")["broker"] = v, v
 		return nil

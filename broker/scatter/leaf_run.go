@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -357,7 +356,7 @@ func (l *leafRun) recordReply(a *reply) {
 		l.positionsUnknown.Store(true)
 	}
 	for i, shown := range a.stats.Shown {
-		if i < len(a.marks) && shown.Partition == clusterstate.WritePartition {
+		if i < len(a.marks) && schema.IsWritePartition(shown.Partition) {
 			shown.Rows = a.marks[i].Seq // the server excluded later rows
 		}
 		l.reached(shown.Partition, shown.Rows)

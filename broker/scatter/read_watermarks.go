@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -46,8 +46,8 @@ func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.A
 		if seg == nil {
 			continue
 		}
-		if seg.Partition == clusterstate.WritePartition {
-			rest = append(rest, plan.SnapshotMark{Partition: seg.Partition, Seq: st.Tables[table].Written()})
+		if schema.IsWritePartition(seg.Partition) {
+			rest = append(rest, plan.SnapshotMark{Partition: seg.Partition, Seq: st.Tables[table].BucketOf(seg.Partition).NextSeq()})
 			continue
 		}
 		s.mu.Lock()

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
@@ -148,8 +147,10 @@ func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, e
 			return nil, err
 		}
 	}
-	if p := base.Tables[t.ID]; p != nil && p.Partitions[clusterstate.WritePartition] != nil {
-		run.reached(clusterstate.WritePartition, p.Written())
+	for b := range base.Tables[t.ID].Buckets() {
+		if p := b.Partition(); p != nil {
+			run.reached(p.Id, b.NextSeq())
+		}
 	}
 	return run.read(t.ID, base.Index), nil
 }
@@ -193,7 +194,7 @@ func streams(t *clusterview.Table) bool {
 		return false
 	}
 	for id := range t.Partitions {
-		if id != clusterstate.WritePartition {
+		if !schema.IsWritePartition(id) {
 			return true
 		}
 	}
@@ -280,7 +281,7 @@ func tooOld(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
 func oldestOf(t *clusterview.Table, h *pb.TableHistory, at *snapshot.Table) snapshot.Table {
 	out := snapshot.Table{ID: at.ID, Index: h.FromIndex, Boundary: at.Boundary}
 	for _, id := range slices.Sorted(maps.Keys(t.Partitions)) {
-		if id == clusterstate.WritePartition {
+		if schema.IsWritePartition(id) {
 			out.Ends = append(out.Ends, snapshot.End{Partition: id, Seq: h.Written})
 			continue
 		}

@@ -370,7 +370,7 @@ func (l *leafRun) onSingleServer(route *routing.Route) (*routing.Route, error) {
 	switch n := len(out.Parts); {
 	case n == 0 || own.Truncated:
 		return l.withOwnWrites(route), nil
-	case n == 1:
+	case n == 1 || l.leaf.Table.Buckets() > 1: // BUCKETS: query
 		if len(own.Blocks) == 0 {
 			return route, nil
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -72,7 +73,7 @@ func rowsMoved(seg *pb.Segment, d *pb.DeadRows) bool {
 	if seg == nil || !clusterstate.Visible(seg) {
 		return true
 	}
-	if seg.Partition != clusterstate.WritePartition || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+	if !schema.IsWritePartition(seg.Partition) || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return false
 	}
 	rows, err := clusterstate.ParseDead(d.Rows) // Servers report an invalid bitmap.
@@ -91,7 +92,7 @@ func (l *leafRun) checkOwnConflicts(ctx context.Context) error {
 // ownBlocks converts uncommitted blocks to their form in a fragment.
 func ownBlocks(blocks []*pb.WriteBlock) (out []plan.PrivateBlock) {
 	for _, b := range blocks {
-		out = append(out, plan.PrivateBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+		out = append(out, plan.PrivateBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, Bucket: schema.Bucket(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
 	}
 	return out
 }
@@ -112,12 +113,12 @@ func (l *leafRun) ownServers(blocks []*pb.WriteBlock) (out []string) {
 	for _, b := range blocks {
 		out = append(out, b.Servers...)
 	}
-	return append(out, l.r.s.view.State().Tables[l.leaf.Table.ID].WriteSegment().GetReplicas()...)
+	return append(out, l.r.s.view.State().Tables[l.leaf.Table.ID].Bucket(0).Segment().GetReplicas()...) // BUCKETS: query
 }
 
 func privateBlocks(f *plan.Fragment) (out []*pb.WriteBlock) {
 	for _, b := range f.Private {
-		out = append(out, &pb.WriteBlock{Id: b.ID, Servers: b.Servers, Crc: b.CRC, SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+		out = append(out, &pb.WriteBlock{Id: b.ID, Servers: b.Servers, Crc: b.CRC, Bucket: uint32(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
 	}
 	return out
 }

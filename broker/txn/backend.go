@@ -27,10 +27,10 @@ type Writer interface {
 	CommitIndex
 	CommitLog
 	HistoryPruner
-	// Stage stores rows on servers, where they are invisible until their block is committed. rows
-	// has the table's columns in schema order. A block of at most carry bytes may hold its rows
-	// inline instead, which saves the round trip.
-	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error)
+	// Stage stores rows on servers, as one block for each bucket that receives rows. They are
+	// invisible until their block is committed. rows has the table's columns in schema order. Blocks
+	// of at most carry bytes in total may hold their rows inline instead, which saves the round trip.
+	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) ([]*pb.WriteBlock, error)
 	// Insert stages and commits rows, in a group commit with concurrent inserts.
 	Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error
 	// Publish commits commands atomically. When it returns, this broker sees them. After an error

@@ -64,7 +64,7 @@ func (tx *Txn) NewTemporalRead(t *schema.Table) *TemporalRead {
 // AddRows adds the keys of rows that have the table's columns. r may be nil.
 func (r *TemporalRead) AddRows(rows *column.Batch) {
 	if r != nil {
-		r.AddKeys(rowblock.TemporalKeys(r.table, rows))
+		r.AddKeys(rowblock.KeyColumns(r.table, rows))
 	}
 }
 
@@ -167,13 +167,13 @@ func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableRea
 	if t == nil || !t.OnlyAppendedSince(base) {
 		return concurrentUpdateError(def)
 	}
-	if rows := (clusterview.SeqRange{From: t.RowsAt(base), To: t.RowsAt(st.Head())}); rows.From < rows.To {
+	if rows := (clusterview.SeqRange{From: t.Bucket(0).RowsAt(base), To: t.Bucket(0).RowsAt(st.Head())}); rows.From < rows.To { // BUCKETS: query
 		if keys == nil {
 			return concurrentUpdateError(def)
 		}
 		unseen := column.New(schema.Int64, keys.N)
 		for _, r := range reads {
-			first := column.IntValue(schema.Int64, int64(t.RowsAt(r.base)))
+			first := column.IntValue(schema.Int64, int64(t.Bucket(0).RowsAt(r.base))) // BUCKETS: query
 			for range r.keys.N {
 				unseen.Append(first)
 			}

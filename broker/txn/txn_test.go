@@ -22,8 +22,8 @@ type fakeWriter struct {
 	committed, discarded []uint64
 }
 
-func (w *fakeWriter) Stage(_ context.Context, _ *schema.Table, rows *column.Batch, _ int) (*pb.WriteBlock, error) {
-	return &pb.WriteBlock{Rows: uint64(rows.N)}, nil
+func (w *fakeWriter) Stage(_ context.Context, _ *schema.Table, rows *column.Batch, _ int) ([]*pb.WriteBlock, error) {
+	return []*pb.WriteBlock{{Rows: uint64(rows.N)}}, nil
 }
 
 func (w *fakeWriter) Publish(_ context.Context, cmds []*pb.Command) error {

@@ -75,12 +75,16 @@ func (tx *Txn) BufferMayConflict(t *schema.Table, eachKey func(func([]byte))) (f
 func (tx *Txn) FlushWrites(ctx context.Context) error {
 	for len(tx.buffers) > 0 {
 		l := tx.buffers[0]
-		b, err := tx.Writer.Stage(ctx, l.table, l.rows, tx.Writes.InlineBudget())
+		blocks, err := tx.Writer.Stage(ctx, l.table, l.rows, tx.Writes.InlineBudget())
 		if err != nil {
 			return err
 		}
 		tx.buffers = tx.buffers[1:]
-		tx.Writes.add(tx.WriteIndex, Change{Table: l.table.ID, Block: b, Keys: MergeKeys(l.claims...)})
+		keys := MergeKeys(l.claims...)
+		for _, b := range blocks {
+			tx.Writes.add(tx.WriteIndex, Change{Table: l.table.ID, Block: b, Keys: keys})
+			keys = nil
+		}
 	}
 	return nil
 }

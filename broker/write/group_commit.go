@@ -48,10 +48,10 @@ type group struct {
 
 // part holds a group's rows for one version of one table.
 type part struct {
-	table *schema.Table
-	rows  column.Batch
-	block *pb.WriteBlock
-	err   error
+	table  *schema.Table
+	rows   column.Batch
+	blocks []*pb.WriteBlock
+	err    error
 }
 
 // Insert implements txn.Writer.
@@ -61,7 +61,7 @@ func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch
 		if err != nil {
 			return err
 		}
-		return w.commitParts([]*part{{table: t, block: b}})
+		return w.commitParts([]*part{{table: t, blocks: b}})
 	}
 	g, p := w.groups.join(t, rows)
 	<-g.done
@@ -146,7 +146,7 @@ func (w *Writer) run(g *group) {
 	defer close(g.done)
 	var wg sync.WaitGroup
 	stage := func(p *part) (err error) {
-		p.block, err = w.Stage(w.ctx, p.table, &p.rows, clusterstate.MaxInlineBlockBytes)
+		p.blocks, err = w.Stage(w.ctx, p.table, &p.rows, clusterstate.MaxInlineBlockBytes)
 		return err
 	}
 	for _, p := range g.parts[1:] {
@@ -175,14 +175,14 @@ func (w *Writer) run(g *group) {
 func (w *Writer) commitParts(parts []*part) error {
 	c := &pb.CommitWrites{}
 	for _, p := range parts {
-		c.Tables = append(c.Tables, &pb.TableWrites{TableId: p.table.ID, Blocks: []*pb.WriteBlock{p.block}})
+		c.Tables = append(c.Tables, &pb.TableWrites{TableId: p.table.ID, Blocks: p.blocks})
 	}
 	err := w.commit(c)
 	for _, p := range parts {
 		p.err = err
 	}
 	if err != nil && len(parts) == 1 && sqlerr.Code(err) != sqlerr.TransactionUnknown {
-		w.Discard([]*pb.WriteBlock{parts[0].block})
+		w.Discard(parts[0].blocks)
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	mathrand "math/rand/v2"
 	"net/http"
 	"slices"
 	"sync"
@@ -90,8 +91,37 @@ func (w *Writer) Close() {
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Stage implements txn.Writer.
-func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
+func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) ([]*pb.WriteBlock, error) {
 	rows = withOp(t, rows)
+	if t.Buckets() == 1 || t.BucketKey() == nil {
+		b, err := w.stageBlock(ctx, t, mathrand.N(t.Buckets()), rows, carry)
+		if err != nil {
+			return nil, err
+		}
+		return []*pb.WriteBlock{b}, nil
+	}
+	blocks := make([]*pb.WriteBlock, t.Buckets())
+	carry = min(carry, clusterstate.MaxInlineBlockBytes)
+	group, groupCtx := safego.NewGroup(ctx)
+	for bucket, part := range rowblock.SplitByKey(t, rows) {
+		if part != nil {
+			group.Start(func() (err error) {
+				blocks[bucket], err = w.stageBlock(groupCtx, t, schema.Bucket(bucket), part, carry*part.N/rows.N)
+				return err
+			})
+		}
+	}
+	err := group.Wait()
+	blocks = slices.DeleteFunc(blocks, func(b *pb.WriteBlock) bool { return b == nil })
+	if err != nil {
+		w.Discard(blocks)
+		return nil, err
+	}
+	return blocks, nil
+}
+
+// stageBlock stages rows of one bucket, or inlines them if they take at most carry bytes.
+func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.Bucket, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf) // StageBlock does not retain the data
 	data, err := rowblock.Append((*buf)[:0], rows)
@@ -102,7 +132,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	if len(data) > api.MaxMessageBytes-1<<16 {
 		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "cannot write %d rows to table %q: their size of %d bytes exceeds the maximum block size", rows.N, t.Name, len(data))
 	}
-	seg, err := w.place(ctx, t)
+	seg, err := w.place(ctx, t, bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -111,12 +141,12 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	n := w.blocks
 	w.mu.Unlock()
 	b := &pb.WriteBlock{
-		Id: clusterstate.BlockID(w.id, n, t.ID), TableId: t.ID, Rows: uint64(rows.N), Bytes: uint64(len(data)),
+		Id: clusterstate.BlockID(w.id, n, t.ID), TableId: t.ID, Bucket: uint32(bucket), Rows: uint64(rows.N), Bytes: uint64(len(data)),
 		Crc: crc32c.Sum(data), SchemaVersion: t.Schema.Version, StagedMicros: time.Now().UnixMicro(),
 	}
 	if t.Model() == schema.ModelTemporal {
 		b.Digest = rowblock.Digest(rows)
-		b.KeyHashes = rowblock.KeyHashes(rowblock.TemporalKeys(t, rows), clusterstate.MaxCommitKeys)
+		b.KeyHashes = rowblock.KeyHashes(rowblock.KeyColumns(t, rows), clusterstate.MaxCommitKeys)
 	}
 	if known := w.view.State().Tables[t.ID]; known == nil || known.Def == nil || known.Def.Schema.Version != t.Schema.Version {
 		if b.Schema, err = json.Marshal(t.Schema); err != nil {
@@ -130,28 +160,30 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	return b, w.send(ctx, t, b, data, seg.Replicas)
 }
 
-// place returns the table's write segment. On the first write, it creates the write partition and
-// waits for its servers.
-func (w *Writer) place(ctx context.Context, t *schema.Table) (*pb.Segment, error) {
-	if seg := w.view.State().Tables[t.ID].WriteSegment(); len(seg.GetReplicas()) > 0 {
+// place returns a bucket's write segment. On the table's first write, it creates the write
+// partitions and waits for the bucket's servers.
+func (w *Writer) place(ctx context.Context, t *schema.Table, bucket schema.Bucket) (*pb.Segment, error) {
+	if seg := w.view.State().Tables[t.ID].Bucket(bucket).Segment(); len(seg.GetReplicas()) > 0 {
 		return seg, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
-	if w.view.State().Tables[t.ID].WriteSegment() == nil {
+	if w.view.State().Tables[t.ID].Bucket(bucket).Segment() == nil {
 		_, err := w.ctl.ProposePartitions(ctx, &pb.ProposePartitionsRequest{
 			ProtocolVersion: api.ProtocolVersion, TableId: t.ID, TimeMicros: time.Now().UnixMicro(),
-			Partitions: []*pb.Partition{{Id: clusterstate.WritePartition, Name: "writes", StartOffset: clusterstate.WriteOffset(0), StartOffsetText: clusterstate.WriteOffsetText(0)}},
+			Partitions: clusterstate.WritePartitions(t.Buckets()),
 		})
 		if err != nil {
 			return nil, controllerError(err)
 		}
 	}
-	st, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool { return len(st.Tables[t.ID].WriteSegment().GetReplicas()) > 0 })
+	st, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool {
+		return len(st.Tables[t.ID].Bucket(bucket).Segment().GetReplicas()) > 0
+	})
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.IOError, "no server is available to accept writes to table %q", t.Name).WithHint(`Run "alluvium instance list" to check the servers.`)
 	}
-	return st.Tables[t.ID].WriteSegment(), nil
+	return st.Tables[t.ID].Bucket(bucket).Segment(), nil
 }
 
 func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, data []byte) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // RestoredTable describes what a new cluster recovers of a table. Row counts include rows that are
@@ -71,7 +72,7 @@ func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objs
 			t.Segments++
 			t.Rows += seg.Rows
 		case durable:
-		case seg.Partition == clusterstate.WritePartition:
+		case schema.IsWritePartition(seg.Partition):
 			if !visible {
 				truncated = append(truncated, seg)
 			}

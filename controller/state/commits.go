@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // record adds a temporal table's change to the commit being built.
@@ -16,7 +17,7 @@ func (t *tx) record(c *pb.TableCommit) {
 		t.newCommit = &pb.Commit{Author: t.cmd.User}
 	}
 	for _, old := range t.newCommit.Tables {
-		if old.TableId != c.TableId {
+		if old.TableId != c.TableId || schema.BucketOfSeq(old.FirstSeq) != schema.BucketOfSeq(c.FirstSeq) {
 			continue
 		}
 		// Merge writes that DDL separated within one transaction into one row range.
@@ -32,19 +33,48 @@ func (t *tx) record(c *pb.TableCommit) {
 	t.newCommit.Tables = append(t.newCommit.Tables, c)
 }
 
-// recordWrites records the rows written to a temporal table, starting at sequence number first.
-func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites, first uint64) error {
+// emptyChange returns a change to a bucket of a temporal table that adds no rows.
+func (s *State) emptyChange(tab *pb.Table, b schema.Bucket) *pb.TableCommit {
+	next := s.NextSeq(tab.Id, b)
+	return &pb.TableCommit{TableId: tab.Id, FirstSeq: next, EndSeq: next, SchemaVersion: tab.SchemaVersion}
+}
+
+// recordTableChange records a change without rows in every bucket. removal may be nil.
+func (t *tx) recordTableChange(tab *pb.Table, removal *pb.Removal) {
+	for b := range clusterstate.Buckets(tab) {
+		c := t.emptyChange(tab, b)
+		c.Removal = removal
+		t.record(c)
+	}
+}
+
+// bucketChanges returns what w, which has not been applied yet, changes in each affected bucket.
+func (s *State) bucketChanges(tab *pb.Table, w *pb.TableWrites) (out []*pb.TableCommit) {
+	for b := range clusterstate.Buckets(tab) {
+		c := s.emptyChange(tab, b)
+		c.Rollback = w.Rollback
+		for _, block := range w.Blocks {
+			if schema.Bucket(block.Bucket) == b {
+				c.EndSeq += block.Rows
+				c.Blocks = append(c.Blocks, &pb.CommitBlock{Rows: block.Rows, Digest: block.Digest})
+			}
+		}
+		if c.FirstSeq < c.EndSeq || c.Rollback > 0 {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// recordWrites records the rows that are about to be appended to a temporal table.
+func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites) error {
 	if w.Rollback > t.commits.Head() && w.Rollback != clusterstate.RollbackToEmpty {
 		return apierr.NotFound("commit %d does not exist", w.Rollback)
 	}
 	if w.Rollback > 0 && w.Rollback < tab.Horizon.GetCommit() {
 		return api.Errorf(clusterstate.CodeHistoryExpired, "table %q retains no history before commit %d and cannot be rolled back to commit %d", tab.Name, tab.Horizon.Commit, w.Rollback)
 	}
-	c := &pb.TableCommit{TableId: tab.Id, FirstSeq: first, EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion, Rollback: w.Rollback}
-	for _, b := range w.Blocks {
-		c.Blocks = append(c.Blocks, &pb.CommitBlock{Rows: b.Rows, Digest: b.Digest})
-	}
-	if c.FirstSeq < c.EndSeq || c.Rollback > 0 {
+	for _, c := range t.bucketChanges(tab, w) {
 		t.record(c)
 	}
 	return nil
@@ -88,14 +118,9 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 // proposedTableCommits returns the temporal table changes that c would record.
 func (s *State) proposedTableCommits(c *pb.CommitWrites) (out []*pb.TableCommit) {
 	for _, w := range c.Tables {
-		if !s.Table(w.TableId).GetTemporal() || len(w.Blocks) == 0 && w.Rollback == 0 {
-			continue
+		if tab := s.Table(w.TableId); tab.GetTemporal() {
+			out = append(out, s.bucketChanges(tab, w)...)
 		}
-		x := &pb.TableCommit{TableId: w.TableId, Rollback: w.Rollback}
-		for _, b := range w.Blocks {
-			x.Blocks = append(x.Blocks, &pb.CommitBlock{Rows: b.Rows, Digest: b.Digest})
-		}
-		out = append(out, x)
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Segment files are immutable, so DELETE and UPDATE add delete bitmaps (pb.DeadSet) to the
@@ -107,7 +108,7 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 
 // segmentAt returns the segment that has a written row, or will have it.
 func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
-	for seg := range s.PartitionSegments(table, clusterstate.WritePartition) {
+	for seg := range s.PartitionSegments(table, schema.BucketOfSeq(seq).Partition()) {
 		if seg.Load == 0 && clusterstate.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
 			found = seg
 		}
@@ -119,7 +120,7 @@ func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
 // visible.
 func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
 	for _, d := range dead {
-		seg := t.writeSegment(tab.Id)
+		seg := t.writeSegment(tab.Id, schema.BucketOfSeq(d.firstSeq))
 		rows, err := clusterstate.ParseDead(d.rows.Rows)
 		if err != nil || seg == nil {
 			return apierr.Invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
@@ -148,7 +149,7 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	case rows.IsEmpty():
 		return rows, nil
 	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < clusterstate.SeqCount(seg):
-	case seg.Partition == clusterstate.WritePartition: // the transaction read a replica that was still consuming
+	case schema.IsWritePartition(seg.Partition): // the transaction read a replica that was still consuming
 		return nil, apierr.Conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
 	default:
 		return nil, apierr.Invalid("segment %s has no row %d", seg.Name, rows.Maximum())
@@ -237,7 +238,7 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 		return
 	}
 	first := ended.Rows // the row that next begins with
-	if ended.Partition == clusterstate.WritePartition {
+	if schema.IsWritePartition(ended.Partition) {
 		first = next.FirstSeq - ended.FirstSeq // accounts for lost rows
 	}
 	var stay, pass []*pb.DeadSet
@@ -255,7 +256,7 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 			stay = append(stay, deadSet(rows, s))
 		}
 		// The next segment of a stream may give the same numbers to other rows, for example after a gap.
-		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && ended.Partition == clusterstate.WritePartition {
+		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && schema.IsWritePartition(ended.Partition) {
 			pass = append(pass, deadSet(behind, s))
 		}
 	}

@@ -27,9 +27,11 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	if next == nil {
 		return nil
 	}
-	next.Number, next.Written = t.commits.Head()+1, t.written(tab.Id)
-	t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: next.Written, EndSeq: next.Written, SchemaVersion: tab.SchemaVersion,
-		Removal: &pb.Removal{Commit: next.Commit, HasValid: next.HasValid, Valid: next.Valid}})
+	next.Number, next.Written = t.commits.Head()+1, t.NextSeq(tab.Id, 0)
+	for b := schema.Bucket(1); b < clusterstate.Buckets(tab); b++ {
+		next.FurtherWritten = append(next.FurtherWritten, t.NextSeq(tab.Id, b))
+	}
+	t.recordTableChange(tab, &pb.Removal{Commit: next.Commit, HasValid: next.HasValid, Valid: next.Valid})
 	tab = clone(tab)
 	tab.Horizon = next
 	t.setTable(tab)
@@ -75,7 +77,7 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	if !t.cmd.ChainDefinitions {
 		told.Remainders = nil
 	}
-	written := t.written(tab.Id)
+	written := t.NextSeq(tab.Id, 0) // BUCKETS: audit
 	t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: written, EndSeq: written, SchemaVersion: tab.SchemaVersion,
 		Removal: &pb.Removal{Rows: gone, Digest: told.Digest, Rest: told.Rest, Remainders: told.Remainders, End: told.End, Erased: erases}})
 	t.newCommit.Author, t.newCommit.Message = job.GetOwner(), "EXPIRE"

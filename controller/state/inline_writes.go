@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Small writes are inlined in their commit (WriteBlock.data), so that they need one fsync instead
@@ -16,7 +16,7 @@ import (
 // keepWrites records which inline rows a server has persisted. It is idempotent.
 func (t *tx) keepWrites(k *pb.KeepWrites) error {
 	for _, in := range k.Kept {
-		p := t.Partition(in.TableId, clusterstate.WritePartition)
+		p := t.Partition(in.TableId, schema.BucketOfSeq(in.Below).Partition())
 		if p.GetHeldBytes() == 0 {
 			continue
 		}
@@ -36,7 +36,8 @@ func (t *tx) keepWrites(k *pb.KeepWrites) error {
 // dropInlineData drops the data of blocks that enough servers have persisted. Only current replicas
 // count, because other servers delete their blocks.
 func (t *tx) dropInlineData(p *pb.Partition) {
-	replicas := t.writeSegment(p.TableId).GetReplicas()
+	bucket := schema.BucketOfPartition(p.Id)
+	replicas := t.writeSegment(p.TableId, bucket).GetReplicas()
 	retainReportsOf(p, replicas)
 	slices.SortFunc(p.Kept, func(a, b *pb.KeptWrites) int {
 		return cmp.Or(cmp.Compare(b.Below, a.Below), cmp.Compare(a.Server, b.Server))
@@ -47,8 +48,8 @@ func (t *tx) dropInlineData(p *pb.Partition) {
 	}
 	below := p.Kept[need-1].Below
 	var filed []*pb.WriteBlock
-	for _, b := range sortedmap.From(t.blocks, blockKey(p.TableId, p.HeldFrom)) {
-		if b.TableId != p.TableId || b.FirstSeq >= below {
+	for b := range t.BucketBlocks(p.TableId, max(p.HeldFrom, bucket.FirstSeq())) {
+		if b.FirstSeq >= below {
 			break
 		}
 		if len(b.Data) > 0 {
@@ -77,10 +78,10 @@ func retainReportsOf(p *pb.Partition, replicas []string) {
 // prunePersisted drops the persistence reports of former replicas, which will have deleted their
 // blocks if they are ever reassigned.
 func (t *tx) prunePersisted(seg *pb.Segment) {
-	if seg.Partition != clusterstate.WritePartition || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+	if !schema.IsWritePartition(seg.Partition) || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return
 	}
-	if p := t.Partition(seg.TableId, clusterstate.WritePartition); len(p.GetKept()) > 0 {
+	if p := t.Partition(seg.TableId, seg.Partition); len(p.GetKept()) > 0 {
 		p = clone(p)
 		retainReportsOf(p, seg.Replicas)
 		t.setPartition(p)

@@ -66,7 +66,7 @@ func TestInlineWrites(t *testing.T) {
 	check(1, "1=ab 2=ab 3=b 4=z ")
 	again := snapshotOf(t, m.st)
 	m.must(m.writes(tab, &pb.TableWrites{Truncate: true}))
-	if seg := m.st.writeSegment(tab); seg == nil || again == nil {
+	if seg := m.st.writeSegment(tab, 0); seg == nil || again == nil {
 		t.Fatal("the table has no write segment")
 	}
 	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
@@ -79,7 +79,7 @@ func TestInlineWrites(t *testing.T) {
 func TestReadSetConflicts(t *testing.T) {
 	m, tab := writable(t)
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 9, Data: []byte("x")}}}))
-	seg := m.st.writeSegment(tab).Name
+	seg := m.st.writeSegment(tab, 0).Name
 	held := func(rows ...uint32) *pb.Command {
 		return m.writes(tab, &pb.TableWrites{Held: []*pb.DeadRows{{Segment: seg, Rows: rowsOf(rows...)}}})
 	}
@@ -118,10 +118,10 @@ func TestWritePartitionComesBack(t *testing.T) {
 	move := func(from, to []string) {
 		t.Helper()
 		follow(&pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{
-			Assignments: []*pb.Assignment{{Segment: m.st.writeSegment(tab).Name, Expected: from, Replicas: to}}}}})
+			Assignments: []*pb.Assignment{{Segment: m.st.writeSegment(tab, 0).Name, Expected: from, Replicas: to}}}}})
 	}
 	write("1")
-	first := m.st.writeSegment(tab).Name
+	first := m.st.writeSegment(tab, 0).Name
 	follow(end(first, string(clusterstate.WriteOffset(2)), 2, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
 	m.rejected(api.ErrConflict, "moved to the next segment", deleteRows(tab, first, 0, 3)) // read on a replica that is still consuming
 	follow(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})

@@ -28,10 +28,10 @@ func TestKeys(t *testing.T) {
 	write := func(rows uint64, w *pb.KeyWrites, want error) {
 		t.Helper()
 		tx.setPartition(clone(p))
-		if err := tx.keys.Check(tab, tx.Partition(tab.Id, clusterstate.WritePartition), w, tx.own[tab.Id]); !errors.Is(err, want) {
+		if err := tx.keys.Check(tab, tx.Partition(tab.Id, clusterstate.WritePartition), w, p.Written, tx.own[tab.Id]); !errors.Is(err, want) {
 			t.Errorf("%v after %d rows: %v, want %v", w, p.Written, err, want)
 		} else if err == nil {
-			tx.keys.Record(tab, p, w)
+			tx.keys.Record(tab, p, w, p.Written)
 			p.Written += rows
 		}
 	}
@@ -81,7 +81,7 @@ func TestKeys(t *testing.T) {
 func TestReferred(t *testing.T) {
 	m, tab := writable(t)
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 9, Data: []byte("x")}}}))
-	seg := m.st.writeSegment(tab).Name
+	seg := m.st.writeSegment(tab, 0).Name
 	remove := func(row uint32, known uint64) *pb.Command {
 		cmd := deleteRows(tab, seg, 0, row)
 		cmd.GetCommitWrites().Tables[0].KnownIndex = known

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -47,15 +48,13 @@ func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 
 // sealHalf seals one table and returns its segments that are not durable yet.
 func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
-	if seg := t.writeSegment(tab.Id); seg != nil && seg.FirstSeq < t.written(tab.Id) {
-		t.endWritten(tab, "manifest")
-	}
+	t.sealWrites(tab, "manifest")
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
 		if !clusterstate.Visible(seg) || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-			if leaveStream || seg.Partition == clusterstate.WritePartition {
+			if leaveStream || schema.IsWritePartition(seg.Partition) {
 				continue
 			}
 			t.requestSeal(seg, 0)
@@ -67,7 +66,7 @@ func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 
 // sealPoint returns the current position of a table whose written rows are all sealed.
 func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
-	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, clusterstate.WritePartition), Next: s.writeSegment(tab.Id)}
+	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, clusterstate.WritePartition), Next: s.writeSegment(tab.Id, 0)} // BUCKETS: audit
 	if tab.Temporal {
 		out.Head, out.Horizon = s.commits.Head(), tab.Horizon
 	}
@@ -292,7 +291,7 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	t.define(tab, c.Change)
 	t.dropVersion(made) // the initial definition has column IDs that differ from the manifest's
 	if tab.Temporal {
-		t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: t.written(tab.Id), EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion})
+		t.recordTableChange(tab, nil)
 		t.newCommit.Message = c.Change
 	}
 }

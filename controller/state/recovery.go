@@ -24,15 +24,13 @@ func (s *State) Recovered(clusterID string, now time.Time) *State {
 		}
 	}
 	for _, tab := range slices.Collect(s.Tables()) {
-		seg := s.writeSegment(tab.Id)
-		if seg == nil {
-			continue
+		for _, seg := range s.writeSegments(tab) {
+			t.endWritten(tab, seg, clusterstate.RecoveryEndReason(s.ClusterID))
+			// Replicas of an ended segment wait for the file of a replica that is listed as serving.
+			ended := clone(t.Segment(seg.Name))
+			ended.Serving = nil
+			t.setSegment(ended)
 		}
-		t.endWritten(tab, clusterstate.RecoveryEndReason(s.ClusterID))
-		// Replicas of an ended segment wait for the file of a replica that is listed as serving.
-		ended := clone(t.Segment(seg.Name))
-		ended.Serving = nil
-		t.setSegment(ended)
 	}
 	return &t.State
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Predecessors returns the IDs of the clusters that this cluster was restored from. Their archives
@@ -26,10 +27,12 @@ func (t *tx) succeed(clusterID string) {
 	t.renameCluster(clusterID)
 	// A new server can have the ID of an old one, and must not be credited with its block files.
 	for tab := range t.Tables() {
-		if p := t.Partition(tab.Id, clusterstate.WritePartition); len(p.GetKept()) > 0 {
-			p = clone(p)
-			p.Kept = nil
-			t.setPartition(p)
+		for b := range clusterstate.Buckets(tab) {
+			if p := t.Partition(tab.Id, b.Partition()); len(p.GetKept()) > 0 {
+				p = clone(p)
+				p.Kept = nil
+				t.setPartition(p)
+			}
 		}
 	}
 }
@@ -38,7 +41,7 @@ func (t *tx) succeed(clusterID string) {
 // staged it, followed by the other replicas of its partition.
 func (s *State) BlockServers(b *pb.WriteBlock) []string {
 	var servers []string
-	for _, id := range slices.Concat(b.Servers, s.writeSegment(b.TableId).GetReplicas()) {
+	for _, id := range slices.Concat(b.Servers, s.writeSegment(b.TableId, schema.Bucket(b.Bucket)).GetReplicas()) {
 		if s.Instance(id).GetGrpcAddr() != "" && !slices.Contains(servers, id) {
 			servers = append(servers, id)
 		}

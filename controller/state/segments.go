@@ -8,10 +8,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -199,7 +199,7 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 	if r.Gap != nil {
 		t.recordGap(ended, r.Gap, next.Generation)
 		next.StartOffset, next.StartOffsetText = r.Gap.ToOffset, r.Gap.ToText
-		if next.Partition == clusterstate.WritePartition && t.cmd.Version >= cmdversion.WithHorizons {
+		if schema.IsWritePartition(next.Partition) && t.cmd.Version >= cmdversion.WithHorizons {
 			t.skipLost(next)
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // validateReads fails unless every table that a serializable transaction read is unchanged. The
@@ -43,7 +43,7 @@ func (s *State) changedSince(read *pb.TableRead) bool {
 	}
 	for seg := range s.TableSegments(read.TableId) {
 		// Rows that SQL inserted were counted above, so a new segment for them is no change.
-		loaded := seg.Load != 0 || seg.Partition != clusterstate.WritePartition
+		loaded := seg.Load != 0 || !schema.IsWritePartition(seg.Partition)
 		added := loaded && !seg.Staged && seg.VisibleIndex > read.Index
 		deleted := len(seg.Dead) > 0 && seg.Dead[len(seg.Dead)-1].Index > read.Index
 		if added || deleted || seg.RetiredIndex > read.Index {

@@ -45,9 +45,13 @@ func (t *tx) expireSnapshotsOf(seg *pb.Segment) {
 	}
 }
 
-// written returns how many rows SQL has written to a table.
-func (s *State) written(tableID uint32) uint64 {
-	return s.Partition(tableID, clusterstate.WritePartition).GetWritten()
+// written returns how many rows have been committed to all buckets of a table. It serves as a
+// version of the table in conflict checks.
+func (s *State) written(tableID uint32) (rows uint64) {
+	for b := range clusterstate.Buckets(s.Table(tableID)) {
+		rows += s.NextSeq(tableID, b) - b.FirstSeq()
+	}
+	return rows
 }
 
 // retire hides a segment from new queries but keeps it for snapshots.

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Offsets are ordered only within one stream. When a stream is re-created under the same name, each
@@ -93,7 +94,7 @@ func first(p *pb.Partition) *pb.Segment {
 	return &pb.Segment{
 		Partition: p.Id, StartOffset: p.StartOffset, StartOffsetText: p.StartOffsetText,
 		Stream: p.Stream, Generation: p.Generation,
-		Sequence: p.End.GetNextSequence(), FirstSeq: p.End.GetNextSeq(),
+		Sequence: p.End.GetNextSequence(), FirstSeq: max(p.End.GetNextSeq(), schema.BucketOfPartition(p.Id).FirstSeq()),
 	}
 }
 

@@ -40,9 +40,11 @@ func (t *tx) define(tab *pb.Table, change string) {
 	tab.Version = old.GetVersion() + 1
 	t.setTable(tab)
 	if old != nil && old.SchemaVersion != tab.SchemaVersion {
-		t.endWritten(tab, "schema")
+		for _, seg := range t.writeSegments(tab) {
+			t.endWritten(tab, seg, "schema")
+		}
 		if tab.Temporal {
-			t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: t.written(tab.Id), EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion})
+			t.recordTableChange(tab, nil)
 		}
 	}
 	if t.cmd.Version < cmdversion.WithReplicas {

@@ -23,5 +23,5 @@ func (s *State) CheckUncommitted(w *pb.TableWrites) error {
 			return err
 		}
 	}
-	return s.keys.Check(tab, s.Partition(tab.Id, clusterstate.WritePartition), w.Keys, 0)
+	return s.keys.Check(tab, s.Partition(tab.Id, clusterstate.WritePartition), w.Keys, s.written(tab.Id), 0)
 }

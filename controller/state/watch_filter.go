@@ -3,10 +3,10 @@ package state
 import (
 	"iter"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/segindex"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Interest filters the state for a watcher. The zero value passes everything.
@@ -55,8 +55,8 @@ func (i Interest) backlog(s *State, seg *pb.Segment, opened bool) (out []*pb.Cha
 			return nil
 		}
 	}
-	if seg.Partition == clusterstate.WritePartition {
-		for b := range s.TableBlocks(seg.TableId) {
+	if schema.IsWritePartition(seg.Partition) {
+		for b := range s.BucketBlocks(seg.TableId, schema.BucketOfPartition(seg.Partition).FirstSeq()) {
 			out = append(out, blockEntity(b))
 		}
 	}
@@ -107,16 +107,17 @@ func (i Interest) others(s *State) func(yield func(*pb.Segment) bool) {
 
 // blockPartition returns a dummy segment that identifies the partition of b.
 func blockPartition(b *pb.WriteBlock) *pb.Segment {
-	return &pb.Segment{TableId: b.TableId, Partition: clusterstate.WritePartition}
+	return &pb.Segment{TableId: b.TableId, Partition: schema.Bucket(b.Bucket).Partition()}
 }
 
 // blocks iterates over the blocks that a server may have to read.
 func (i Interest) blocks(s *State) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
-		last, wanted := uint32(0), false
+		var last *pb.WriteBlock
+		wanted := false
 		for b := range sortedmap.Values(s.blocks, "") {
-			if b.TableId != last {
-				last, wanted = b.TableId, s.segments.Consumes(i.Server, blockPartition(b))
+			if b.TableId != last.GetTableId() || b.Bucket != last.GetBucket() {
+				last, wanted = b, s.segments.Consumes(i.Server, blockPartition(b))
 			}
 			if wanted && !yield(b) {
 				return

@@ -10,9 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// SQL writes rows in blocks, which are staged on the replicas of the table's write partition or
+// SQL writes rows in blocks, which are staged on the replicas of a bucket's write partition or
 // inlined in the commit (inline_writes.go). The commit assigns each block its row sequence numbers,
 // which are also the partition's offsets. The state therefore knows the partition's exact content
 // and can end the consuming segment itself, as it does on a schema change. A block is dropped once
@@ -27,6 +28,22 @@ func blockKey(tableID uint32, firstSeq uint64) string {
 // store yet, in the order of their rows.
 func (s *State) TableBlocks(tableID uint32) iter.Seq[*pb.WriteBlock] {
 	return sortedmap.Values(s.blocks, sortedmap.Key32(tableID))
+}
+
+// BucketBlocks is TableBlocks for the bucket that contains the row from, starting at that row.
+func (s *State) BucketBlocks(tableID uint32, from uint64) iter.Seq[*pb.WriteBlock] {
+	return func(yield func(*pb.WriteBlock) bool) {
+		for _, b := range sortedmap.From(s.blocks, blockKey(tableID, from)) {
+			if b.TableId != tableID || schema.Bucket(b.Bucket) != schema.BucketOfSeq(from) || !yield(b) {
+				return
+			}
+		}
+	}
+}
+
+// NextSeq returns the sequence number of the next row of a bucket.
+func (s *State) NextSeq(tableID uint32, b schema.Bucket) uint64 {
+	return clusterstate.NextSeq(b, s.Partition(tableID, b.Partition()))
 }
 
 // commitWrites atomically publishes the writes of transactions. It is idempotent.
@@ -79,7 +96,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if err := t.checkReadSet(tab, w.Held); err != nil {
 		return err
 	}
-	if err := t.keys.Check(tab, t.Partition(tab.Id, clusterstate.WritePartition), w.Keys, t.own[tab.Id]); err != nil {
+	if err := t.keys.Check(tab, t.Partition(tab.Id, clusterstate.WritePartition), w.Keys, t.written(tab.Id), t.own[tab.Id]); err != nil {
 		return err
 	}
 	if w.Truncate && !tab.Temporal {
@@ -89,38 +106,50 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if err := t.markDeleted(tab, t.resolveBlockDeletes(tab, old)); err != nil {
 		return err
 	}
-	p := t.Partition(tab.Id, clusterstate.WritePartition)
-	if len(w.Blocks) == 0 && len(w.Fed) == 0 {
-		if tab.Temporal {
-			return t.recordWrites(tab, w, p.GetWritten())
+	if tab.Temporal {
+		if err := t.recordWrites(tab, w); err != nil {
+			return err
 		}
+	}
+	if len(w.Blocks) == 0 && len(w.Fed) == 0 {
 		return nil
 	}
-	first := p.GetWritten()
-	if p == nil || !p.Opened {
-		return apierr.Conflict("table %q has no servers ready to accept rows yet", tab.Name)
-	}
-	p = clone(p)
-	if err := t.advanceOffsets(tab, p, w.Fed); err != nil {
+	if err := t.appendBlocks(tab, w, fresh); err != nil {
 		return err
 	}
-	t.keys.Record(tab, p, w.Keys)
+	return t.deleteNewRows(tab, fresh)
+}
+
+// appendBlocks numbers the rows of new blocks, records their keys and stream offsets, and sets the
+// first row of each block in fresh.
+func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDeletes) error {
+	first := t.Partition(tab.Id, clusterstate.WritePartition)
+	if !first.GetOpened() {
+		return apierr.Conflict("table %q has no servers ready to accept rows yet", tab.Name)
+	}
+	first = clone(first)
+	if err := t.advanceOffsets(tab, first, w.Fed); err != nil {
+		return err
+	}
+	t.keys.Record(tab, first, w.Keys, t.written(tab.Id))
+	changed := make([]*pb.Partition, clusterstate.Buckets(tab))
+	changed[0] = first
 	for _, in := range w.Blocks {
-		if in.SchemaVersion != tab.SchemaVersion {
-			return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
+		if err := t.checkBlock(tab, in, first.StagedFromMicros); err != nil {
+			return err
 		}
-		if len(in.Data) == 0 && t.cmd.TimeMicros-in.StagedMicros > clusterstate.StagedFor.Microseconds() {
-			return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedFor)
+		bucket := schema.Bucket(in.Bucket)
+		if changed[bucket] == nil {
+			changed[bucket] = clone(t.Partition(tab.Id, bucket.Partition()))
 		}
-		if in.StagedMicros < p.StagedFromMicros { // also for inline blocks, which servers write to files later
-			return apierr.Conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
-		}
-		b := clone(in)
-		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, p.Written, t.cmd.TimeMicros
+		p, b := changed[bucket], clone(in)
+		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, clusterstate.NextSeq(bucket, p), t.cmd.TimeMicros
 		if t.cmd.Version >= cmdversion.WithCommitKeys {
 			b.KeyHashes = nil // the commit log retains them
 		}
-		p.Written += b.Rows
+		if p.Written = b.FirstSeq + b.Rows; schema.BucketOfSeq(p.Written) != bucket {
+			return apierr.Invalid("bucket %d of table %q has run out of row numbers", bucket, tab.Name)
+		}
 		if t.own == nil {
 			t.own = map[uint32]uint64{}
 		}
@@ -134,16 +163,32 @@ func (t *tx) write(w *pb.TableWrites) error {
 			}
 		}
 	}
-	t.setPartition(p)
-	if tab.Temporal {
-		return t.recordWrites(tab, w, first)
+	for _, p := range changed {
+		if p != nil {
+			t.setPartition(p)
+		}
 	}
-	return t.deleteNewRows(tab, fresh)
+	return nil
+}
+
+// checkBlock rejects a block that can no longer be committed. fence is Partition.StagedFromMicros.
+func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock, fence int64) error {
+	switch {
+	case b.Bucket > tab.LastBucket || !t.Partition(tab.Id, schema.Bucket(b.Bucket).Partition()).GetOpened():
+		return apierr.Invalid("table %q has no bucket %d", tab.Name, b.Bucket)
+	case b.SchemaVersion != tab.SchemaVersion:
+		return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
+	case len(b.Data) == 0 && t.cmd.TimeMicros-b.StagedMicros > clusterstate.StagedFor.Microseconds():
+		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedFor)
+	case b.StagedMicros < fence: // also for inline blocks, which servers write to files later
+		return apierr.Conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
+	}
+	return nil
 }
 
 // releaseBlocks drops the blocks of a segment that is now durable or deleted.
 func (t *tx) releaseBlocks(seg *pb.Segment) {
-	if seg.Partition != clusterstate.WritePartition || seg.Load != 0 {
+	if !schema.IsWritePartition(seg.Partition) || seg.Load != 0 {
 		return
 	}
 	to := seg.FirstSeq + seg.Rows
@@ -153,11 +198,11 @@ func (t *tx) releaseBlocks(seg *pb.Segment) {
 	t.dropBlocks(seg.TableId, seg.FirstSeq, to)
 }
 
-// dropBlocks drops the blocks whose first row is in [from, to).
+// dropBlocks drops the blocks of one bucket whose first row is in [from, to).
 func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 	var gone []*pb.WriteBlock
-	for _, b := range sortedmap.From(t.blocks, blockKey(tableID, from)) {
-		if b.TableId != tableID || b.FirstSeq >= to {
+	for b := range t.BucketBlocks(tableID, from) {
+		if b.FirstSeq >= to {
 			break
 		}
 		gone = append(gone, b)
@@ -168,7 +213,7 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 		t.blocks.Delete(blockKey(b.TableId, b.FirstSeq))
 		t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_WriteBlock{WriteBlock: b}})
 	}
-	if p := t.Partition(tableID, clusterstate.WritePartition); held > 0 && p != nil {
+	if p := t.Partition(tableID, schema.BucketOfSeq(from).Partition()); held > 0 && p != nil {
 		p = clone(p)
 		p.HeldBytes -= held
 		t.setPartition(p)
@@ -196,15 +241,15 @@ func (t *tx) skipLost(next *pb.Segment) {
 // checkWriteGap rejects a gap in the write partition unless an operator requested it, because the
 // rows were acknowledged.
 func checkWriteGap(seg *pb.Segment, r *pb.EndSegmentRequest, resume *pb.PartitionResume) error {
-	if seg.Partition != clusterstate.WritePartition || r.Gap == nil || resume != nil {
+	if !schema.IsWritePartition(seg.Partition) || r.Gap == nil || resume != nil {
 		return nil
 	}
 	return apierr.Conflict("segment %s: cannot skip committed rows %s to %s because they have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)
 }
 
-// writeSegment returns the consuming segment of the write partition, or nil.
-func (s *State) writeSegment(tableID uint32) *pb.Segment {
-	for seg := range s.PartitionSegments(tableID, clusterstate.WritePartition) {
+// writeSegment returns the consuming segment of a bucket, or nil.
+func (s *State) writeSegment(tableID uint32, b schema.Bucket) *pb.Segment {
+	for seg := range s.PartitionSegments(tableID, b.Partition()) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			return seg
 		}
@@ -212,21 +257,33 @@ func (s *State) writeSegment(tableID uint32) *pb.Segment {
 	return nil
 }
 
-// endWritten ends the write segment after the last committed row and opens the next.
-func (t *tx) endWritten(tab *pb.Table, reason string) {
-	seg := t.writeSegment(tab.Id)
-	if seg == nil {
-		return
+// writeSegments returns the consuming segments of a table's buckets.
+func (s *State) writeSegments(tab *pb.Table) (out []*pb.Segment) {
+	for b := range clusterstate.Buckets(tab) {
+		if seg := s.writeSegment(tab.Id, b); seg != nil {
+			out = append(out, seg)
+		}
 	}
-	written := t.Partition(tab.Id, clusterstate.WritePartition).Written
+	return out
+}
+
+// sealWrites ends the write segments that have rows.
+func (t *tx) sealWrites(tab *pb.Table, reason string) {
+	for _, seg := range t.writeSegments(tab) {
+		if seg.FirstSeq < t.Partition(tab.Id, seg.Partition).GetWritten() {
+			t.endWritten(tab, seg, reason)
+		}
+	}
+}
+
+// endWritten ends a write segment after the last committed row and opens the next.
+func (t *tx) endWritten(tab *pb.Table, seg *pb.Segment, reason string) {
+	written := t.NextSeq(tab.Id, schema.BucketOfPartition(seg.Partition))
 	ended := clone(seg)
 	ended.Status = pb.SegmentStatus_SEGMENT_ENDED
 	ended.EndOffset, ended.EndOffsetText = clusterstate.WriteOffset(written), clusterstate.WriteOffsetText(written)
 	ended.Rows = written - seg.FirstSeq
-	for _, b := range sortedmap.From(t.blocks, blockKey(tab.Id, seg.FirstSeq)) {
-		if b.TableId != tab.Id {
-			break
-		}
+	for range t.BucketBlocks(tab.Id, seg.FirstSeq) {
 		ended.Records++
 	}
 	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, reason
@@ -236,9 +293,7 @@ func (t *tx) endWritten(tab *pb.Table, reason string) {
 
 // truncate retires all rows of a table. Sequence numbers continue in a new segment.
 func (t *tx) truncate(tab *pb.Table) {
-	if seg := t.writeSegment(tab.Id); seg != nil && seg.FirstSeq < t.written(tab.Id) {
-		t.endWritten(tab, "truncate")
-	}
+	t.sealWrites(tab, "truncate")
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
 		if clusterstate.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			t.supersede(seg)

@@ -213,7 +213,7 @@ func CreateCommand(d *Definition, withSchema bool) *pb.Command {
 	cmd := &pb.CreateTable{
 		Lenient: continuesOnError(d.Config),
 		Table: &pb.Table{Name: d.Name, Type: string(d.Type), SchemaJson: d.SchemaJSON, ConfigJson: d.ConfigJSON, Secrets: d.secrets, Temporal: d.Config.Model() == schema.ModelTemporal,
-			Keys: KeysOf(d.Schema, d.Config)},
+			Keys: KeysOf(d.Schema, d.Config), LastBucket: uint32(max(d.Config.Buckets, 1) - 1)},
 		Columns: lookup.ColumnNames(d.Schema),
 	}
 	if withSchema {

@@ -30,6 +30,8 @@ func newIngestionFeature(t *schema.Table) string {
 	}
 	isJSONB := func(f schema.Field) bool { return f.Type.ID == schema.TypeJSONB }
 	switch s := t.Config.Stream; {
+	case t.Buckets() > 1:
+		return "more than one bucket"
 	case t.Schema.UnknownFieldsColumn() >= 0:
 		return "a column for unknown fields"
 	case len(t.Config.Indexing.JSONPaths) > 0: // replicas would disagree on the layout of segments

@@ -16,20 +16,23 @@ type ancestor struct {
 	last uint64
 }
 
-// commitHistory holds a table's inherited and own commits.
+// commitHistory holds a bucket's inherited and own commits.
 type commitHistory struct {
 	parts []ancestor // the oldest first, and last the table itself
 	commitEvents
 }
 
 // link rebuilds the commit history of t, which the builder must own.
-func (b *builder) link(t *Table, own tableCommits) {
-	t.past = commitHistory{}
-	for _, a := range t.msg.GetAncestors() {
-		t.past.add(b.commits.of[a.TableId], a.Last)
-		b.commits.inherited = max(b.commits.inherited, a.Last)
+func (b *builder) link(t *Table) {
+	t.past = make([]commitHistory, clusterstate.Buckets(t.msg))
+	for bucket := range clusterstate.Buckets(t.msg) {
+		past := &t.past[bucket]
+		for _, a := range t.msg.GetAncestors() {
+			past.add(ofBucket(b.commits.of[a.TableId], bucket), a.Last)
+			b.commits.inherited = max(b.commits.inherited, a.Last)
+		}
+		past.add(ofBucket(b.commits.of[t.msg.GetId()], bucket), math.MaxUint64)
 	}
-	t.past.add(own, math.MaxUint64)
 }
 
 func (p *commitHistory) add(c tableCommits, last uint64) {
@@ -56,7 +59,7 @@ func appendUpTo[T any](to, list []T, beyond func(T) bool) []T {
 func (b *builder) relink() {
 	for id, t := range b.Tables {
 		if len(t.msg.GetAncestors()) > 0 {
-			b.link(b.table(id), b.commits.of[id])
+			b.link(b.table(id))
 		}
 	}
 }

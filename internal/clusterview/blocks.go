@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"iter"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
 // blocks holds a table's committed blocks that are not in a durable segment yet, by first row.
-// Among servers, only the replicas of the write partition receive them.
+// Among servers, only the replicas of their bucket receive them.
 type blocks struct {
 	m treemap.Map[seq, *pb.WriteBlock]
 }
@@ -29,10 +29,10 @@ func (b *blocks) put(block *pb.WriteBlock, deleted bool) {
 	b.m = treemap.Set(b.m, seq(block.FirstSeq), block)
 }
 
-// Blocks iterates over the blocks of a table from a row on.
-func (t *Table) Blocks(from uint64) iter.Seq[*pb.WriteBlock] {
+// Blocks iterates over the blocks of all buckets.
+func (t *Table) Blocks() iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
-		for _, b := range treemap.From(t.blocks.m, seq(from)) {
+		for _, b := range treemap.From(t.blocks.m, 0) {
 			if !yield(b) {
 				return
 			}
@@ -40,37 +40,34 @@ func (t *Table) Blocks(from uint64) iter.Seq[*pb.WriteBlock] {
 	}
 }
 
-// Written returns the number of rows that SQL has written to t, which may be nil.
-func (t *Table) Written() uint64 {
-	if t == nil {
-		return 0
+// Written returns the number of rows committed to all buckets of t, which may be nil. It serves as
+// a version of the table in conflict checks.
+func (t *Table) Written() (rows uint64) {
+	for b := range t.Buckets() {
+		rows += b.NextSeq() - b.ID.FirstSeq()
 	}
-	return t.Partitions[clusterstate.WritePartition].GetWritten()
+	return rows
 }
 
 // HeldBytes returns the size of the inline blocks of t, which may be nil.
-func (t *Table) HeldBytes() uint64 {
-	if t == nil {
-		return 0
+func (t *Table) HeldBytes() (n uint64) {
+	for b := range t.Buckets() {
+		n += b.Partition().GetHeldBytes()
 	}
-	return t.Partitions[clusterstate.WritePartition].GetHeldBytes()
+	return n
 }
 
-// WriteSegment returns the consuming segment of the write partition, or nil.
-func (t *Table) WriteSegment() *pb.Segment {
-	if t == nil {
-		return nil
-	}
-	return t.writes
-}
-
+// noteWrites keeps t.writes up to date with a changed segment.
 func (t *Table) noteWrites(seg *pb.Segment, gone bool) {
+	if !schema.IsWritePartition(seg.Partition) {
+		return
+	}
+	b := t.BucketOf(seg.Partition)
 	switch {
-	case seg.Partition != clusterstate.WritePartition:
 	case !gone && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
-		t.writes = seg
-	case t.writes.GetName() == seg.Name:
-		t.writes = nil
+		t.writes = withBucket(t.writes, b.ID, seg)
+	case b.Segment().GetName() == seg.Name:
+		t.writes = withBucket(t.writes, b.ID, nil)
 	}
 }
 
@@ -82,5 +79,5 @@ func (t *Table) SameLayout(o *Table) bool {
 
 // isRowWrite reports whether c only records written rows or commits.
 func isRowWrite(c *pb.Change) bool {
-	return c.GetWriteBlock() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil || c.GetPartition().GetId() == clusterstate.WritePartition && c.GetPartition().GetWritten() > 0
+	return c.GetWriteBlock() != nil || c.GetCommit() != nil || c.GetCommitRun() != nil || schema.IsWritePartition(c.GetPartition().GetId()) && c.GetPartition().GetWritten() > 0
 }

@@ -18,7 +18,7 @@ type tableRun struct {
 
 // addRun replaces commits with their archived run.
 func (b *builder) addRun(r *pb.CommitRun) {
-	n := b.nextCommits(r.Last)
+	n := b.editCommits(r.Last)
 	n.addDefinitions(r.Definitions)
 	b.unlinked = b.unlinked || r.First <= n.inherited
 	n.runs = append(slices.Clip(n.runs), r)
@@ -28,7 +28,7 @@ func (b *builder) addRun(r *pb.CommitRun) {
 	}
 	n.times = append(slices.Clip(n.times), times)
 	for _, tr := range r.Tables {
-		t := n.of[tr.TableId]
+		t := n.bucket(tr.TableId, tr.FirstSeq)
 		t.runs = append(slices.Clip(t.runs), tableRun{tr, clusterstate.IndexRows(tr), times})
 		for c := range clusterstate.PastRowsOf(tr) {
 			t.archived++
@@ -37,9 +37,8 @@ func (b *builder) addRun(r *pb.CommitRun) {
 		for _, m := range tr.Marks {
 			t.recordEvents(m)
 		}
-		b.setTableCommits(&n, tr.TableId, t)
 	}
-	b.commits = n
+	b.setCommits(&n)
 }
 
 // OldCommits returns the runs of archived commits in ascending order.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
@@ -49,15 +50,15 @@ type commits struct {
 	runs  []*pb.CommitRun          // ascending
 	times []clusterstate.TimeIndex // of each run
 	all   treemap.Map[commitKey, *pb.Commit]
-	head  uint64 // the number of the latest, 0 for none
-	of    map[uint32]tableCommits
+	head  uint64                    // the number of the latest, 0 for none
+	of    map[uint32][]tableCommits // by table and bucket
 	// inherited is the highest commit that any table has inherited.
 	inherited uint64
 	// definitions lists every change to a definition, oldest first.
 	definitions []*pb.Definition
 }
 
-// tableCommits are the commits of one table.
+// tableCommits are the commits of one bucket of a table.
 type tableCommits struct {
 	runs     []tableRun // ascending
 	archived int        // number of commits in runs
@@ -91,34 +92,54 @@ func keyOfCommit(c *pb.Commit) commitKey {
 
 // addCommit indexes a commit. Tables that arrive later are linked to it then.
 func (b *builder) addCommit(c *pb.Commit) {
-	n := b.nextCommits(c.Number)
+	n := b.editCommits(c.Number)
 	n.addDefinitions(c.Definitions)
 	b.unlinked = b.unlinked || c.Number <= n.inherited
 	n.all = treemap.Set(n.all, keyOfCommit(c), c)
 	for _, tc := range c.Tables {
-		t, key := n.of[tc.TableId], keyOfCommit(c)
+		t, key := n.bucket(tc.TableId, tc.FirstSeq), keyOfCommit(c)
 		key.end = tc.EndSeq
 		t.m = treemap.Set(t.m, key, tableCommit{tc, c})
 		t.recordEvents(&pb.CommitMark{Number: c.Number, FirstSeq: tc.FirstSeq, SchemaVersion: tc.SchemaVersion, Rollback: tc.Rollback, Erased: tc.Removal.GetErased()})
-		b.setTableCommits(&n, tc.TableId, t)
 	}
-	b.commits = n
+	b.setCommits(&n)
 }
 
-// nextCommits returns a mutable copy of the index with a head of at least number.
-func (b *builder) nextCommits(number uint64) commits {
+// commitsEdit is a copy-on-write version of the index.
+type commitsEdit struct {
+	commits
+	tables []uint32 // the tables whose buckets have been copied
+}
+
+// editCommits returns a mutable copy of the index with a head of at least number.
+func (b *builder) editCommits(number uint64) commitsEdit {
 	n := b.commits
 	n.head, n.of = max(n.head, number), maps.Clone(n.of)
 	if n.of == nil {
-		n.of = map[uint32]tableCommits{}
+		n.of = map[uint32][]tableCommits{}
 	}
-	return n
+	return commitsEdit{commits: n}
 }
 
-func (b *builder) setTableCommits(n *commits, table uint32, t tableCommits) {
-	n.of[table] = t
-	if b.Tables[table] != nil {
-		b.link(b.table(table), t)
+// bucket returns the mutable commits of the bucket that contains a row. The result is valid until
+// the next call.
+func (n *commitsEdit) bucket(table uint32, seq uint64) *tableCommits {
+	if !slices.Contains(n.tables, table) {
+		n.tables, n.of[table] = append(n.tables, table), slices.Clone(n.of[table])
+	}
+	b := schema.BucketOfSeq(seq)
+	for len(n.of[table]) <= int(b) {
+		n.of[table] = append(n.of[table], tableCommits{})
+	}
+	return &n.of[table][b]
+}
+
+func (b *builder) setCommits(n *commitsEdit) {
+	b.commits = n.commits
+	for _, id := range n.tables {
+		if b.Tables[id] != nil {
+			b.link(b.table(id))
+		}
 	}
 }
 
@@ -190,41 +211,25 @@ func (s *State) CommitAsOf(index uint64) uint64 {
 	return s.before(commitKey{index: index + 1, from: byIndex})
 }
 
-// RowsAt returns how many rows had been written to a temporal table at a commit.
-func (t *Table) RowsAt(commit uint64) uint64 {
-	if c, ok := t.NextCommit(commit); ok {
-		return c.FirstSeq
-	}
-	return t.Written()
-}
-
-// NextCommit returns the first own or inherited commit after the given one.
-func (t *Table) NextCommit(commit uint64) (clusterstate.PastRows, bool) {
-	for i := range t.past.parts {
-		if c, ok := t.past.parts[i].after(commit); ok && c.Number <= t.past.parts[i].last {
-			return c, true
+// NextCommit returns the table's first own or inherited commit after the given one, or 0.
+func (t *Table) NextCommit(commit uint64) (next uint64) {
+	for b := range t.Buckets() {
+		if c, ok := b.nextCommit(commit); ok && (next == 0 || c.Number < next) {
+			next = c.Number
 		}
 	}
-	return clusterstate.PastRows{}, false
+	return next
 }
 
 // LastCommit returns the table's latest commit that is not after the given one, or 0.
 func (t *Table) LastCommit(upTo uint64) uint64 {
-	if c, _ := t.NextCommit(upTo - 1); c.Number == upTo {
+	if t.NextCommit(upTo-1) == upTo {
 		return upTo
 	}
 	return uint64(sort.Search(int(upTo), func(n int) bool {
-		c, ok := t.NextCommit(uint64(n))
-		return !ok || c.Number > upTo
+		next := t.NextCommit(uint64(n))
+		return next == 0 || next > upTo
 	}))
-}
-
-// CommitCount returns an upper bound of the number of the table's commits.
-func (t *Table) CommitCount() (n int) {
-	for i := range t.past.parts {
-		n += t.past.parts[i].archived + t.past.parts[i].m.Len()
-	}
-	return n
 }
 
 // after returns the table's first commit after the given one.
@@ -240,61 +245,11 @@ func (t *tableCommits) after(commit uint64) (clusterstate.PastRows, bool) {
 	return clusterstate.PastRows{}, false
 }
 
-// VisibleAt returns the ascending row ranges visible at a commit: all rows written by then that
-// were not rolled back.
-func (t *Table) VisibleAt(commit uint64) []SeqRange {
-	var out []SeqRange
-	end := t.RowsAt(commit)
-	for _, r := range slices.Backward(t.past.rollbacks) {
-		if r.Commit > commit {
-			continue
-		}
-		if r.FirstSeq < end {
-			out = append(out, SeqRange{r.FirstSeq, end})
-		}
-		commit = r.To
-		end = t.RowsAt(commit)
-	}
-	if end > 0 {
-		out = append(out, SeqRange{0, end})
-	}
-	slices.Reverse(out)
-	return out
-}
-
 // CommitSpan is a commit with the rows that it wrote to a table.
 type CommitSpan struct {
 	Number uint64
 	Micros int64
 	Rows   SeqRange
-}
-
-// CommitOf returns the number and the time, in µs, of the commit that wrote a row; 0 for a row
-// that is not committed.
-func (t *Table) CommitOf(seq uint64) (commit uint64, micros int64) {
-	for c := range t.CommitRows(seq) {
-		return c.Number, c.Micros
-	}
-	return 0, 0
-}
-
-// CommitRows iterates over the commits that wrote rows at or after seq.
-func (t *Table) CommitRows(seq uint64) iter.Seq[CommitSpan] {
-	return func(yield func(CommitSpan) bool) {
-		for i := range t.past.parts {
-			part, more := &t.past.parts[i], true
-			part.spans(seq, func(c CommitSpan) bool {
-				if c.Number > part.last {
-					return false
-				}
-				more = yield(c)
-				return more
-			})
-			if !more {
-				return
-			}
-		}
-	}
 }
 
 // spans yields the commits that wrote rows at or after seq.
@@ -319,7 +274,7 @@ const firstSchema = 1
 
 // SchemaAt returns the schema version of a temporal table at a commit.
 func (t *Table) SchemaAt(commit uint64) uint32 {
-	for _, c := range slices.Backward(t.past.schemas) {
+	for _, c := range slices.Backward(t.Bucket(0).past().schemas) { // every bucket records a schema change
 		if c.commit <= commit {
 			return c.version
 		}
@@ -333,21 +288,24 @@ type Rollback struct{ Commit, To, FirstSeq uint64 }
 
 // Erasures returns the ERASE commits after the given commit. A read as of that commit may lack the
 // erased rows.
-func (t *Table) Erasures(after uint64) []uint64 {
-	i, found := slices.BinarySearch(t.past.erasures, after)
-	if found {
-		i++
+func (t *Table) Erasures(after uint64) (out []uint64) {
+	for b := range t.Buckets() {
+		list := b.past().erasures
+		out = append(out, list[sort.Search(len(list), func(i int) bool { return list[i] > after }):]...)
 	}
-	return t.past.erasures[i:]
+	slices.Sort(out)
+	return slices.Compact(out)
 }
-
-// Rollbacks returns the table's rollbacks in ascending order.
-func (t *Table) Rollbacks() []Rollback { return t.past.rollbacks }
 
 // OnlyAppendedSince reports whether the rows written after a commit are all still stored, and are
 // the only change to the table since then.
 func (t *Table) OnlyAppendedSince(commit uint64) bool {
-	rollbacks := t.past.rollbacks
+	for b := range t.Buckets() {
+		if b.RowsAt(t.Horizon().GetCommit()) > b.RowsAt(commit) {
+			return false
+		}
+	}
+	rollbacks := t.Bucket(0).Rollbacks() // every bucket records a rollback
 	return (len(rollbacks) == 0 || rollbacks[len(rollbacks)-1].Commit <= commit) && len(t.Erasures(commit)) == 0 &&
-		t.SchemaAt(commit) == t.SchemaAt(math.MaxUint64) && t.RowsAt(t.Horizon().GetCommit()) <= t.RowsAt(commit)
+		t.SchemaAt(commit) == t.SchemaAt(math.MaxUint64)
 }

@@ -81,7 +81,7 @@ func TestCommits(t *testing.T) {
 		tab := st.Tables[table.Id]
 		for n := range seen {
 			var got []uint64
-			for _, r := range tab.VisibleAt(uint64(n)) {
+			for _, r := range tab.Bucket(0).VisibleAt(uint64(n)) {
 				for x := r.From; x < r.To; x++ {
 					got = append(got, x)
 				}
@@ -91,11 +91,11 @@ func TestCommits(t *testing.T) {
 			}
 		}
 		for row, n := range owner {
-			if got, micros := tab.CommitOf(uint64(row)); got != n || micros != int64(100*n) {
+			if got, micros := tab.Bucket(0).CommitOf(uint64(row)); got != n || micros != int64(100*n) {
 				t.Fatalf("seed %d: row %d is of commit %d at %d, want %d", seed, row, got, micros, n)
 			}
 		}
-		if n, _ := tab.CommitOf(written); n != 0 {
+		if n, _ := tab.Bucket(0).CommitOf(written); n != 0 {
 			t.Errorf("a row that does not exist is of commit %d", n)
 		}
 		for micros, want := range map[int64]uint64{0: 0, 99: 0, 100: 1, 101: 1, 199: 1, 200: 2, 4000: 40, 1 << 60: 40} {
@@ -118,7 +118,7 @@ func TestCommitsBeforeTable(t *testing.T) {
 		t.Error("a commit for an unknown table created the table")
 	}
 	st = st.apply(&pb.WatchEvent{Index: 6, Changes: []*pb.Change{{Entity: &pb.Change_Table{Table: &pb.Table{Id: 7}}}}})
-	if n, _ := st.Tables[7].CommitOf(3); n != 1 {
+	if n, _ := st.Tables[7].Bucket(0).CommitOf(3); n != 1 {
 		t.Errorf("the table does not know its commit: %d", n)
 	}
 }
@@ -156,11 +156,11 @@ func TestLongRuns(t *testing.T) {
 			continue
 		}
 		spans = append(spans, CommitSpan{n, c.TimeMicros, SeqRange{rows.FirstSeq, rows.EndSeq}})
-		if got, micros := tab.CommitOf(rows.EndSeq - 1); got != n || micros != c.TimeMicros || tab.RowsAt(n-1) != rows.FirstSeq {
+		if got, micros := tab.Bucket(0).CommitOf(rows.EndSeq - 1); got != n || micros != c.TimeMicros || tab.Bucket(0).RowsAt(n-1) != rows.FirstSeq {
 			t.Fatalf("the rows of commit %d belong to commit %d at %d", n, got, micros)
 		}
 	}
-	if !slices.Equal(slices.Collect(tab.CommitRows(0)), spans) || tab.CommitCount() != 800 {
+	if !slices.Equal(slices.Collect(tab.Bucket(0).CommitRows(0)), spans) || tab.Bucket(0).CommitCount() != 800 {
 		t.Error("the list of the table's commits is wrong")
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // newSchemaTimeout bounds WaitForNewSchemas, because a partition whose stream or replicas are
@@ -34,7 +34,7 @@ func (t *Table) consumesWithSchemaBefore(version uint32) bool {
 		return false
 	}
 	for _, seg := range t.Segments {
-		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.Partition != clusterstate.WritePartition && seg.SchemaVersion < version {
+		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !schema.IsWritePartition(seg.Partition) && seg.SchemaVersion < version {
 			return true
 		}
 	}

@@ -32,8 +32,8 @@ type Table struct {
 	dead     uint64
 	history  *pb.TableHistory
 	blocks   blocks
-	writes   *pb.Segment   // consuming segment of the write partition, or nil
-	past     commitHistory // set only for temporal tables
+	writes   []*pb.Segment   // consuming segment of each bucket, or nil
+	past     []commitHistory // by bucket; set only for temporal tables
 }
 
 // Lineage returns clusterstate.Lineage of the table.
@@ -353,7 +353,7 @@ func (b *builder) tableChanged(p *pb.Table, deleted bool) {
 	}
 	t := b.table(p.Id)
 	t.Name, t.msg = p.Name, p
-	b.link(t, b.commits.of[p.Id])
+	b.link(t)
 	t.describeStop()
 	t.Def, t.Err = clusterstate.DecodeTable(p)
 }

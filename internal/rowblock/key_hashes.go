@@ -12,10 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TemporalKeys returns the key columns of rows of a temporal table, without copying them.
-func TemporalKeys(t *schema.Table, rows *column.Batch) *column.Batch {
+// KeyColumns returns the key columns of rows of a temporal or upsert table, without copying them.
+func KeyColumns(t *schema.Table, rows *column.Batch) *column.Batch {
 	keys := &column.Batch{N: rows.N}
-	for _, name := range t.Temporal().Key {
+	for _, name := range t.BucketKey() {
 		keys.Cols = append(keys.Cols, rows.Cols[t.Schema.Index(name)])
 	}
 	return keys

@@ -5,9 +5,6 @@ import (
 	"strings"
 )
 
-// WritePartition is the partition that rows written by SQL go to. No batch load uses it.
-const WritePartition = 1_000_000
-
 // PrivateSeq is the first provisional sequence number of a transaction's uncommitted rows.
 const PrivateSeq = math.MaxInt64 / 2
 

@@ -118,6 +118,8 @@ type TableConfig struct {
 	// Hourly selects an hourly rather than daily push frequency. The last such period of a hybrid
 	// table's OFFLINE data counts as incomplete.
 	Hourly bool `json:",omitzero"`
+	// Buckets is the number of write partitions; 0 means 1. See Bucket.
+	Buckets int `json:",omitempty"`
 	// UniqueKey enforces the primary key. It applies only to tables written by SQL.
 	UniqueKey bool `json:",omitempty"`
 	// Upsert and Dedup handle rows with an existing primary key. If both are nil, all rows are

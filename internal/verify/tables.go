@@ -143,7 +143,7 @@ func (t *tableCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
 	damaged := func(err error) error {
 		return t.damaged(seg.FirstSeq, clusterstate.SeqCount(seg), fmt.Errorf("segment %s: %w", seg.Name, err))
 	}
-	if len(seg.Dead) > 0 || seg.Partition != clusterstate.WritePartition {
+	if len(seg.Dead) > 0 || !schema.IsWritePartition(seg.Partition) {
 		return damaged(errors.New("a temporal table cannot have deletion markers or other partitions"))
 	}
 	local := proto.CloneOf(seg)

@@ -3,6 +3,7 @@ package plan
 import (
 	"errors"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
@@ -73,6 +74,7 @@ type PrivateBlock struct {
 	ID            string
 	Servers       []string
 	CRC           uint32
+	Bucket        schema.Bucket
 	SchemaVersion uint32
 	// Schema is the JSON schema if the transaction has altered the table, otherwise nil.
 	Schema []byte

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -382,7 +381,7 @@ func (c *Consumer) fetchFailed(ctx context.Context, err error) (done bool, _ err
 // the flush deadline passes.
 func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	wait := time.Second
-	if c.seg.Partition == clusterstate.WritePartition { // a commit ends the wait
+	if schema.IsWritePartition(c.seg.Partition) { // a commit ends the wait
 		wait *= instance.PollMultiplier(c.env.View.State())
 	}
 	if c.wasIdle {
@@ -430,7 +429,7 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 // segment takes no more records, because its decoder would discard the values of new columns. The
 // controller ends the segments of the write partition itself.
 func (c *Consumer) outdated() bool {
-	return c.seg.Partition != clusterstate.WritePartition && c.rt.Def().Schema.Version > c.seg.SchemaVersion
+	return !schema.IsWritePartition(c.seg.Partition) && c.rt.Def().Schema.Version > c.seg.SchemaVersion
 }
 
 // waitIfOutdated pauses the consumer briefly if its segment is outdated, and reports whether it did.
@@ -446,7 +445,7 @@ func (c *Consumer) waitIfOutdated(ctx context.Context) bool {
 // consumer's position, and nil otherwise. The reader watches the state itself, so it can return a
 // block of the next segment before reconcile reports the end. That block may have other columns.
 func (c *Consumer) endReachedInState() *pb.Segment {
-	if c.seg.Partition != clusterstate.WritePartition {
+	if !schema.IsWritePartition(c.seg.Partition) {
 		return nil
 	}
 	seg := c.env.View.State().Segment(c.seg.TableId, c.seg.Name)

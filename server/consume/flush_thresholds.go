@@ -4,7 +4,6 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -50,7 +49,7 @@ func (c *Consumer) flushReason() string {
 		return "rows"
 	case c.live.PackedBytes() >= flushBytes(cfg, c.seg.Partition):
 		return "bytes"
-	case c.seg.Partition == clusterstate.WritePartition && c.records >= maxWriteBlocks:
+	case schema.IsWritePartition(c.seg.Partition) && c.records >= maxWriteBlocks:
 		return "blocks"
 	case !time.Now().Before(c.flushDeadline()) && !c.defersToReplicas():
 		return "time"
@@ -71,7 +70,7 @@ func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 	if cfg.FlushBytes > 0 {
 		return cfg.FlushBytes
 	}
-	if partition == clusterstate.WritePartition {
+	if schema.IsWritePartition(partition) {
 		return schema.DefaultFlushBytes
 	}
 	// Bit reversal spreads the first n partitions evenly for any n.

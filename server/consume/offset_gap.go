@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -25,7 +24,7 @@ var errStopped = errors.New("ingestion stopped at an offset gap")
 // a stopped partition.
 func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	c.reader.Close()
-	if c.seg.Partition == clusterstate.WritePartition {
+	if schema.IsWritePartition(c.seg.Partition) {
 		return c.handleLostWrites(ctx, out)
 	}
 	def := c.rt.Def() // any later config change triggers a retry

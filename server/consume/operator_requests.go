@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -25,7 +26,7 @@ func (c *Consumer) paused() bool {
 	switch {
 	case t == nil || c.watermark != nil && c.watermark.seq != unknownWatermark || c.h.Refilling.Load():
 		return false
-	case c.seg.Partition == clusterstate.WritePartition && c.table.Source().HasStream(): // a pause applies only to the stream
+	case schema.IsWritePartition(c.seg.Partition) && c.table.Source().HasStream(): // a pause applies only to the stream
 		return t.Disabled() != nil
 	}
 	return t.Pause() != nil
@@ -46,11 +47,11 @@ type commitRequest struct {
 // the request to end it. A forced commit or a purge would otherwise miss acknowledged rows. The
 // wait is limited to ProposeTimeout, because a block can be unavailable.
 func (c *Consumer) hasRowsBeforeRequest() bool {
-	if c.seg.Partition != clusterstate.WritePartition {
+	if !schema.IsWritePartition(c.seg.Partition) {
 		return true
 	}
 	if c.commitRequest.at.IsZero() {
-		written := c.env.View.State().Tables[c.table.ID].Written()
+		written := c.env.View.State().Tables[c.table.ID].BucketOf(c.seg.Partition).NextSeq()
 		c.commitRequest = commitRequest{at: time.Now(), written: ingest.Offset(clusterstate.WriteOffset(written))}
 	}
 	return c.next >= c.commitRequest.written || time.Since(c.commitRequest.at) >= instance.ProposeTimeout

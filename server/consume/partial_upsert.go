@@ -113,7 +113,7 @@ func (a *appender) mergeChanges(x *upsert.Index) error {
 // streamPartitions returns the number of partitions of a table's stream.
 func streamPartitions(t *clusterview.Table) (n int) {
 	for id := range t.Partitions {
-		if id != clusterstate.WritePartition && id != clusterstate.LoadPartition {
+		if !schema.IsWritePartition(id) && id != clusterstate.LoadPartition {
 			n++
 		}
 	}

@@ -3,6 +3,7 @@ package consume
 import (
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
@@ -37,10 +38,10 @@ const watchMoveTime = 2 * time.Second
 // seq. It should not if this server has lost contact with the controllers, or if this replica is
 // not making progress and another one serves the rows.
 func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
-	t := s.env.View.State().Tables[table]
-	seg := t.WriteSegment()
+	bucket := s.env.View.State().Tables[table].Bucket(schema.BucketOfSeq(seq))
+	seg := bucket.Segment()
 	alone := seg == nil || !s.env.ServedByPeer(seg)
-	if t.Written() < seq {
+	if bucket.NextSeq() < seq {
 		return alone && s.env.View.Stale() < watchMoveTime
 	}
 	if alone {

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/peer"
@@ -39,8 +39,8 @@ const unknownWatermark = math.MaxUint64
 // called for the successor of a segment that was complete on this server.
 func (c *Consumer) beginRefill(t *clusterview.Table, restored journal.Restored) {
 	s := c.svc
-	if c.seg.Partition == clusterstate.WritePartition {
-		c.refillTo = t.Written()
+	if schema.IsWritePartition(c.seg.Partition) {
+		c.refillTo = t.BucketOf(c.seg.Partition).NextSeq()
 		c.h.Refilling.Store(!c.refilled())
 	} else if s.env.EmptyAtStart && s.env.Starting.Load() && s.env.Serves(c.seg) && restored.Shown == 0 {
 		c.watermark = &watermark{seq: unknownWatermark}

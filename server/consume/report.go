@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -135,7 +135,7 @@ func (c *Consumer) Describe() *pb.ConsumerReport {
 		r.FreshnessMillis = max(now.Sub(time.UnixMicro(c.newest)).Milliseconds(), 0)
 	}
 	lagAge := now.Sub(c.asOf)
-	if c.seg.Partition != clusterstate.WritePartition && c.rt.Lag.Apply(r, now) {
+	if !schema.IsWritePartition(c.seg.Partition) && c.rt.Lag.Apply(r, now) {
 		lagAge = 0
 	}
 	r.LossHorizonMillis = streams.LossHorizon(c.rt.retention.Load(), r, lagAge)

@@ -224,7 +224,7 @@ func (s *Service) StopConsumer(name string) {
 // has none here.
 func (s *Service) appendedWrites(table uint32) (end uint64) {
 	for _, c := range s.All() {
-		if c.table.ID == table && c.seg.Partition == clusterstate.WritePartition {
+		if c.table.ID == table && schema.IsWritePartition(c.seg.Partition) {
 			end = max(end, c.nextSeq())
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
@@ -46,7 +46,7 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 		if s.env.Draining.Load() {
 			return nil, nil, s.laggingError(f, f.Seen[short].Partition)
 		}
-		if why := s.writes.LostWrites(f.Leaf.Table.ID); why != "" && f.Seen[short].Partition == clusterstate.WritePartition {
+		if why := s.writes.LostWrites(f.Leaf.Table.ID, f.Seen[short].Partition); why != "" && schema.IsWritePartition(f.Seen[short].Partition) {
 			return nil, nil, &segstore.MissingError{Segments: f.Consuming, Reason: why}
 		}
 		if end == nil {
@@ -61,7 +61,7 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 		case <-grown:
 		case <-time.After(watermarkPoll):
 		case <-end:
-			if m := f.Seen[short]; m.Partition == clusterstate.WritePartition && s.consumers.ExpectsWrites(f.Leaf.Table.ID, m.Seq) {
+			if m := f.Seen[short]; schema.IsWritePartition(m.Partition) && s.consumers.ExpectsWrites(f.Leaf.Table.ID, m.Seq) {
 				end = time.After(watermarkWait) // a large commit takes a while to be read
 				continue
 			}
@@ -105,7 +105,7 @@ func firstLagging(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) i
 func (s *Service) partitionsAtEnd(f *plan.Fragment, after time.Time) []bool {
 	out := make([]bool, len(f.Seen))
 	for i, m := range f.Seen {
-		if m.Partition == clusterstate.WritePartition {
+		if schema.IsWritePartition(m.Partition) {
 			continue // committed rows always arrive eventually
 		}
 		out[i] = s.consumers.AtEnd(f.Leaf.Table.ID, m.Partition, after)

@@ -38,7 +38,7 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 		return out, nil
 	}
 	var remainders []*pb.Remainder
-	for c := range t.CommitRows(0) {
+	for c := range t.Bucket(0).CommitRows(0) { // BUCKETS: audit
 		if err := ctx.Err(); err != nil {
 			return out, err
 		}

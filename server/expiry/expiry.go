@@ -53,14 +53,14 @@ func emptyBitmaps(n int) []*roaring.Bitmap {
 
 // retainedRange returns the range that retains the commits [from, to].
 func retainedRange(t *clusterview.Table, from, to uint64, hasValid bool, valid int64) temporal.RetainedRange {
-	k := temporal.RetainedRange{States: [][]temporal.Rows{rows(t.VisibleAt(from))}, Valid: temporal.Always}
-	k.Written = temporal.Rows{From: t.RowsAt(from), To: t.RowsAt(to)}
+	k := temporal.RetainedRange{States: [][]temporal.Rows{rows(t.Bucket(0).VisibleAt(from))}, Valid: temporal.Always} // BUCKETS: audit
+	k.Written = temporal.Rows{From: t.Bucket(0).RowsAt(from), To: t.Bucket(0).RowsAt(to)}                             // BUCKETS: audit
 	if to == math.MaxUint64 {
 		k.Written.To = math.MaxInt64
 	}
-	for _, r := range t.Rollbacks() {
+	for _, r := range t.Bucket(0).Rollbacks() { // BUCKETS: audit
 		if from < r.Commit && r.Commit <= to {
-			k.States = append(k.States, rows(t.VisibleAt(r.To)))
+			k.States = append(k.States, rows(t.Bucket(0).VisibleAt(r.To))) // BUCKETS: audit
 		}
 	}
 	if hasValid {

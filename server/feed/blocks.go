@@ -138,7 +138,7 @@ func coalesce(t *schema.Table, parts []*feedPart) (out []*encodedBlock, err erro
 		}
 		list, err := encodeRows(few)
 		if len(list) == 1 && t.Temporal() != nil {
-			list[0].keyHashes = rowblock.KeyHashes(rowblock.TemporalKeys(t, few), clusterstate.MaxCommitKeys)
+			list[0].keyHashes = rowblock.KeyHashes(rowblock.KeyColumns(t, few), clusterstate.MaxCommitKeys)
 		}
 		out, few = append(out, list...), nil
 		return err
@@ -176,7 +176,7 @@ func (s *Service) canInline(table uint32) bool {
 // unavailable replicas, so that ingestion continues.
 func (f *feeder) replicate(list []*pb.WriteBlock, files []blocks.Block) (out []string) {
 	st := f.env.View.State()
-	seg := st.Tables[f.table.ID].WriteSegment()
+	seg := st.Tables[f.table.ID].Bucket(0).Segment() // BUCKETS: feed
 	for _, id := range seg.GetReplicas() {
 		in := st.Instances[id]
 		if len(out)+1 >= min(clusterstate.BlockCopies, f.table.Config.Replication) {

@@ -63,7 +63,7 @@ func (r *partitionReader) splitChanges(last *feedPart, b *ingest.RawBatch, first
 		return nil
 	}
 	table, rules, out := r.f.table, r.f.rules, &r.dec.out
-	keys, row, ordered := rowblock.TemporalKeys(table, rows), -1, r.f.hasOnePartition()
+	keys, row, ordered := rowblock.KeyColumns(table, rows), -1, r.f.hasOnePartition()
 	rowError := func(record int, reason string) segment.RowError {
 		return r.reader.RowError(table, b, ingest.Rejected{Record: first + record, Reason: reason})
 	}

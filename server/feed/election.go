@@ -20,7 +20,7 @@ func (fd *Feed) isFeeder() (feeds, paused bool) {
 	s := fd.svc
 	st := s.env.View.State()
 	t := st.Tables[fd.Def().ID]
-	seg := t.WriteSegment()
+	seg := t.Bucket(0).Segment() // BUCKETS: feed
 	if seg == nil || s.env.Draining.Load() || !slices.Contains(seg.Replicas, s.env.Instance.Id) {
 		return false, false
 	}

@@ -64,7 +64,7 @@ func (f *feeder) keysToRestore(c *microBatch) (keys *column.Batch, followsCommit
 			default:
 				followsCommit = true
 			}
-			wanted.appendRow(rowblock.TemporalKeys(f.table, source.rows), source.row)
+			wanted.appendRow(rowblock.KeyColumns(f.table, source.rows), source.row)
 		}
 		if p.n > 0 {
 			previous = version{p.rows, p.n - 1}
@@ -85,7 +85,7 @@ func (r *restorer) restore(p *feedPart) (rejected writelog.RejectedRecords) {
 	if p.n == 0 {
 		return rejected
 	}
-	keys, out, omissions := rowblock.TemporalKeys(r.f.table, p.rows), p.rows.EmptyLike(p.n), p.omissions
+	keys, out, omissions := rowblock.KeyColumns(r.f.table, p.rows), p.rows.EmptyLike(p.n), p.omissions
 	for row := range p.n {
 		var o omission
 		if len(omissions) > 0 && omissions[0].row == row {

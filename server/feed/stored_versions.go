@@ -39,7 +39,7 @@ func (f *feeder) storedVersions(st *clusterview.State, commit uint64, keys *colu
 	}
 	var found feedPart
 	return versions, f.query(st, leaf, func(b *column.Batch) {
-		keys := rowblock.TemporalKeys(f.table, b)
+		keys := rowblock.KeyColumns(f.table, b)
 		for row := range b.N {
 			key := encodeKey(keys, row)
 			if _, wanted := versions[key]; wanted { // the filter also passes other combinations of the values
@@ -58,17 +58,17 @@ func (f *feeder) lastDeleted(st *clusterview.State) (version, error) {
 	for st.Commit(commit) != nil && !st.Commit(commit).Streamed {
 		commit = t.LastCommit(commit - 1)
 	}
-	if st.Commit(commit) == nil || t.RowsAt(commit-1) == t.RowsAt(commit) {
+	if st.Commit(commit) == nil || t.Bucket(0).RowsAt(commit-1) == t.Bucket(0).RowsAt(commit) { // BUCKETS: feed
 		return version{}, nil
 	}
 	leaf, seq := f.selectAll(f.table.Schema), column.New(schema.Int64, 1)
-	seq.Append(column.IntValue(schema.Int64, int64(t.RowsAt(commit)-1)))
+	seq.Append(column.IntValue(schema.Int64, int64(t.Bucket(0).RowsAt(commit)-1))) // BUCKETS: feed
 	leaf.Filter = &plan.In{Arg: &plan.ColRef{Index: len(leaf.Cols), Typ: schema.Int64}, List: seq}
 	leaf.Cols = append(leaf.Cols, plan.LeafCol{Name: segment.SeqColumnName, Pseudo: segment.SeqColumnName, Type: schema.Int64})
 	var key *column.Batch
 	err := f.query(st, leaf, func(b *column.Batch) {
 		if b.N > 0 && b.Cols[f.rules.op].Value(0).I == int64(schema.OpDelete) {
-			key = rowblock.TemporalKeys(f.table, b)
+			key = rowblock.KeyColumns(f.table, b)
 		}
 	})
 	if err != nil || key == nil {

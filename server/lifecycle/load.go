@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -46,7 +47,7 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	// A shared file contains another segment's name, so a rebuild cannot reproduce it. The staged
 	// output of a task is not rebuilt either: serving it would let the controller replace intact
 	// segments by one that has no good copy in the deep store. The task is retried instead.
-	rebuildable := (streamed || seg.Partition == clusterstate.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
+	rebuildable := (streamed || schema.IsWritePartition(seg.Partition)) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
 	if rebuildable && isLost(err) {
 		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
 		return s.rebuild(ctx, t, seg)

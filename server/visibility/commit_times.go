@@ -17,9 +17,9 @@ const commitsPerLookup = 16
 // lookups in the cluster state. It switches to a faster list of all commits once the lookups have
 // cost as much as building that list.
 type commitTimes struct {
-	st    *clusterview.State
-	table *clusterview.Table
-	now   int64 // the time of the statement, µs
+	st     *clusterview.State
+	bucket clusterview.Bucket
+	now    int64 // the time of the statement, µs
 
 	lookupsLeft atomic.Int64
 	all         atomic.Pointer[commitList]
@@ -32,9 +32,9 @@ type commitList struct {
 	micros  []int64
 }
 
-func newCommitTimes(st *clusterview.State, t *clusterview.Table, now int64) *commitTimes {
-	c := &commitTimes{st: st, table: t, now: now}
-	c.lookupsLeft.Store(int64(t.CommitCount()/commitsPerLookup) + 1)
+func newCommitTimes(st *clusterview.State, b clusterview.Bucket, now int64) *commitTimes {
+	c := &commitTimes{st: st, bucket: b, now: now}
+	c.lookupsLeft.Store(int64(b.CommitCount()/commitsPerLookup) + 1)
 	return c
 }
 
@@ -44,7 +44,7 @@ func (c *commitTimes) list() *commitList {
 		return l
 	}
 	l := &commitList{}
-	for x := range c.table.CommitRows(0) {
+	for x := range c.bucket.CommitRows(0) {
 		l.ends, l.commits, l.micros = append(l.ends, x.Rows.To), append(l.commits, x.Number), append(l.micros, x.Micros)
 	}
 	c.all.Store(l)
@@ -54,7 +54,7 @@ func (c *commitTimes) list() *commitList {
 // CommitOf implements temporal.Commits. Rows of an open transaction belong to the next commit.
 func (c *commitTimes) CommitOf(seq uint64) (commit uint64) {
 	if l := c.list(); l == nil {
-		commit, _ = c.table.CommitOf(seq)
+		commit, _ = c.bucket.CommitOf(seq)
 	} else if i := countAtMost(l.ends, seq); i < len(l.ends) {
 		return l.commits[i]
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -88,7 +89,7 @@ func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 	if recorded == nil {
 		return !isUncommitted(seg)
 	}
-	return recorded.Partition == clusterstate.WritePartition && recorded.Status != pb.SegmentStatus_SEGMENT_CONSUMING &&
+	return schema.IsWritePartition(recorded.Partition) && recorded.Status != pb.SegmentStatus_SEGMENT_CONSUMING &&
 		uint64(seg.NumDocs()) > clusterstate.SeqCount(recorded)
 }
 
@@ -98,7 +99,7 @@ func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([]byte, error) {
 	m, dead := seg.Metadata(), roaring.New()
 	missing := &segstore.MissingError{Segments: []string{m.Name}}
-	if t == nil || m.Partition != clusterstate.WritePartition || !m.Consuming && t.Segment(m.Name) == nil {
+	if t == nil || !schema.IsWritePartition(m.Partition) || !m.Consuming && t.Segment(m.Name) == nil {
 		return nil, missing
 	}
 	next, end := m.FirstSeq, m.FirstSeq+uint64(seg.NumDocs())

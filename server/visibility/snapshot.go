@@ -6,7 +6,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -25,8 +25,8 @@ func (snapshotFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
 func maskAfterSnapshot(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	ends := f.Snapshot
 	for _, m := range f.Seen {
-		if len(ends) == 0 && m.Partition == clusterstate.WritePartition {
-			ends = []plan.SnapshotMark{m}
+		if len(f.Snapshot) == 0 && schema.IsWritePartition(m.Partition) {
+			ends = append(slices.Clip(ends), m)
 		}
 	}
 	if len(ends) == 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -93,7 +94,7 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 	}
 	marks := f.Snapshot
 	if len(marks) == 0 { // later SQL writes are hidden, so they must not supersede rows
-		marks = slices.DeleteFunc(slices.Clone(f.Seen), func(m plan.SnapshotMark) bool { return m.Partition != clusterstate.WritePartition })
+		marks = slices.DeleteFunc(slices.Clone(f.Seen), func(m plan.SnapshotMark) bool { return !schema.IsWritePartition(m.Partition) })
 	}
 	for _, mark := range marks {
 		if open[mark.Partition] {

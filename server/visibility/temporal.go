@@ -25,7 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
-// temporalFilter resolves the events of temporal tables. It caches a key index per table, which may
+// temporalFilter resolves the events of temporal tables. It caches a key index per bucket, which may
 // be evicted at any time and is then rebuilt.
 type temporalFilter struct {
 	env   *instance.Env
@@ -34,7 +34,12 @@ type temporalFilter struct {
 	warned atomic.Int64
 
 	mu sync.Mutex
-	m  map[uint32]*temporalTable
+	m  map[bucketKey]*temporalTable
+}
+
+type bucketKey struct {
+	table  uint32
+	bucket schema.Bucket
 }
 
 type temporalTable struct {
@@ -43,24 +48,25 @@ type temporalTable struct {
 	item *cache.Item
 }
 
-// find returns a table's index, creating it if necessary.
-func (s *temporalFilter) find(def *schema.Table) *temporalTable {
+// find returns a bucket's index, creating it if necessary.
+func (s *temporalFilter) find(def *schema.Table, bucket schema.Bucket) *temporalTable {
+	id := bucketKey{def.ID, bucket}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.m[def.ID]
+	x := s.m[id]
 	if x == nil {
 		cols := temporal.ColumnsOf(def)
 		x = &temporalTable{Table: temporal.NewTable(cols), cols: cols}
-		x.item = cache.NewItem(cache.Events, func() { s.drop(def.ID, x) })
+		x.item = cache.NewItem(cache.Events, func() { s.drop(id, x) })
 		if s.m == nil {
-			s.m = map[uint32]*temporalTable{}
+			s.m = map[bucketKey]*temporalTable{}
 		}
-		s.m[def.ID] = x
+		s.m[id] = x
 	}
 	return x
 }
 
-func (s *temporalFilter) drop(id uint32, x *temporalTable) {
+func (s *temporalFilter) drop(id bucketKey, x *temporalTable) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.m[id] == x {
@@ -103,13 +109,35 @@ func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []
 	if leaf.Temporal.System.Expired {
 		return s.expirableRows(fctx, leaf, table, segs)
 	}
-	t := s.find(leaf.Table)
+	byBucket := make([][]segment.Segment, leaf.Table.Buckets())
+	for _, seg := range segs {
+		b := schema.BucketOfPartition(seg.Metadata().Partition)
+		byBucket[b] = append(byBucket[b], seg)
+	}
+	var out *plan.Leaf
+	var visible []segment.Segment
+	for bucket := range table.Buckets() { // BUCKETS: query
+		if len(byBucket[bucket.ID]) == 0 && len(segs) > 0 {
+			continue
+		}
+		var seen []segment.Segment
+		if out, seen, err = s.resolveBucket(fctx, leaf, bucket, byBucket[bucket.ID]); err != nil {
+			return nil, nil, err
+		}
+		visible = append(visible, seen...)
+	}
+	return out, visible, nil
+}
+
+// resolveBucket is resolveTimes for the segments of one bucket.
+func (s *temporalFilter) resolveBucket(fctx *fn.Context, leaf *plan.Leaf, bucket clusterview.Bucket, segs []segment.Segment) (_ *plan.Leaf, _ []segment.Segment, err error) {
+	t := s.find(leaf.Table, bucket.ID)
 	defer s.updateCache(t, leaf.Table.Name)
 	q := &temporal.Query{Valid: validSpan(leaf.Temporal.Valid), Own: uncommittedSeq, Reserve: fctx.Memory.Reserve}
 	if k := leaf.Temporal.Known; k != (plan.TimeSpan{}) {
 		q.Known = temporal.Span{From: k.From, To: k.To}
 	}
-	s.setSystemTime(q, table, leaf.Temporal.System, leaf.Temporal.Base)
+	s.setSystemTime(q, bucket, leaf.Temporal.System, leaf.Temporal.Base)
 	for _, seg := range segs {
 		if isUncommitted(seg) {
 			q.Seen = append(q.Seen, temporal.Rows{From: uncommittedSeq, To: math.MaxInt64})
@@ -119,7 +147,7 @@ func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []
 	out := *leaf
 	out.Temporal, out.Cols = nil, t.bindColumns(q, leaf.Cols)
 	if len(q.Extra) > 0 || q.System != nil {
-		q.Commits = newCommitTimes(s.env.View.State(), table, fctx.NowMicros)
+		q.Commits = newCommitTimes(s.env.View.State(), bucket, fctx.NowMicros)
 	}
 	if leaf.Filter != nil {
 		if err := t.Index(segs, q); err != nil {
@@ -132,9 +160,9 @@ func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []
 	if sys := leaf.Temporal.System; sys.Changes || sys.AsOf && sys.To > 0 {
 		first := q.Seen
 		if sys.Changes {
-			first = rowsOf(table.VisibleAt(uint64(sys.From)))
+			first = rowsOf(bucket.VisibleAt(uint64(sys.From)))
 		}
-		other := rowsOf(table.VisibleAt(uint64(sys.To - 1)))
+		other := rowsOf(bucket.VisibleAt(uint64(sys.To - 1)))
 		changed, parts, err := t.Changed(segs, uncommittedSeq, first, other)
 		if err != nil {
 			return nil, nil, err
@@ -144,7 +172,7 @@ func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []
 		}
 		q.Keys, q.Parts = intersectKeys(changed, parts, q.Keys)
 	}
-	if q.Keys == nil && len(leaf.Joins) > 0 {
+	if q.Keys == nil && len(leaf.Joins) > 0 && leaf.Table.Buckets() == 1 { // BUCKETS: query
 		if own, seen, err := t.resolveAsOfJoin(fctx, s.env.View.State(), q, leaf, segs); err != nil || own != nil {
 			return own, seen, err
 		}
@@ -249,24 +277,24 @@ func (s *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clus
 
 // setSystemTime sets the row ranges of q that are visible at the commits in r. base is the oldest
 // retained commit.
-func (s *temporalFilter) setSystemTime(q *temporal.Query, t *clusterview.Table, r plan.TimeSpan, base uint64) {
+func (s *temporalFilter) setSystemTime(q *temporal.Query, b clusterview.Bucket, r plan.TimeSpan, base uint64) {
 	if r.AsOf {
-		q.Seen = rowsOf(t.VisibleAt(uint64(r.From)))
+		q.Seen = rowsOf(b.VisibleAt(uint64(r.From)))
 		return
 	}
 	sys := &temporal.System{From: uint64(r.From), To: uint64(r.To), Shadowed: r.Shadowed, Changes: r.Changes, PerCommit: r.PerCommit}
 	first := temporal.Epoch{Commit: base}
 	if base > 0 {
-		first.Next, first.Seen = t.RowsAt(base), rowsOf(t.VisibleAt(base))
+		first.Next, first.Seen = b.RowsAt(base), rowsOf(b.VisibleAt(base))
 	}
 	sys.Epochs = []temporal.Epoch{first}
-	for _, back := range t.Rollbacks() {
+	for _, back := range b.Rollbacks() {
 		if base < back.Commit && back.Commit < sys.To {
-			sys.Epochs = append(sys.Epochs, temporal.Epoch{Commit: back.Commit, Next: back.FirstSeq, Seen: rowsOf(t.VisibleAt(back.Commit))})
+			sys.Epochs = append(sys.Epochs, temporal.Epoch{Commit: back.Commit, Next: back.FirstSeq, Seen: rowsOf(b.VisibleAt(back.Commit))})
 		}
 	}
 	q.System = sys
-	q.Seen = []temporal.Rows{{To: t.RowsAt(sys.To - 1)}}
+	q.Seen = []temporal.Rows{{To: b.RowsAt(sys.To - 1)}}
 }
 
 func rowsOf(list []clusterview.SeqRange) []temporal.Rows {

@@ -249,10 +249,10 @@ func visibleAtTimes(st *clusterview.State, table *clusterview.Table, when *colum
 	// The commits that change visibility and their times, both ascending.
 	var commits []uint64
 	var micros []int64
-	for c := range table.CommitRows(0) {
+	for c := range table.Bucket(0).CommitRows(0) { // BUCKETS: query
 		commits, micros = append(commits, c.Number), append(micros, c.Micros)
 	}
-	for _, back := range table.Rollbacks() {
+	for _, back := range table.Bucket(0).Rollbacks() { // BUCKETS: query
 		if i, found := slices.BinarySearch(commits, back.Commit); !found {
 			commits, micros = slices.Insert(commits, i, back.Commit), slices.Insert(micros, i, st.CommitMicros(back.Commit))
 		}
@@ -273,7 +273,7 @@ func visibleAtTimes(st *clusterview.State, table *clusterview.Table, when *colum
 		}
 		if at > 0 && known[at] == 0 {
 			known[at] = uint32(len(seen))
-			seen = append(seen, rowsOf(table.VisibleAt(commits[at-1])))
+			seen = append(seen, rowsOf(table.Bucket(0).VisibleAt(commits[at-1]))) // BUCKETS: query
 		}
 		of[i] = known[at]
 	}

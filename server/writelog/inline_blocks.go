@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -39,15 +38,17 @@ func (s *Store) flushInline() error {
 	var put []blocks.Block
 	report := &pb.KeepWrites{}
 	for id, t := range s.env.View.State().Tables {
-		if t.HeldBytes() == 0 || !slices.Contains(t.WriteSegment().GetReplicas(), s.env.Instance.Id) {
-			continue
+		for bucket := range t.Buckets() {
+			if bucket.Partition().GetHeldBytes() == 0 || !slices.Contains(bucket.Segment().GetReplicas(), s.env.Instance.Id) {
+				continue
+			}
+			list, below := inlineBlocks(bucket)
+			if below <= s.flushedUpTo(bucket) {
+				continue // only other replicas still have to flush
+			}
+			put = append(put, list...)
+			report.Kept = append(report.Kept, &pb.KeptWrites{TableId: id, Server: s.env.Instance.Id, Below: below})
 		}
-		list, below := inlineBlocks(t)
-		if below <= s.flushedUpTo(t) {
-			continue // only other replicas still have to flush
-		}
-		put = append(put, list...)
-		report.Kept = append(report.Kept, &pb.KeptWrites{TableId: id, Server: s.env.Instance.Id, Below: below})
 	}
 	if len(report.Kept) == 0 {
 		return nil
@@ -61,9 +62,9 @@ func (s *Store) flushInline() error {
 	return err
 }
 
-// inlineBlocks returns a table's inline blocks and the sequence number after the last one.
-func inlineBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
-	for b := range t.Blocks(t.Partitions[clusterstate.WritePartition].GetHeldFrom()) {
+// inlineBlocks returns a bucket's inline blocks and the sequence number after the last one.
+func inlineBlocks(bucket clusterview.Bucket) (out []blocks.Block, below uint64) {
+	for b := range bucket.Blocks(bucket.Partition().GetHeldFrom()) {
 		if len(b.Data) > 0 {
 			out = append(out, blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: b.Data, Sum: b.Crc})
 			below = b.FirstSeq + b.Rows
@@ -73,8 +74,8 @@ func inlineBlocks(t *clusterview.Table) (out []blocks.Block, below uint64) {
 }
 
 // flushedUpTo returns the sequence number up to which the state records this server's flushes.
-func (s *Store) flushedUpTo(t *clusterview.Table) uint64 {
-	for _, k := range t.Partitions[clusterstate.WritePartition].GetKept() {
+func (s *Store) flushedUpTo(bucket clusterview.Bucket) uint64 {
+	for _, k := range bucket.Partition().GetKept() {
 		if k.Server == s.env.Instance.Id {
 			return k.Below
 		}

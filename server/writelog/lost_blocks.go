@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -26,7 +25,7 @@ func (r *writeReader) lostRange(ctx context.Context, first *pb.WriteBlock) error
 	if t == nil {
 		return instance.ErrNoTable
 	}
-	for b := range t.Blocks(to) {
+	for b := range t.Bucket(r.bucket).Blocks(to) {
 		if b.FirstSeq != to || len(b.Data) > 0 {
 			break
 		}
@@ -44,12 +43,12 @@ func (r *writeReader) lostRange(ctx context.Context, first *pb.WriteBlock) error
 }
 
 // LostWrites returns why a table's write partition is stopped, or "".
-func (s *Store) LostWrites(table uint32) string {
+func (s *Store) LostWrites(table, partition uint32) string {
 	t := s.env.View.State().Tables[table]
 	if t == nil {
 		return ""
 	}
-	why := t.Partitions[clusterstate.WritePartition].GetStop().GetReason()
+	why := t.Partitions[partition].GetStop().GetReason()
 	if why == "" {
 		return ""
 	}

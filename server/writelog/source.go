@@ -12,11 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/blocks"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
-// writeSource presents a table's write partition as a stream. Its records are the committed blocks
+// writeSource presents a table's write partitions as a stream. Its records are the committed blocks
 // in the cluster state, and its offsets are row sequence numbers.
 type writeSource struct {
 	store *Store
@@ -27,31 +28,40 @@ var _ ingest.Source = (*writeSource)(nil)
 
 // Partitions implements ingest.Source.
 func (w *writeSource) Partitions(context.Context) ([]ingest.Partition, error) {
-	return []ingest.Partition{{ID: clusterstate.WritePartition, Name: "writes"}}, nil
+	t := w.store.env.View.State().Tables[w.table]
+	if t == nil || t.Def == nil {
+		return nil, instance.ErrNoTable
+	}
+	var out []ingest.Partition
+	for _, p := range clusterstate.WritePartitions(t.Def.Buckets()) {
+		out = append(out, ingest.Partition{ID: p.Id, Name: p.Name})
+	}
+	return out, nil
 }
 
 // Resolve implements ingest.Source: all starts are the first row.
-func (w *writeSource) Resolve(context.Context, uint32, ingest.Start) (ingest.Offset, error) {
-	return ingest.Offset(clusterstate.WriteOffset(0)), nil
+func (w *writeSource) Resolve(_ context.Context, partition uint32, _ ingest.Start) (ingest.Offset, error) {
+	return ingest.Offset(clusterstate.WriteOffset(schema.BucketOfPartition(partition).FirstSeq())), nil
 }
 
 // Bounds implements ingest.Source.
-func (w *writeSource) Bounds(context.Context, uint32) (earliest, end ingest.Offset, err error) {
+func (w *writeSource) Bounds(_ context.Context, partition uint32) (earliest, end ingest.Offset, err error) {
 	t := w.store.env.View.State().Tables[w.table]
 	if t == nil {
 		return "", "", instance.ErrNoTable
 	}
-	first := t.Written()
-	for b := range t.Blocks(0) {
+	bucket := t.BucketOf(partition)
+	first := bucket.NextSeq()
+	for b := range bucket.Blocks(0) {
 		first = b.FirstSeq
 		break
 	}
-	return ingest.Offset(clusterstate.WriteOffset(first)), ingest.Offset(clusterstate.WriteOffset(t.Written())), nil
+	return ingest.Offset(clusterstate.WriteOffset(first)), ingest.Offset(clusterstate.WriteOffset(bucket.NextSeq())), nil
 }
 
 // Open implements ingest.Source.
-func (w *writeSource) Open(_ context.Context, _ uint32, at ingest.Position) (ingest.Reader, error) {
-	r := &writeReader{w: w, next: clusterstate.ParseWriteOffset(string(at.Offset))}
+func (w *writeSource) Open(_ context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
+	r := &writeReader{w: w, bucket: schema.BucketOfPartition(partition), next: clusterstate.ParseWriteOffset(string(at.Offset))}
 	r.changed, r.cancel = w.store.env.View.Subscribe()
 	return r, nil
 }
@@ -82,6 +92,7 @@ func (w *writeSource) Close() error { return nil }
 // boundary.
 type writeReader struct {
 	w       *writeSource
+	bucket  schema.Bucket
 	next    uint64
 	changed <-chan struct{}
 	cancel  func()
@@ -98,11 +109,12 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if t == nil {
 			return nil, instance.ErrNoTable
 		}
-		for b := range t.Blocks(r.next) {
+		bucket := t.Bucket(r.bucket)
+		for b := range bucket.Blocks(r.next) {
 			return r.read(ctx, t, b)
 		}
-		if t.Written() > r.next {
-			return nil, r.outOfRange(t.Written())
+		if bucket.NextSeq() > r.next {
+			return nil, r.outOfRange(bucket.NextSeq())
 		}
 		r.archive.reset()
 		select {
@@ -121,7 +133,7 @@ func (r *writeReader) outOfRange(from uint64) error {
 }
 
 func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) (*ingest.RawBatch, error) {
-	written := t.Written()
+	written := t.Bucket(r.bucket).NextSeq()
 	if b.FirstSeq != r.next {
 		return nil, r.outOfRange(b.FirstSeq)
 	}
@@ -153,7 +165,7 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 // the current replicas, which store the blocks that they fetch.
 func blockSources(t *clusterview.Table, b *pb.WriteBlock) []string {
 	sources := slices.Clone(b.Servers)
-	for _, id := range t.WriteSegment().GetReplicas() {
+	for _, id := range t.Bucket(schema.Bucket(b.Bucket)).Segment().GetReplicas() {
 		if !slices.Contains(sources, id) {
 			sources = append(sources, id)
 		}
@@ -171,7 +183,7 @@ func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *p
 		return nil, err
 	}
 	err = s.Blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
-	if seg := t.WriteSegment(); err != nil && seg != nil && s.env.ServedByPeer(seg) {
+	if seg := t.Bucket(r.bucket).Segment(); err != nil && seg != nil && s.env.ServedByPeer(seg) {
 		return nil, err
 	}
 	return data, nil

@@ -94,7 +94,7 @@ func (s *Store) wantedBlocks() (wanted map[string]bool, known bool) {
 	}
 	wanted = map[string]bool{}
 	for _, t := range st.Tables {
-		for b := range t.Blocks(0) {
+		for b := range t.Blocks() {
 			wanted[b.Id] = true
 		}
 	}
@@ -111,7 +111,7 @@ func (s *Store) Wipe(st *clusterview.State) error {
 // HasBlocks reports whether this server can rebuild a write segment without other servers.
 func (s *Store) HasBlocks(t *clusterview.Table, seg *pb.Segment) bool {
 	next, end := seg.FirstSeq, seg.FirstSeq+seg.Rows
-	for b := range t.Blocks(next) {
+	for b := range t.BucketOf(seg.Partition).Blocks(next) {
 		if next >= end || b.FirstSeq != next {
 			break
 		}

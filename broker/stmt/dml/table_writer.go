@@ -59,9 +59,9 @@ type tableWriter struct {
 }
 
 type stagedBlock struct {
-	block *pb.WriteBlock
-	spare *column.Batch // the block's rows, if their memory can be reused
-	err   error
+	blocks []*pb.WriteBlock
+	spare  *column.Batch // the block's rows, if their memory can be reused
+	err    error
 }
 
 func newTableWriter(ctx context.Context, env *stmt.Env, t *schema.Table) *tableWriter {
@@ -216,7 +216,7 @@ func (k *tableWriter) stage() error {
 	flight := make(chan stagedBlock, 1)
 	k.inFlight = flight
 	carry := k.env.Txn.Writes.InlineBudget()
-	var b *pb.WriteBlock
+	var b []*pb.WriteBlock
 	safego.Go(nil, func() (err error) {
 		b, err = k.env.Txn.Writer.Stage(k.ctx, k.table, rows, carry)
 		return err
@@ -239,8 +239,8 @@ func (k *tableWriter) awaitStaged() error {
 	}
 	r := <-k.inFlight
 	k.inFlight, k.spare = nil, r.spare
-	if r.err == nil {
-		k.staged = append(k.staged, txn.Change{Table: k.table.ID, Block: r.block})
+	for _, b := range r.blocks {
+		k.staged = append(k.staged, txn.Change{Table: k.table.ID, Block: b})
 	}
 	return r.err
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
@@ -108,7 +109,7 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 		committingStream = committingStream || r.Segment == "" && !stopped && r.State != "ENDED"
 	}
 	reads := func(seg *pb.Segment) bool { // whether a replica may still append rows
-		if seg.Partition == clusterstate.WritePartition && out.PauseFlag && tab.Disabled == nil {
+		if schema.IsWritePartition(seg.Partition) && out.PauseFlag && tab.Disabled == nil {
 			return committingStream // A pause of the stream does not stop SQL writes.
 		}
 		return !out.PauseFlag || slices.ContainsFunc(seg.Replicas, func(id string) bool { return !replicaStopped[seg.Name+" "+id] && observed[id].Alive })
@@ -161,7 +162,7 @@ func (h *Handlers) resumeStopped(ctx context.Context, tab *pb.Table, from string
 	cmd := &pb.ResumePartitions{TableId: tab.Id, From: from}
 	for p := range h.Cluster.State().TablePartitions(tab.Id) {
 		// Lost SQL writes must be abandoned explicitly, by deleting their segment with lost=true.
-		if p.Stop != nil && p.Id != clusterstate.WritePartition && (len(wanted) == 0 || slices.Contains(wanted, p.Id)) {
+		if p.Stop != nil && !schema.IsWritePartition(p.Id) && (len(wanted) == 0 || slices.Contains(wanted, p.Id)) {
 			names, cmd.Partitions = append(names, p.Name), append(cmd.Partitions, p.Id)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/state/segindex"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // DrainPreview describes a server's segments and the effect of losing or draining the server.
@@ -55,7 +56,7 @@ func (h *Handlers) previewDrain(r *http.Request) (any, error) {
 		out.AloneIn = append(out.AloneIn, st.Table(seg.TableId).GetName())
 		switch {
 		case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
-		case seg.Partition == clusterstate.WritePartition:
+		case schema.IsWritePartition(seg.Partition):
 			out.Written++
 		default:
 			out.FromStream++

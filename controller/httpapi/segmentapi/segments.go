@@ -284,7 +284,7 @@ func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 	if del.Lost, err = httpapi.BoolParam(r, "lost", false); err != nil {
 		return nil, err
 	}
-	if del.Lost && s.Partition == clusterstate.WritePartition && s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+	if del.Lost && schema.IsWritePartition(s.Partition) && s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return h.abandonWrites(r.Context(), tab, s)
 	}
 	if del.Lost {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
@@ -405,7 +406,7 @@ func versionForValues(cmd *pb.Command) uint32 {
 	if access.IsACLOrPolicy(cmd.GetPutObject().GetObject()) {
 		return WithPrivileges
 	}
-	if slices.Contains(cmd.GetResumePartitions().GetPartitions(), clusterstate.WritePartition) { // abandons rows written by SQL
+	if slices.ContainsFunc(cmd.GetResumePartitions().GetPartitions(), schema.IsWritePartition) { // abandons rows written by SQL
 		return WithHorizons
 	}
 	for _, w := range cmd.GetCommitWrites().GetTables() {

@@ -24,21 +24,21 @@ func commitKey(tableID uint32, firstSeq uint64) string {
 const MaxRecentKeys = 1 << 17
 
 // Check returns a conflict if a concurrent commit may have inserted one of the new keys
-// or referenced one of the deleted keys. own is the number of rows that the same log entry has
-// already added to p, the table's write partition.
-func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, own uint64) error {
+// or referenced one of the deleted keys. p is the partition of bucket 0. written is the number of
+// rows in all buckets, of which the same log entry has added own.
+func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, written, own uint64) error {
 	if w == nil {
 		return nil
 	}
 	switch {
 	case len(w.Hashes)%8+len(w.Refers)%8+len(w.Freed)%8 != 0:
 		return apierr.Invalid("table %q: key hashes must be 8 bytes each", tab.Name)
-	case w.Still && p.GetWritten() != w.Written+own:
+	case w.Still && written != w.Written+own:
 		return apierr.Conflict("table %q: rows were written by a concurrent transaction", tab.Name)
 	case !w.Any && len(w.Hashes)+len(w.Freed) == 0:
 		return nil
 	}
-	taken, others := w.Written < p.GetKeysFrom(), p.GetWritten()-own
+	taken, others := w.Written < p.GetKeysFrom(), written-own
 	for _, k := range sortedmap.From(r.keys, commitKey(tab.Id, w.Written)) {
 		if taken || k.TableId != tab.Id || k.FirstSeq >= others {
 			break
@@ -51,10 +51,11 @@ func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, own 
 	return nil
 }
 
-// Record records the keys of new rows for later conflict checks. It updates the counters in p.
-func (r *RecentKeys) Record(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites) {
+// Record records the keys of new rows for later conflict checks. It updates the counters in p. p and
+// written are as in Check.
+func (r *RecentKeys) Record(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, written uint64) {
 	if w != nil {
-		r.add(p, &pb.WrittenKeys{TableId: tab.Id, FirstSeq: p.Written, Hashes: w.Hashes, Any: w.Any, Refers: w.Refers})
+		r.add(p, &pb.WrittenKeys{TableId: tab.Id, FirstSeq: written, Hashes: w.Hashes, Any: w.Any, Refers: w.Refers})
 	}
 }
 

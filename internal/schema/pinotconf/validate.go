@@ -39,6 +39,7 @@ func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
 	v.privacy(cfg)
 	v.tasks(cfg.Tasks)
 	v.uniqueKey(cfg)
+	v.buckets(cfg)
 	v.upsertColumns(cfg)
 	v.temporal(cfg)
 	v.records(cfg)
@@ -63,6 +64,15 @@ type validator struct {
 
 func (v *validator) fail(format string, args ...any) {
 	v.errs = append(v.errs, fmt.Errorf(format, args...))
+}
+
+func (v *validator) buckets(cfg *schema.TableConfig) {
+	switch {
+	case cfg.Buckets > schema.MaxBuckets:
+		v.fail("buckets: must be at most %d", schema.MaxBuckets)
+	case cfg.Buckets > 1 && cfg.Source() == schema.SourceStream:
+		v.fail("buckets: applies only to tables that accept SQL writes; this table is divided by the partitions of its stream")
+	}
 }
 
 // uniqueKey validates key constraints.

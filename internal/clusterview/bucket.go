@@ -1,0 +1,176 @@
+package clusterview
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/treemap"
+)
+
+// Bucket is the state of one write partition of a table. See schema.Bucket.
+type Bucket struct {
+	ID    schema.Bucket
+	table *Table // nil for an unknown table, whose buckets are empty
+}
+
+// Bucket returns a bucket of t, which may be nil.
+func (t *Table) Bucket(id schema.Bucket) Bucket { return Bucket{id, t} }
+
+// BucketOf returns the bucket of a write partition of t, which may be nil.
+func (t *Table) BucketOf(partition uint32) Bucket {
+	return t.Bucket(schema.BucketOfPartition(partition))
+}
+
+// Buckets iterates over the buckets of t, which may be nil.
+func (t *Table) Buckets() iter.Seq[Bucket] {
+	return func(yield func(Bucket) bool) {
+		if t == nil {
+			return
+		}
+		for id := range clusterstate.Buckets(t.msg) {
+			if !yield(t.Bucket(id)) {
+				return
+			}
+		}
+	}
+}
+
+// ofBucket returns a bucket's element of list, or the zero value if list is too short.
+func ofBucket[T any](list []T, b schema.Bucket) (v T) {
+	if int(b) < len(list) {
+		v = list[b]
+	}
+	return v
+}
+
+// withBucket returns a copy of list in which a bucket's element is v.
+func withBucket[T any](list []T, b schema.Bucket, v T) []T {
+	out := make([]T, max(len(list), int(b)+1))
+	copy(out, list)
+	out[b] = v
+	return out
+}
+
+// Partition returns the bucket's partition, or nil before the table's first write.
+func (b Bucket) Partition() *pb.Partition {
+	if b.table == nil {
+		return nil
+	}
+	return b.table.Partitions[b.ID.Partition()]
+}
+
+// NextSeq returns the sequence number that follows the bucket's committed rows.
+func (b Bucket) NextSeq() uint64 { return clusterstate.NextSeq(b.ID, b.Partition()) }
+
+// Segment returns the bucket's consuming segment, or nil.
+func (b Bucket) Segment() *pb.Segment {
+	if b.table == nil {
+		return nil
+	}
+	return ofBucket(b.table.writes, b.ID)
+}
+
+// Blocks iterates over the bucket's blocks from a row on.
+func (b Bucket) Blocks(from uint64) iter.Seq[*pb.WriteBlock] {
+	return func(yield func(*pb.WriteBlock) bool) {
+		if b.table == nil {
+			return
+		}
+		for _, block := range treemap.From(b.table.blocks.m, seq(max(from, b.ID.FirstSeq()))) {
+			if schema.Bucket(block.Bucket) != b.ID || !yield(block) {
+				return
+			}
+		}
+	}
+}
+
+var noCommits commitHistory
+
+func (b Bucket) past() *commitHistory {
+	if b.table == nil || int(b.ID) >= len(b.table.past) {
+		return &noCommits
+	}
+	return &b.table.past[b.ID]
+}
+
+// RowsAt returns the next sequence number of a temporal table's bucket as of a commit.
+func (b Bucket) RowsAt(commit uint64) uint64 {
+	if c, ok := b.nextCommit(commit); ok {
+		return c.FirstSeq
+	}
+	return b.NextSeq()
+}
+
+// nextCommit returns the first own or inherited commit after the given one.
+func (b Bucket) nextCommit(commit uint64) (clusterstate.PastRows, bool) {
+	for i := range b.past().parts {
+		if c, ok := b.past().parts[i].after(commit); ok && c.Number <= b.past().parts[i].last {
+			return c, true
+		}
+	}
+	return clusterstate.PastRows{}, false
+}
+
+// CommitCount returns an upper bound of the number of the bucket's commits.
+func (b Bucket) CommitCount() (n int) {
+	for i := range b.past().parts {
+		n += b.past().parts[i].archived + b.past().parts[i].m.Len()
+	}
+	return n
+}
+
+// VisibleAt returns the ascending row ranges visible at a commit: all rows written by then that
+// were not rolled back.
+func (b Bucket) VisibleAt(commit uint64) []SeqRange {
+	var out []SeqRange
+	end := b.RowsAt(commit)
+	for _, r := range slices.Backward(b.past().rollbacks) {
+		if r.Commit > commit {
+			continue
+		}
+		if r.FirstSeq < end {
+			out = append(out, SeqRange{r.FirstSeq, end})
+		}
+		commit = r.To
+		end = b.RowsAt(commit)
+	}
+	if first := b.ID.FirstSeq(); end > first {
+		out = append(out, SeqRange{first, end})
+	}
+	slices.Reverse(out)
+	return out
+}
+
+// CommitOf returns the number and the time, in µs, of the commit that wrote a row; 0 for a row
+// that is not committed.
+func (b Bucket) CommitOf(seq uint64) (commit uint64, micros int64) {
+	for c := range b.CommitRows(seq) {
+		return c.Number, c.Micros
+	}
+	return 0, 0
+}
+
+// CommitRows iterates over the commits that wrote rows at or after seq.
+func (b Bucket) CommitRows(seq uint64) iter.Seq[CommitSpan] {
+	return func(yield func(CommitSpan) bool) {
+		for i := range b.past().parts {
+			part, more := &b.past().parts[i], true
+			part.spans(seq, func(c CommitSpan) bool {
+				if c.Number > part.last {
+					return false
+				}
+				more = yield(c)
+				return more
+			})
+			if !more {
+				return
+			}
+		}
+	}
+}
+
+// Rollbacks returns the bucket's rollbacks in ascending order.
+func (b Bucket) Rollbacks() []Rollback { return b.past().rollbacks }

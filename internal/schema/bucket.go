@@ -1,0 +1,69 @@
+package schema
+
+// Bucket numbers one of the write partitions of a table. All rows with the same key are in the same
+// bucket, so buckets are ingested, placed, merged and read independently. Tables have one bucket
+// unless they were created with more.
+//
+// Each bucket numbers its rows consecutively, starting at its FirstSeq. A sequence number is
+// therefore unique within its table and identifies its bucket. It orders only rows of that bucket.
+type Bucket uint32
+
+// MaxBuckets is the maximum number of buckets of a table.
+const MaxBuckets = 128
+
+// bucketShift is the position of the bucket in a sequence number. It keeps sequence numbers below
+// 2^53, so JSON clients read them exactly.
+const bucketShift = 46
+
+// WritePartition is the partition of bucket 0. It also stores what belongs to the whole table, such
+// as the committed stream offsets. No batch load uses it.
+const WritePartition = 1_000_000
+
+// bucketPartitions plus the bucket is the partition of every other bucket.
+const bucketPartitions = 2_000_000
+
+// Partition returns the ID of the bucket's write partition.
+func (b Bucket) Partition() uint32 {
+	if b == 0 {
+		return WritePartition
+	}
+	return bucketPartitions + uint32(b)
+}
+
+// FirstSeq returns the sequence number of the bucket's first row.
+func (b Bucket) FirstSeq() uint64 { return uint64(b) << bucketShift }
+
+// BucketOfSeq returns the bucket of a committed row's sequence number.
+func BucketOfSeq(seq uint64) Bucket { return Bucket(seq >> bucketShift) }
+
+// BucketOfPartition returns the bucket of a write partition, and 0 for any other partition.
+func BucketOfPartition(id uint32) Bucket {
+	if bucketPartitions < id && id < bucketPartitions+MaxBuckets {
+		return Bucket(id - bucketPartitions)
+	}
+	return 0
+}
+
+// IsWritePartition reports whether a partition belongs to a bucket, rather than to a stream or to
+// batch loads.
+func IsWritePartition(id uint32) bool { return BucketOfPartition(id).Partition() == id }
+
+// Buckets returns the number of the table's buckets, which is at least 1.
+func (t *Table) Buckets() Bucket {
+	if t == nil || t.Config == nil {
+		return 1
+	}
+	return Bucket(max(t.Config.Buckets, 1))
+}
+
+// BucketKey returns the columns whose hash selects a row's bucket. It returns nil if the visibility
+// of a row does not depend on other rows, so that a row can go to any bucket.
+func (t *Table) BucketKey() []string {
+	switch t.Model() {
+	case ModelTemporal:
+		return t.Temporal().Key
+	case ModelUpsert:
+		return t.Schema.PrimaryKey
+	}
+	return nil
+}

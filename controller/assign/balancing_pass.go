@@ -31,6 +31,17 @@ func (g *group) balance() {
 		}
 	}
 	e.run()
+	for i := range g.items {
+		if it := &g.items[i]; it.postponed && e.shouldMove(it) {
+			g.later++
+		}
+	}
+}
+
+// shouldMove reports whether the emptiest server could even out the counts by taking a replica of it.
+func (e *balancingPass) shouldMove(it *item) bool {
+	to := e.order[0]
+	return e.canAccept(to, it) && slices.ContainsFunc(it.at, func(from int32) bool { return e.count[from] >= e.count[to]+2 && e.allows(it, to, from) })
 }
 
 // slackDivisor sets the tolerated load difference between servers to 1/20 of the mean.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Begin returns the assignments that start a move. Moves are make-before-break: old replicas are
@@ -118,6 +119,7 @@ func (u *Unit) AbortMove() []*pb.Assignment {
 func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]string {
 	out := make([][]string, 0, len(segments))
 	groups := map[groupKey]*group{}
+	var anchor [][]int32
 	for _, seg := range segments {
 		if r.Together {
 			if all := slices.Collect(c.st.PartitionSegments(r.TableID, seg.Partition)); len(all) > 0 && len(leadOf(all).Replicas) > 0 {
@@ -129,9 +131,12 @@ func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]stri
 		g := groups[key]
 		if g == nil {
 			g = c.newCountedGroup(r, key)
-			groups[key] = g
+			groups[key], anchor = g, g.anchorPlacement(r)
 		}
 		g.items = []item{{seg: seg, segs: 1, weight: weight(seg), remote: r.remote(seg, now)}}
+		if anchor != nil {
+			g.replace(&g.items[0], anchor[schema.BucketOfPartition(seg.Partition)])
+		}
 		g.complete()
 		var ids []string
 		for _, s := range g.items[0].at {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Scope restricts which replicas a plan may move.
@@ -73,6 +74,8 @@ type item struct {
 	weight    int64
 	remote    bool // needs no local disk space
 	fixed     bool // excluded from balancing
+	// postponed is true for a unit that is fixed only until a segment is built.
+	postponed bool
 	// lost lists the lost servers that had a replica. They stay assigned until there is a
 	// replacement, because they may return.
 	lost []string
@@ -118,7 +121,7 @@ func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
 	}
 	for _, g := range order {
 		g.complete()
-		if scope.Even {
+		if scope.Even && !g.colocate(r) {
 			g.balance()
 		}
 		out.Short += g.short
@@ -136,6 +139,9 @@ func (r *Rules) keyOf(seg *pb.Segment, now int64) groupKey {
 	key := groupKey{class: r.classOf(seg, now), consuming: !r.Together && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING}
 	if n := max(r.Classes[key.class].parts.GetPartitions(), uint32(r.Classes[key.class].Groups.Partitions)); n > 1 {
 		key.part = seg.Partition % n
+		if r.def.Buckets() > 1 && schema.IsWritePartition(seg.Partition) { // their IDs are not consecutive
+			key.part = uint32(schema.BucketOfPartition(seg.Partition)) % n
+		}
 	}
 	return key
 }
@@ -162,6 +168,7 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, remote bool) {
 	}
 	// An ended segment cannot move until its file is built.
 	it.fixed = building || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !g.scope.Consuming
+	it.postponed = building && unit != nil && g.scope.Consuming
 	later := false
 	for _, id := range seg.Replicas {
 		i, known := g.c.index[id]
@@ -315,6 +322,9 @@ func (g *group) less(a, b int32) bool {
 		return x < y
 	}
 	if x, y := g.c.servers[a].load.bytes, g.c.servers[b].load.bytes; x != y {
+		return x < y
+	}
+	if x, y := g.c.servers[a].load.consuming, g.c.servers[b].load.consuming; x != y {
 		return x < y
 	}
 	return a < b

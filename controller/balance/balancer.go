@@ -287,6 +287,9 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 		if w.balanced && !aged {
 			continue
 		}
+		if anchor := c.Anchor(w.rules); anchor != 0 && (busy[anchor] || !k.tables[anchor].balanced) {
+			continue // follow the anchor once it has settled, so that no bucket moves twice
+		}
 		if cmd := repartition(c, tab, w.rules); cmd != nil {
 			out = append(out, cmd)
 			continue // plan after the new instance partitions are applied
@@ -297,7 +300,9 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 		}
 		p := c.Table(w.rules, assign.Scope{Even: true, Consuming: true}, now.UnixMicro())
 		budget -= p.Segments
+		w.balanced = p.Later == 0
 		if len(p.Moves) > 0 {
+			busy[tab.Id] = true
 			out = append(out, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{Reason: "servers, tags, table config or segment ages changed"}, "")}}})
 			open++
 		}

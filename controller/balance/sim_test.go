@@ -133,22 +133,29 @@ func simConfig(name string, replication int, tenant string) []byte {
 
 func (s *sim) createTable(name string, replication, partitions int) {
 	sch := fmt.Appendf(nil, `{"schemaName":%q,"dimensionFieldSpecs":[{"name":"a","dataType":"INT"}],"primaryKeyColumns":["a"]}`, name)
-	s.apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
-		Table:   &pb.Table{Name: name, Type: "REALTIME", SchemaJson: sch, ConfigJson: simConfig(name, replication, "DefaultTenant")},
-		Columns: []string{"a"}, Schema: &pb.Schema{Name: name, Json: sch}}}})
-	tab := s.st.TableByName(name)
-	r := &pb.ProposePartitionsRequest{TableId: tab.Id}
-	var segs []*pb.Segment
+	var list []*pb.Partition
 	for i := range partitions {
-		r.Partitions = append(r.Partitions, &pb.Partition{Id: uint32(i)})
-		segs = append(segs, &pb.Segment{Partition: uint32(i), Status: pb.SegmentStatus_SEGMENT_CONSUMING})
+		list = append(list, &pb.Partition{Id: uint32(i)})
+	}
+	s.create(&pb.Table{Name: name, Type: "REALTIME", SchemaJson: sch, ConfigJson: simConfig(name, replication, "DefaultTenant")}, list)
+	s.say("table %s with %d partitions, replication %d", name, partitions, replication)
+}
+
+func (s *sim) create(tab *pb.Table, partitions []*pb.Partition) *pb.Table {
+	s.apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
+		Table: tab, Columns: []string{"a"}, Schema: &pb.Schema{Name: tab.Name, Json: tab.SchemaJson}}}})
+	tab = s.st.TableByName(tab.Name)
+	r := &pb.ProposePartitionsRequest{TableId: tab.Id, Partitions: partitions}
+	var segs []*pb.Segment
+	for _, p := range partitions {
+		segs = append(segs, &pb.Segment{Partition: p.Id, Status: pb.SegmentStatus_SEGMENT_CONSUMING})
 	}
 	p := &pb.ProposePartitions{Request: r}
 	for i, on := range assign.Survey(s.st, s.health()).PlaceNew(s.rulesOf(tab), segs, s.now.UnixMicro()) {
-		p.Placements = append(p.Placements, &pb.Placement{Partition: uint32(i), Replicas: on})
+		p.Placements = append(p.Placements, &pb.Placement{Partition: partitions[i].Id, Replicas: on})
 	}
 	s.apply(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: p}})
-	s.say("table %s with %d partitions, replication %d", name, partitions, replication)
+	return tab
 }
 
 // health returns the leader's view. A new leader waits a full lease before it considers a server

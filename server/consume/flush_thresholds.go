@@ -8,8 +8,11 @@ import (
 )
 
 // maxWriteBlocks is the block count at which a segment ends. It bounds the cluster state, which
-// lists every block.
-const maxWriteBlocks = 20_000
+// lists every block. The buckets of a table share the limit, but each gets at least minWriteBlocks.
+const (
+	maxWriteBlocks = 20_000
+	minWriteBlocks = 2_000
+)
 
 // hardBound is the multiple of its flush thresholds to which a segment may grow while the
 // controller is unavailable.
@@ -49,7 +52,7 @@ func (c *Consumer) flushReason() string {
 		return "rows"
 	case c.live.PackedBytes() >= flushBytes(cfg, c.seg.Partition):
 		return "bytes"
-	case schema.IsWritePartition(c.seg.Partition) && c.records >= maxWriteBlocks:
+	case schema.IsWritePartition(c.seg.Partition) && int(c.records) >= max(maxWriteBlocks/int(c.table.Buckets()), minWriteBlocks):
 		return "blocks"
 	case !time.Now().Before(c.flushDeadline()) && !c.defersToReplicas():
 		return "time"
@@ -71,7 +74,7 @@ func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 		return cfg.FlushBytes
 	}
 	if schema.IsWritePartition(partition) {
-		return schema.DefaultFlushBytes
+		partition = uint32(schema.BucketOfPartition(partition))
 	}
 	// Bit reversal spreads the first n partitions evenly for any n.
 	return schema.DefaultFlushBytes - schema.DefaultFlushBytes*int64(bits.Reverse8(uint8(partition)))/512

@@ -1,0 +1,114 @@
+package assign
+
+import (
+	"math"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Tables with the same number of buckets hash equal keys to equal buckets. If equal buckets also
+// share their servers, a join on the keys needs no shuffle. Each such table therefore copies the
+// placement of the oldest one, its anchor. Colocation is a preference: repairs and drains ignore
+// it, and the next rebalance restores it.
+
+// Anchor returns the ID of the table whose placement r copies, or 0.
+func (c *Cluster) Anchor(r *Rules) uint32 {
+	if !r.colocatable() {
+		return 0
+	}
+	for tab := range c.st.Tables() {
+		if tab.Id >= r.TableID || clusterstate.Buckets(tab) != r.def.Buckets() || c.st.Partition(tab.Id, clusterstate.WritePartition) == nil {
+			continue
+		}
+		if o, err := RulesOf(tab); err == nil && o.colocatable() && o.Replication == r.Replication && o.Classes[0].Tag == r.Classes[0].Tag {
+			return tab.Id
+		}
+	}
+	return 0
+}
+
+func (r *Rules) colocatable() bool {
+	return r.Together && r.def.Buckets() > 1 && !r.Classes[0].Clustered() && r.Classes[0].parts == nil
+}
+
+// anchorPlacement returns the servers of each bucket of the table's anchor. It returns nil if the
+// table has no anchor, or if that placement would be invalid or unbalanced for g.
+func (g *group) anchorPlacement(r *Rules) [][]int32 {
+	anchor := g.c.Anchor(r)
+	if anchor == 0 {
+		return nil
+	}
+	placement, count := make([][]int32, r.def.Buckets()), make([]int, len(g.c.servers))
+	for b := range r.def.Buckets() {
+		segs := slices.Collect(g.c.st.PartitionSegments(anchor, b.Partition()))
+		if len(segs) == 0 {
+			return nil
+		}
+		lead, it := leadOf(segs), &item{}
+		for _, id := range lead.Replicas {
+			if s, known := g.c.index[id]; known && !slices.Contains(lead.Leaving, id) && g.allows(it, s, -1) && g.canAccept(s, it) {
+				it.at = append(it.at, s)
+				count[s]++
+			}
+		}
+		if placement[b] = it.at; len(it.at) != g.want {
+			return nil
+		}
+	}
+	least, most := math.MaxInt, 0
+	for _, s := range g.members {
+		least, most = min(least, count[s]), max(most, count[s])
+	}
+	// Colocated tables all put their extra buckets on the same servers. That is acceptable only if
+	// it does not double the load of those servers.
+	if most > least+1 || most >= 2*least {
+		return nil
+	}
+	return placement
+}
+
+// colocate moves the group's buckets to the servers of the table's anchor, and reports whether it
+// could. The group then needs no balancing.
+func (g *group) colocate(r *Rules) bool {
+	placement := g.anchorPlacement(r)
+	if placement == nil || !g.scope.Consuming {
+		return false
+	}
+	incoming := make([]item, len(g.c.servers))
+	for i := range g.items {
+		it := &g.items[i]
+		for _, s := range placement[schema.BucketOfPartition(it.seg.Partition)] {
+			if slices.Contains(it.at, s) {
+				continue
+			}
+			if incoming[s].weight += it.weight; !g.canAccept(s, &incoming[s]) {
+				return false
+			}
+		}
+	}
+	for i := range g.items {
+		it := &g.items[i]
+		switch to := placement[schema.BucketOfPartition(it.seg.Partition)]; {
+		case len(it.at) == len(to) && !slices.ContainsFunc(to, func(s int32) bool { return !slices.Contains(it.at, s) }):
+		case it.fixed:
+			g.later++
+		default:
+			g.replace(it, to)
+		}
+	}
+	return true
+}
+
+// replace assigns an item to other servers.
+func (g *group) replace(it *item, servers []int32) {
+	for _, s := range it.at {
+		g.count[s]--
+		g.unload(s, it)
+	}
+	it.at = nil
+	for _, s := range servers {
+		g.put(it, s)
+	}
+}

@@ -51,7 +51,9 @@ func TestChaos(t *testing.T) {
 		faults = append(faults, clockFaults(t, c)...)
 	}
 
-	runner, err := workload.New(ctx, newChaosCluster(t, c), workloadConfig(t, c, seed))
+	cfg := workloadConfig(t, c, seed)
+	cfg.MaxBuckets = 3
+	runner, err := workload.New(ctx, newChaosCluster(t, c), cfg)
 	must(t, err)
 	runner.Start(ctx)
 	defer runner.Stop()

@@ -152,7 +152,7 @@ func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 	c := startCluster(t, seed, log)
 	runner, err := workload.New(ctx, c, workload.Config{
 		Seed: seed, Brokers: len(c.role("broker")), Interval: 1500 * time.Millisecond,
-		SegmentRows: 50 + c.rng.IntN(300), MaxFaultDuration: time.Minute, Logf: record,
+		SegmentRows: 50 + c.rng.IntN(300), MaxBuckets: 3, MaxFaultDuration: time.Minute, Logf: record,
 		Errorf: func(format string, args ...any) {
 			record("VIOLATION: "+format, args...)
 			t.Fail()
@@ -162,12 +162,18 @@ func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 	defer runner.Stop()
 
 	runner.Start(ctx)
+	model := startTemporalModel(ctx, c, seed)
+	defer model.abort()
+	record("move the buckets off one server")
+	c.moveBuckets(ctx)
+	must(t, runner.AwaitConvergence(ctx))
 	schedule := workload.NewSchedule(selectFaults(t, c.faults(ctx)), seed)
 	for range *rounds {
 		must(t, runner.RunRound(ctx, schedule))
 	}
 	runner.Stop()
 	must(t, runner.Verify(ctx))
+	record("compared %d histories with the temporal model", model.finish())
 
 	loseAndRestore(ctx, c, runner, record)
 	record("simulated %v with %s", time.Since(began).Round(time.Second), runner.Summary())

@@ -20,7 +20,7 @@ type migrations struct {
 
 func (*migrations) name() string { return "migrations" }
 
-func (*migrations) setup() []string { return nil }
+func (*migrations) setup(string) []string { return nil }
 
 func (m *migrations) write(ctx context.Context, c *client) error {
 	if table, ok := m.leftovers.Load(c.broker); ok {

@@ -46,6 +46,9 @@ type Config struct {
 	Interval time.Duration
 	// SegmentRows is the number of rows at which a stream segment is sealed.
 	SegmentRows int
+	// MaxBuckets, if above 1, gives each table that accepts SQL writes a random number of buckets up
+	// to this one, and adds a temporal stream table. The previous release supports neither.
+	MaxBuckets int
 	// MaxFaultDuration bounds how long a fault lasts.
 	MaxFaultDuration time.Duration
 	// Logf records the fault history. Errorf reports a violated guarantee.
@@ -57,8 +60,8 @@ type Config struct {
 // for a statement that failed.
 type workload interface {
 	name() string
-	// setup returns the statements that create the tables.
-	setup() []string
+	// setup returns the statements that create the tables. options are those for a table without a stream.
+	setup(options string) []string
 	write(ctx context.Context, c *client) error
 	check(ctx context.Context, c *client) error
 }
@@ -107,6 +110,9 @@ const maxReportedViolations = 5
 func New(ctx context.Context, cluster Cluster, cfg Config) (*Runner, error) {
 	r := newRunner(cluster, cfg)
 	r.streams = []workload{newEvents(cluster, cfg), newDevices(cluster, cfg)}
+	if cfg.MaxBuckets > 1 {
+		r.streams = append(r.streams, newQuotes(cluster, cfg))
+	}
 	r.tables = []workload{&ledger{}, bank{}, &counters{}, &queue{}, &prices{}, &migrations{}}
 	if err := poll(ctx, func() error { return cluster.Ready(ctx) }); err != nil {
 		return nil, err
@@ -118,7 +124,11 @@ func New(ctx context.Context, cluster Cluster, cfg Config) (*Runner, error) {
 	c := r.newClient(0)
 	defer c.close()
 	for _, w := range r.workloads() {
-		for _, sql := range w.setup() {
+		options := "replication = 2"
+		if cfg.MaxBuckets > 1 {
+			options += fmt.Sprint(", buckets = ", 1+c.rng.IntN(cfg.MaxBuckets))
+		}
+		for _, sql := range w.setup(options) {
 			if _, err := c.exec(ctx, "%s", sql); err != nil {
 				return nil, err
 			}
@@ -250,7 +260,7 @@ func (r *Runner) AwaitConvergence(ctx context.Context) error {
 		}
 		res, err := c.execOn(ctx, connKey{broker: c.broker, linearizable: true},
 			`SELECT concat(segment_name, ': ', state, ', ', online_replicas, ' online of ', servers::text)
-			FROM system.segments WHERE online_replicas < 2 AND table_name NOT LIKE 'migration%' ORDER BY 1`)
+			FROM system.segments WHERE online_replicas < 2 AND table_name NOT LIKE 'migration%' AND table_name NOT LIKE 'model%' ORDER BY 1`)
 		if err == nil && len(res.Rows) > 0 {
 			err = fmt.Errorf("%d segments have fewer than two replicas: %q", len(res.Rows), res.Text)
 		}

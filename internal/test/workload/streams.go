@@ -21,6 +21,8 @@ type topic struct {
 	table   string
 	options string
 	record  func(partition int, seq int64) string
+	// committed is true if records become visible by commits, of which a broker may learn late.
+	committed bool
 
 	mu       sync.Mutex
 	produced []int64         // by partition, including records in flight
@@ -72,7 +74,7 @@ func (t *topic) checkPositions(c *client, started time.Time, positions map[int]i
 			return fmt.Errorf("partition %d has ingested only %d of %d records", partition, position, produced)
 		}
 		c.positions[partition] = position
-		if c.runner.phase.Load().promisesReads(c.broker) {
+		if !t.committed && c.runner.phase.Load().promisesReads(c.broker) {
 			for i := len(history) - 1; i >= 0 && history[i].position > position; i-- {
 				if age := started.Sub(history[i].at); age > maxBrokerSkew {
 					return violationf("partition %d is at record %d, but a read returned %d already %v earlier", partition, position, history[i].position, age)
@@ -95,13 +97,19 @@ func newEvents(cluster Cluster, cfg Config) events {
 	})}
 }
 
-func (e events) setup() []string {
+func (e events) setup(string) []string {
 	return []string{"CREATE TABLE events (part int, seq bigint, label text) WITH (" + e.options + ")"}
 }
 
 func (e events) check(ctx context.Context, c *client) error {
+	return e.checkExactlyOnce(ctx, c, "part", "events GROUP BY 1")
+}
+
+// checkExactlyOnce checks that a relation has each record of a prefix of every partition once. part
+// is the SQL expression of a row's partition, and from is the rest of the query, which groups by it.
+func (t *topic) checkExactlyOnce(ctx context.Context, c *client, part, from string) error {
 	started := time.Now()
-	rows, err := c.read(ctx, "SELECT part, count(*), max(seq), sum(seq)::bigint FROM events GROUP BY part")
+	rows, err := c.read(ctx, "SELECT %s, count(*), max(seq), sum(seq)::bigint FROM %s", part, from)
 	if err != nil {
 		return err
 	}
@@ -113,7 +121,7 @@ func (e events) check(ctx context.Context, c *client) error {
 		}
 		positions[partition] = last
 	}
-	return e.checkPositions(c, started, positions)
+	return t.checkPositions(c, started, positions)
 }
 
 // devices is an upsert stream table. Each key must have exactly its latest record.
@@ -123,18 +131,20 @@ type devices struct{ *topic }
 const devicesPerPartition = 40
 
 func newDevices(cluster Cluster, cfg Config) devices {
-	return devices{newTopic(cluster, cfg, "devices", func(partition int, seq int64) string {
-		return fmt.Sprintf(`{"id":%d,"seq":%d}`, int64(partition)*devicesPerPartition+seq%devicesPerPartition, seq)
-	})}
+	return devices{newTopic(cluster, cfg, "devices", deviceRecord)}
 }
 
-func (d devices) setup() []string {
+func deviceRecord(partition int, seq int64) string {
+	return fmt.Sprintf(`{"id":%d,"seq":%d}`, int64(partition)*devicesPerPartition+seq%devicesPerPartition, seq)
+}
+
+func (d devices) setup(string) []string {
 	return []string{"CREATE TABLE devices (id int PRIMARY KEY, seq bigint) WITH (mode = upsert, compare_by = seq, " + d.options + ")"}
 }
 
 func (d devices) check(ctx context.Context, c *client) error {
 	started := time.Now()
-	rows, err := c.read(ctx, "SELECT id, seq FROM devices")
+	rows, err := c.read(ctx, "SELECT id, seq FROM %s", d.table)
 	if err != nil {
 		return err
 	}
@@ -155,6 +165,28 @@ func (d devices) check(ctx context.Context, c *client) error {
 		}
 	}
 	return d.checkPositions(c, started, positions)
+}
+
+// quotes is a temporal stream table with several buckets. Like devices, it must show a prefix of each
+// stream partition, although the partition's keys are on different servers. Its history must have
+// every record exactly once.
+type quotes struct{ devices }
+
+func newQuotes(cluster Cluster, cfg Config) quotes {
+	t := newTopic(cluster, cfg, "quotes", deviceRecord)
+	t.options, t.committed = fmt.Sprint(t.options, ", buckets = ", cfg.MaxBuckets), true
+	return quotes{devices{t}}
+}
+
+func (q quotes) setup(string) []string {
+	return []string{"CREATE TABLE quotes (id int PRIMARY KEY, seq bigint) WITH SYSTEM VERSIONING WITH (" + q.options + ")"}
+}
+
+func (q quotes) check(ctx context.Context, c *client) error {
+	if err := q.devices.check(ctx, c); err != nil || !c.final {
+		return err
+	}
+	return q.checkExactlyOnce(ctx, c, fmt.Sprint("id / ", devicesPerPartition), "HISTORY(quotes) GROUP BY 1 WITH SHADOWED")
 }
 
 // byUniqueKey maps the first column of rows to the second. A repeated key is a violation.

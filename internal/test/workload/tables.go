@@ -37,8 +37,8 @@ const (
 
 func (*ledger) name() string { return "ledger" }
 
-func (*ledger) setup() []string {
-	return []string{"CREATE TABLE ledger (batch int, line int, memo text) WITH (replication = 2)"}
+func (*ledger) setup(options string) []string {
+	return []string{"CREATE TABLE ledger (batch int, line int, memo text) WITH (" + options + ")"}
 }
 
 func (l *ledger) write(ctx context.Context, c *client) error {
@@ -125,11 +125,11 @@ const (
 
 func (bank) name() string { return "bank" }
 
-func (bank) setup() []string {
+func (bank) setup(options string) []string {
 	var statements []string
 	for i, table := range []string{"checking", "savings"} {
 		statements = append(statements,
-			"CREATE TABLE "+table+" (id int PRIMARY KEY, branch int, balance bigint) WITH (replication = 2)",
+			"CREATE TABLE "+table+" (id int PRIMARY KEY, branch int, balance bigint) WITH ("+options+")",
 			fmt.Sprintf("INSERT INTO %s SELECT n, n %% 3, %d FROM generate_series(%d, %d) n", table, openingBalance, i*accountsPerTable, (i+1)*accountsPerTable-1))
 	}
 	return append(statements, `CREATE MATERIALIZED VIEW branches WITH (refresh = live) AS
@@ -203,8 +203,8 @@ type counters struct {
 
 func (*counters) name() string { return "counters" }
 
-func (*counters) setup() []string {
-	return []string{"CREATE TABLE counters (id int PRIMARY KEY, n bigint) WITH (replication = 2)"}
+func (*counters) setup(options string) []string {
+	return []string{"CREATE TABLE counters (id int PRIMARY KEY, n bigint) WITH (" + options + ")"}
 }
 
 func (w *counters) write(ctx context.Context, c *client) error {
@@ -257,8 +257,8 @@ type queue struct {
 
 func (*queue) name() string { return "queue" }
 
-func (*queue) setup() []string {
-	return []string{"CREATE TABLE queue (id bigint, broker int) WITH (replication = 2)"}
+func (*queue) setup(options string) []string {
+	return []string{"CREATE TABLE queue (id bigint, broker int) WITH (" + options + ")"}
 }
 
 func (q *queue) write(ctx context.Context, c *client) error {
@@ -310,9 +310,9 @@ const priceKeys = 3
 
 func (*prices) name() string { return "prices" }
 
-func (p *prices) setup() []string {
+func (p *prices) setup(options string) []string {
 	return []string{`CREATE TABLE prices (id int, price bigint, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt))
-		WITH SYSTEM VERSIONING WITH (replication = 2)`, p.put(0)}
+		WITH SYSTEM VERSIONING WITH (` + options + ")", p.put(0)}
 }
 
 func (*prices) put(price int64) string {

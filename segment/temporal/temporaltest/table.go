@@ -11,12 +11,19 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
+
+// Conn is the part of pgx.Conn that a Table uses.
+type Conn interface {
+	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
+	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
+}
 
 // Table applies a random history to both a SQL table and its Model.
 type Table struct {
 	*Model
-	Conn *pgx.Conn
+	Conn Conn
 	Name string
 	Keys int
 	// Retryable, if set, reports whether to retry after an error.
@@ -37,7 +44,7 @@ type point struct {
 }
 
 // NewTable creates a table with the given WITH options. Odd seeds create FORWARD tables.
-func NewTable(t testing.TB, conn *pgx.Conn, name string, seed uint64, again func(error) bool, options ...string) *Table {
+func NewTable(t testing.TB, conn Conn, name string, seed uint64, again func(error) bool, options ...string) *Table {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 3))
 	h := &Table{Model: &Model{Forward: seed%2 == 1}, Conn: conn, Name: name, Keys: 1 + r.IntN(4), Retryable: again, Versions: []int64{0}, rng: r}

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 	"github.com/alluviumdb/alluvium/controller/tables"
 )
 
@@ -53,12 +54,12 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 		send := f
 		f = func(ev *pb.WatchEvent) error { return send(withoutSecrets(ev)) }
 	}
-	of := state.Interest{}
+	of := watchfilter.Interest{}
 	if r.GetOwn() {
 		of.Server = r.GetInstanceId()
 	}
 	if r.GetBroker() != nil {
-		of.Broker = state.NewBrokerFilter(r.GetBroker(), r.GetTables())
+		of.Broker = watchfilter.NewBrokerFilter(r.GetBroker(), r.GetTables())
 	}
 	return c.cluster.Node.Watch(ctx, r.GetFromIndex(), of, f)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/recordio"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -138,7 +139,7 @@ func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 
 func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log Log) error {
 	size, err := w.put(ctx, journalKey(w.cluster, w.reached, st.Index, log.Term(st.Index), at), func(out io.Writer) error {
-		j := state.NewJournalWriter(out, w.cluster, w.reached, st.Index)
+		j := recordio.NewJournalWriter(out, w.cluster, w.reached, st.Index)
 		err := log.Commands(w.reached, st.Index, func(index uint64, raw []byte) error {
 			cmd := &pb.Command{}
 			if err := proto.Unmarshal(raw, cmd); err != nil {

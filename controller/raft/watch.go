@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
@@ -30,7 +31,7 @@ const (
 // watcher is the state of one call to Watch.
 type watcher struct {
 	n    *Node
-	of   state.Interest
+	of   watchfilter.Interest
 	send func(*pb.WatchEvent) error
 	at   uint64    // last processed index
 	sent uint64    // last index sent
@@ -40,7 +41,7 @@ type watcher struct {
 // Watch calls send with the changes after index from that match the given interest, until ctx ends
 // or send fails. It starts with a snapshot if from is 0 or too old. An event may combine several
 // commands. Its messages are shared and must not be modified.
-func (n *Node) Watch(ctx context.Context, from uint64, of state.Interest, send func(*pb.WatchEvent) error) error {
+func (n *Node) Watch(ctx context.Context, from uint64, of watchfilter.Interest, send func(*pb.WatchEvent) error) error {
 	at, err := n.watchFrom(ctx, from)
 	if err != nil {
 		return err
@@ -183,10 +184,10 @@ func (n *Node) watchFrom(ctx context.Context, from uint64) (uint64, error) {
 	return from, nil
 }
 
-func sendSnapshot(st *state.State, of state.Interest, send func(*pb.WatchEvent) error) error {
+func sendSnapshot(st *state.State, of watchfilter.Interest, send func(*pb.WatchEvent) error) error {
 	ev := &pb.WatchEvent{Index: st.Index, Snapshot: true, ClusterId: st.ClusterID}
 	var err error
-	st.EntitiesOf(of, func(c *pb.Change) bool {
+	of.Entities(st, func(c *pb.Change) bool {
 		ev.Changes = append(ev.Changes, c)
 		if len(ev.Changes) == eventChanges {
 			err = send(ev)

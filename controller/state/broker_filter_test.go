@@ -12,6 +12,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/entity"
+	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 // brokerView models the tables and stubs that a broker has received.
@@ -97,8 +99,8 @@ func TestBrokersKnowTheirTables(t *testing.T) {
 		m := newMachine(t)
 		self := &pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER, Tags: []string{"x"}}
 		v := &brokerView{own: map[uint32]map[string]string{}, others: map[uint32]string{}}
-		of := Interest{Broker: NewBrokerFilter(self, nil)}
-		m.st.EntitiesOf(of, v.take)
+		of := watchfilter.Interest{Broker: watchfilter.NewBrokerFilter(self, nil)}
+		of.Entities(m.st, v.take)
 		for range 150 {
 			cmd := randomTenancy(rng, m.st)
 			if rng.IntN(30) == 0 {
@@ -106,11 +108,11 @@ func TestBrokersKnowTheirTables(t *testing.T) {
 			}
 			switch rng.IntN(20) {
 			case 0: // resume the watch
-				of.Broker = NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
+				of.Broker = watchfilter.NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
 			case 1: // restart from a snapshot, with existing tables
-				of.Broker = NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
+				of.Broker = watchfilter.NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
 				v.own, v.others = map[uint32]map[string]string{}, map[uint32]string{}
-				m.st.EntitiesOf(of, v.take)
+				of.Entities(m.st, v.take)
 			}
 			res := m.apply(cmd)
 			for i, c := range res.Changes {
@@ -134,11 +136,13 @@ func checkTenancy(t *testing.T, st *State, self *pb.Instance, v *brokerView) {
 	}
 	want := &brokerView{own: map[uint32]map[string]string{}, others: map[uint32]string{}}
 	for tab := range st.Tables() {
-		if !servesAny(self, st.TablesNamed(tab.Name)) {
+		if !slices.ContainsFunc(st.TablesNamed(tab.Name), func(half *pb.Table) bool { return clusterstate.BrokerServes(self, half) }) {
 			want.others[tab.Id] = clusterstate.BrokerTenant(tab)
 			continue
 		}
-		st.yieldTables([]*pb.Table{tab}, want.take)
+		want.take(entity.Table(tab))
+		entity.Each(st.TablePartitions(tab.Id), want.take, entity.Partition)
+		entity.Each(st.TableSegments(tab.Id), want.take, entity.Segment)
 	}
 	if !maps.Equal(v.others, want.others) {
 		t.Errorf("table stubs %v, want %v", v.others, want.others)
@@ -154,9 +158,9 @@ func TestTablesLinger(t *testing.T) {
 	m.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: []byte("a")},
 		Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("a"), ConfigJson: tenantTable("t", "x")}}}})
 	id := m.st.TableByName("t").Id
-	f := NewBrokerFilter(&pb.Instance{Id: "b", Tags: []string{"x"}}, nil)
-	of := Interest{Broker: f}
-	m.st.EntitiesOf(of, func(*pb.Change) bool { return true })
+	f := watchfilter.NewBrokerFilter(&pb.Instance{Id: "b", Tags: []string{"x"}}, nil)
+	of := watchfilter.Interest{Broker: f}
+	of.Entities(m.st, func(*pb.Change) bool { return true })
 	res := m.must(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: id, ExpectedVersion: m.st.Table(id).Version, ConfigJson: tenantTable("t", "y")}}})
 	for i, c := range res.Changes {
 		of.Filter(m.st, c, res.Before[i])
@@ -170,13 +174,14 @@ func TestTablesLinger(t *testing.T) {
 			return true
 		})
 	}
+	passes := func() bool { return len(of.Filter(m.st, entity.Segment(&pb.Segment{TableId: id}), nil)) > 0 }
 	settle()
 	now = now.Add(59 * time.Second)
-	if settle(); hidden != 0 || !f.pass(segmentEntity(&pb.Segment{TableId: id})) {
+	if settle(); hidden != 0 || !passes() {
 		t.Error("the table was hidden before the linger period ended")
 	}
 	now = now.Add(time.Second)
-	if settle(); hidden != 1 || f.pass(segmentEntity(&pb.Segment{TableId: id})) {
+	if settle(); hidden != 1 || passes() {
 		t.Error("the broker still receives the table's changes")
 	}
 }

@@ -269,22 +269,6 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 	t.setSegment(next)
 }
 
-// withoutDeadRows strips the bitmaps from a segment change. Brokers need only the counts.
-func withoutDeadRows(c *pb.Change) *pb.Change {
-	seg := c.GetSegment()
-	if len(seg.GetDead()) == 0 {
-		return c
-	}
-	seg = clone(seg)
-	seg.Dead = slices.Clone(seg.Dead)
-	for i, s := range seg.Dead {
-		seg.Dead[i] = &pb.DeadSet{Index: s.Index, TimeMicros: s.TimeMicros, Count: s.Count, United: s.United}
-	}
-	return &pb.Change{Deleted: c.Deleted, Hidden: c.Hidden, Entity: &pb.Change_Segment{Segment: seg}}
-}
-
-func brokerSegmentEntity(seg *pb.Segment) *pb.Change { return withoutDeadRows(segmentEntity(seg)) }
-
 // checkRowsExist fails if a row was updated or deleted between being read and being locked.
 func (t *tx) checkRowsExist(locks []*pb.Lock) error {
 	for _, l := range locks {

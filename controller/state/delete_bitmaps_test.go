@@ -9,6 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/entity"
+	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 func rowsOf(rows ...uint32) []byte {
@@ -57,7 +59,8 @@ func TestDeadRows(t *testing.T) {
 	if got := m.deadIn("one"); got != "[1 2][3]" {
 		t.Errorf("dead are %s", got)
 	}
-	told := withoutDeadRows(segmentEntity(m.st.Segment("one"))).GetSegment()
+	broker := watchfilter.Interest{Broker: watchfilter.NewBrokerFilter(&pb.Instance{}, []uint32{tab})}
+	told := broker.Filter(m.st, entity.Segment(m.st.Segment("one")), nil)[0].GetSegment()
 	if clusterstate.DeadRows(told) != 3 || clusterstate.DeadIndex(told) != clusterstate.DeadIndex(m.st.Segment("one")) || told.Dead[0].Rows != nil {
 		t.Errorf("brokers receive %v", told.Dead)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -66,7 +67,7 @@ func (t *tx) dropInlineData(p *pb.Partition) {
 			}
 		}
 		t.blocks.Set(blockKey(b.TableId, b.FirstSeq), b)
-		t.changed(blockEntity(b))
+		t.changed(entity.Block(b))
 	}
 	p.HeldFrom = max(p.HeldFrom, below)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 // writable returns a machine with a table to which SQL writes, on two servers.
@@ -95,7 +96,7 @@ func TestReadSetConflicts(t *testing.T) {
 // reports do not count.
 func TestWritePartitionComesBack(t *testing.T) {
 	m, tab := writable(t)
-	a, known := Interest{Server: "a"}, map[string]bool{}
+	a, known := watchfilter.Interest{Server: "a"}, map[string]bool{}
 	follow := func(cmd *pb.Command) {
 		t.Helper()
 		res := m.must(cmd)

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
@@ -303,7 +304,7 @@ func (t *tx) adoptSegments(tab *pb.Table, m *pb.Manifest, first int, load uint64
 		g = clone(g)
 		g.TableId = tab.Id
 		t.gaps.Set(gapKey(g), g)
-		t.changed(gapEntity(g))
+		t.changed(entity.Gap(g))
 	}
 	for i, seg := range m.Segments {
 		if err := t.adoptSegment(tab, clone(seg), first+i, load); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/segindex"
+	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 // All tests of this package run with states that keep some segments packed.
@@ -49,7 +50,7 @@ func TestSegmentMapAgainstModel(t *testing.T) {
 		s := New()
 		want := map[string]*pb.Segment{}
 		followed := map[string]*pb.Segment{}
-		of := Interest{Server: "server1"}
+		of := watchfilter.Interest{Server: "server1"}
 		for range 400 {
 			tx := newTx(s, s.Index+1, &pb.Command{})
 			if seg := randomSegment(rng); rng.IntN(4) == 0 && want[seg.Name] != nil {
@@ -70,14 +71,14 @@ func TestSegmentMapAgainstModel(t *testing.T) {
 		}
 		checkSegments(t, s, want)
 		snapshot := map[string]*pb.Segment{}
-		s.EntitiesOf(of, func(c *pb.Change) bool {
+		of.Entities(s, func(c *pb.Change) bool {
 			if seg := c.GetSegment(); seg != nil && !c.Deleted {
 				snapshot[seg.Name] = seg
 			}
 			return true
 		})
 		for name, seg := range want {
-			if !of.wants(seg) {
+			if !segindex.IsPending(seg) && !segindex.Holds(seg, of.Server) {
 				continue
 			}
 			for how, known := range map[string]*pb.Segment{"followed": followed[name], "snapshot": snapshot[name]} {

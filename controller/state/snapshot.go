@@ -7,78 +7,59 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
+	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
-// Entities yields everything that watchers see. Deleted segments whose files await deletion come
-// first, followed by their dropped tables. Existing entities follow, tables before their contents.
-func (s *State) Entities(yield func(*pb.Change) bool) {
-	_ = s.headEntities(yield) && s.storedEntities(yield)
+// ServerEntities yields what every server watches: all entities except blocks and segments, tables
+// before their contents. It returns false if yield does.
+func (s *State) ServerEntities(yield func(*pb.Change) bool) bool {
+	return s.clusterEntities(yield) && s.tableEntities(yield)
 }
 
-// headEntities yields pending deletions, settings, users and instances.
-func (s *State) headEntities(yield func(*pb.Change) bool) bool {
-	return s.deletedEntities(yield) && s.eachSetting(yield) &&
-		each(s.Users(), yield, userEntity) &&
-		each(s.Instances(), yield, instanceEntity)
+// BrokerEntities is like ServerEntities, for what every broker watches.
+func (s *State) BrokerEntities(yield func(*pb.Change) bool) bool {
+	return s.clusterEntities(yield) && entity.Each(s.Jobs(), yield, jobstate.JobChange) &&
+		entity.Each(s.Objects(), yield, sqlcatalog.ObjectChange) && s.commits.Entities(yield)
 }
 
-func (s *State) eachSetting(yield func(*pb.Change) bool) bool {
+// TableMetadata is like ServerEntities, for a table's versions, partitions, gaps and history.
+func (s *State) TableMetadata(tableID uint32, yield func(*pb.Change) bool) bool {
+	key := sortedmap.Key32(tableID)
+	return entity.Each(s.TableVersions(tableID), yield, versionChange) && entity.Each(s.TablePartitions(tableID), yield, entity.Partition) &&
+		entity.Each(sortedmap.Values(s.gaps, key), yield, entity.Gap) && entity.Each(sortedmap.Values(s.histories, key), yield, entity.History)
+}
+
+// clusterEntities yields settings, users and instances.
+func (s *State) clusterEntities(yield func(*pb.Change) bool) bool {
 	for k, v := range s.Settings() {
 		if !yield(settingChange(k, v, false)) {
 			return false
 		}
 	}
-	return true
+	return entity.Each(s.Users(), yield, entity.User) && entity.Each(s.Instances(), yield, entity.Instance)
 }
 
 // storedEntities yields tableEntities, blocks and segments.
 func (s *State) storedEntities(yield func(*pb.Change) bool) bool {
-	return s.tableEntities(yield) && each(sortedmap.Values(s.blocks, ""), yield, blockEntity) && each(s.Segments(), yield, segmentEntity)
+	return s.tableEntities(yield) && entity.Each(s.Blocks(), yield, entity.Block) && entity.Each(s.Segments(), yield, entity.Segment)
 }
 
 // tableEntities yields schemas, table metadata, jobs, SQL objects and commits.
 func (s *State) tableEntities(yield func(*pb.Change) bool) bool {
-	return each(s.Schemas(), yield, func(v *pb.Schema) *pb.Change { return &pb.Change{Entity: &pb.Change_Schema{Schema: v}} }) &&
-		each(s.Tables(), yield, tableEntity) &&
-		each(sortedmap.Values(s.versions, ""), yield, versionChange) &&
-		each(sortedmap.Values(s.partitions, ""), yield, partitionEntity) &&
-		each(sortedmap.Values(s.histories, ""), yield, historyEntity) &&
-		each(s.Gaps(), yield, gapEntity) &&
-		each(s.Jobs(), yield, jobstate.JobChange) &&
-		each(s.Objects(), yield, sqlcatalog.ObjectChange) &&
+	return entity.Each(s.Schemas(), yield, func(v *pb.Schema) *pb.Change { return &pb.Change{Entity: &pb.Change_Schema{Schema: v}} }) &&
+		entity.Each(s.Tables(), yield, entity.Table) &&
+		entity.Each(sortedmap.Values(s.versions, ""), yield, versionChange) &&
+		entity.Each(sortedmap.Values(s.partitions, ""), yield, entity.Partition) &&
+		entity.Each(sortedmap.Values(s.histories, ""), yield, entity.History) &&
+		entity.Each(s.Gaps(), yield, entity.Gap) &&
+		entity.Each(s.Jobs(), yield, jobstate.JobChange) &&
+		entity.Each(s.Objects(), yield, sqlcatalog.ObjectChange) &&
 		s.commits.Entities(yield)
-}
-
-func (s *State) deletedEntities(yield func(*pb.Change) bool) bool {
-	gone := map[uint32]bool{}
-	for seg := range s.Deleted() {
-		if seg.TableId != 0 && s.Table(seg.TableId) == nil { // backup files have no table
-			gone[seg.TableId] = true
-		}
-		if !yield(&pb.Change{Deleted: true, Entity: &pb.Change_Segment{Segment: seg}}) {
-			return false
-		}
-	}
-	for id := range gone {
-		if !yield(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: id}}}) {
-			return false
-		}
-	}
-	return true
-}
-
-// each yields f(v) for each v in seq. It returns false if yield does.
-func each[V any](seq func(func(V) bool), yield func(*pb.Change) bool, f func(V) *pb.Change) bool {
-	for v := range seq {
-		if !yield(f(v)) {
-			return false
-		}
-	}
-	return true
 }
 
 // WriteTo writes a deterministic snapshot: length-prefixed records, ending with a trailer that
@@ -96,13 +77,13 @@ func (s *State) WriteTo(w io.Writer) (int64, error) {
 
 // records passes each snapshot record except the trailer to put.
 func (s *State) records(put func(*pb.SnapshotRecord) bool) {
-	entity := func(c *pb.Change) bool { return put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: c}}) }
+	putEntity := func(c *pb.Change) bool { return put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: c}}) }
 	put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{
 		Version: max(s.version, 1), Release: s.release, Index: s.Index, ClusterId: s.ClusterID, NextTableId: s.nextTableID,
 	}}})
-	each(s.Users(), entity, userEntity)
-	each(s.Instances(), entity, instanceEntity)
-	s.storedEntities(entity)
+	entity.Each(s.Users(), putEntity, entity.User)
+	entity.Each(s.Instances(), putEntity, entity.Instance)
+	s.storedEntities(putEntity)
 	for k, v := range s.Settings() {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Setting{Setting: &pb.PutSetting{Key: k, Value: v}}})
 	}
@@ -277,3 +258,6 @@ func (s *State) buildIndexes() {
 		}
 	})
 }
+
+// Entities yields everything that an unfiltered watcher sees.
+func (s *State) Entities(yield func(*pb.Change) bool) { watchfilter.Interest{}.Entities(s, yield) }

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
@@ -16,17 +17,13 @@ func (s *State) History(tableID uint32) *pb.TableHistory {
 	return h
 }
 
-func historyEntity(h *pb.TableHistory) *pb.Change {
-	return &pb.Change{Entity: &pb.Change_History{History: h}}
-}
-
 // expireBefore advances a table's oldest readable point to h.
 func (t *tx) expireBefore(h *pb.TableHistory) {
 	if t.Table(h.TableId) == nil || t.History(h.TableId).GetFromIndex() >= h.FromIndex {
 		return
 	}
 	t.histories.Set(sortedmap.Key32(h.TableId), h)
-	t.changed(historyEntity(h))
+	t.changed(entity.History(h))
 }
 
 // expireSnapshots invalidates all snapshots of a table before the current index.

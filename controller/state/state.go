@@ -108,6 +108,12 @@ func (s *State) Segment(name string) *pb.Segment {
 // Segments iterates over all segments by table, partition and sequence.
 func (s *State) Segments() iter.Seq[*pb.Segment] { return s.segments.All() }
 
+// SegmentIndex returns the index of all segments. Callers must not modify it.
+func (s *State) SegmentIndex() *segindex.Map { return &s.segments }
+
+// Blocks iterates over the committed blocks by table and sequence number.
+func (s *State) Blocks() iter.Seq[*pb.WriteBlock] { return sortedmap.Values(s.blocks, "") }
+
 // NumSegments returns the number of segments.
 func (s *State) NumSegments() int { return s.segments.Len() }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -156,7 +157,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 		t.own[tab.Id] += b.Rows
 		p.HeldBytes += uint64(len(b.Data))
 		t.blocks.Set(blockKey(tab.Id, b.FirstSeq), b)
-		t.changed(blockEntity(b))
+		t.changed(entity.Block(b))
 		for _, d := range fresh {
 			if d.rows.Segment == b.Id {
 				d.firstSeq = b.FirstSeq

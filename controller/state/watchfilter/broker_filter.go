@@ -1,14 +1,14 @@
-package state
+package watchfilter
 
 import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/jobstate"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
-	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
+	"github.com/alluviumdb/alluvium/controller/state/entity"
 )
 
 // BrokerFilter selects the changes for one broker's watch: everything about the tables of its
@@ -37,7 +37,7 @@ func NewBrokerFilter(self *pb.Instance, tables []uint32) *BrokerFilter {
 	return f
 }
 
-func (f *BrokerFilter) in(s *State) *pb.Instance {
+func (f *BrokerFilter) in(s State) *pb.Instance {
 	if in := s.Instance(f.self.Id); in != nil {
 		return in
 	}
@@ -75,7 +75,7 @@ func (f *BrokerFilter) pass(c *pb.Change) bool {
 
 // SyncTables yields newly assigned tables, and stubs for tables that have lingered long enough. All
 // changes up to s must have been filtered. It returns false if yield does.
-func (f *BrokerFilter) SyncTables(s *State, now time.Time, linger time.Duration, yield func(*pb.Change) bool) bool {
+func (f *BrokerFilter) SyncTables(s State, now time.Time, linger time.Duration, yield func(*pb.Change) bool) bool {
 	in := f.in(s)
 	if f.all {
 		for t := range s.Tables() {
@@ -103,7 +103,7 @@ func (f *BrokerFilter) SyncTables(s *State, now time.Time, linger time.Duration,
 }
 
 // syncTable rechecks the assignment of a table, or of both tables of a hybrid table.
-func (f *BrokerFilter) syncTable(s *State, in *pb.Instance, halves []*pb.Table, now time.Time, yield func(*pb.Change) bool) bool {
+func (f *BrokerFilter) syncTable(s State, in *pb.Instance, halves []*pb.Table, now time.Time, yield func(*pb.Change) bool) bool {
 	own := servesAny(in, halves)
 	var fresh []*pb.Table
 	for _, t := range halves {
@@ -128,7 +128,7 @@ func (f *BrokerFilter) syncTable(s *State, in *pb.Instance, halves []*pb.Table, 
 			return false
 		}
 	}
-	return s.yieldTables(fresh, yield)
+	return yieldTables(s, fresh, yield)
 }
 
 // servesAny reports whether a broker serves any of the tables.
@@ -137,18 +137,17 @@ func servesAny(in *pb.Instance, halves []*pb.Table) bool {
 }
 
 // entities yields the broker's snapshot, including tables that it already has and that may linger.
-func (f *BrokerFilter) entities(s *State, yield func(*pb.Change) bool) {
+func (f *BrokerFilter) entities(s State, yield func(*pb.Change) bool) {
 	in, had := f.in(s), f.has
 	f.has, f.lingering, f.dirty, f.all = map[uint32]bool{}, map[uint32]time.Time{}, map[string]bool{}, false
-	ok := s.eachSetting(yield) && each(s.Users(), yield, userEntity) && each(s.Instances(), yield, instanceEntity) && each(s.Jobs(), yield, jobstate.JobChange) &&
-		each(s.Objects(), yield, sqlcatalog.ObjectChange) && s.commits.Entities(yield)
+	ok := s.BrokerEntities(yield)
 	for t := range s.Tables() {
 		switch own := servesAny(in, s.TablesNamed(t.Name)); {
 		case !ok:
 			return
 		case own || had[t.Id]:
 			f.has[t.Id], f.dirty[t.Name] = true, true
-			ok = s.yieldTables([]*pb.Table{t}, yield)
+			ok = yieldTables(s, []*pb.Table{t}, yield)
 		default:
 			ok = yield(tableStub(t))
 		}
@@ -156,20 +155,34 @@ func (f *BrokerFilter) entities(s *State, yield func(*pb.Change) bool) {
 }
 
 // yieldTables yields the contents of the tables, then the table entities.
-func (s *State) yieldTables(tables []*pb.Table, yield func(*pb.Change) bool) bool {
+func yieldTables(s State, tables []*pb.Table, yield func(*pb.Change) bool) bool {
 	for _, t := range tables {
-		key := sortedmap.Key32(t.Id)
-		if !each(sortedmap.Values(s.versions, key), yield, versionChange) || !each(sortedmap.Values(s.partitions, key), yield, partitionEntity) ||
-			!each(sortedmap.Values(s.gaps, key), yield, gapEntity) || !each(sortedmap.Values(s.histories, key), yield, historyEntity) || !each(s.TableSegments(t.Id), yield, brokerSegmentEntity) {
+		if !s.TableMetadata(t.Id, yield) || !entity.Each(s.SegmentIndex().Table(t.Id), yield, brokerSegmentEntity) {
 			return false
 		}
 	}
-	return each(slices.Values(tables), yield, tableEntity)
+	return entity.Each(slices.Values(tables), yield, entity.Table)
 }
 
 // tableStub returns the change that marks a table as served by other brokers.
 func tableStub(t *pb.Table) *pb.Change {
-	c := tableEntity(clusterstate.TableStub(t))
+	c := entity.Table(clusterstate.TableStub(t))
 	c.Hidden = true
 	return c
 }
+
+// withoutDeadRows strips the bitmaps from a segment change. Brokers need only the counts.
+func withoutDeadRows(c *pb.Change) *pb.Change {
+	seg := c.GetSegment()
+	if len(seg.GetDead()) == 0 {
+		return c
+	}
+	seg = proto.CloneOf(seg)
+	seg.Dead = slices.Clone(seg.Dead)
+	for i, s := range seg.Dead {
+		seg.Dead[i] = &pb.DeadSet{Index: s.Index, TimeMicros: s.TimeMicros, Count: s.Count, United: s.United}
+	}
+	return &pb.Change{Deleted: c.Deleted, Hidden: c.Hidden, Entity: &pb.Change_Segment{Segment: seg}}
+}
+
+func brokerSegmentEntity(seg *pb.Segment) *pb.Change { return withoutDeadRows(entity.Segment(seg)) }

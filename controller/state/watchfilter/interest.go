@@ -1,13 +1,29 @@
-package state
+// Package watchfilter selects the part of the cluster state that a server or broker watches.
+package watchfilter
 
 import (
 	"iter"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/controller/state/segindex"
-	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
+
+// State is the part of state.State that filters read.
+type State interface {
+	Instance(id string) *pb.Instance
+	Table(id uint32) *pb.Table
+	Tables() iter.Seq[*pb.Table]
+	TablesNamed(name string) []*pb.Table
+	SegmentIndex() *segindex.Map
+	Deleted() iter.Seq[*pb.Segment]
+	Blocks() iter.Seq[*pb.WriteBlock]
+	BucketBlocks(tableID uint32, from uint64) iter.Seq[*pb.WriteBlock]
+	ServerEntities(yield func(*pb.Change) bool) bool
+	BrokerEntities(yield func(*pb.Change) bool) bool
+	TableMetadata(tableID uint32, yield func(*pb.Change) bool) bool
+}
 
 // Interest filters the state for a watcher. The zero value passes everything.
 type Interest struct {
@@ -25,20 +41,20 @@ func (i Interest) wants(seg *pb.Segment) bool {
 
 // Filter returns the changes to send for c, if any. s is a state that includes c, and before is the
 // previous version of a changed segment.
-func (i Interest) Filter(s *State, c *pb.Change, before *pb.Segment) []*pb.Change {
+func (i Interest) Filter(s State, c *pb.Change, before *pb.Segment) []*pb.Change {
 	seg := c.GetSegment()
 	switch block := c.GetWriteBlock(); {
 	case i.Broker != nil && !i.Broker.pass(c):
 		return nil
 	case i.Broker != nil:
 		return []*pb.Change{withoutDeadRows(c)}
-	case block != nil && i.Server != "" && !c.Deleted && !s.segments.Consumes(i.Server, blockPartition(block)):
+	case block != nil && i.Server != "" && !c.Deleted && !s.SegmentIndex().Consumes(i.Server, blockPartition(block)):
 		return nil
 	case seg == nil || c.Deleted || i.Server == "":
 		return []*pb.Change{c}
 	case segindex.IsPending(seg) && segindex.Holds(seg, i.Server) && (before == nil || !segindex.Holds(before, i.Server)):
 		return append(i.backlog(s, seg, before == nil), c)
-	case i.wants(seg) || before != nil && i.wants(before) && s.segments.Consumes(i.Server, seg):
+	case i.wants(seg) || before != nil && i.wants(before) && s.SegmentIndex().Consumes(i.Server, seg):
 		return []*pb.Change{c}
 	case before != nil && i.wants(before):
 		return []*pb.Change{{Hidden: true, Entity: &pb.Change_Segment{Segment: seg}}}
@@ -49,44 +65,47 @@ func (i Interest) Filter(s *State, c *pb.Change, before *pb.Segment) []*pb.Chang
 // backlog returns the blocks and earlier segments of a partition that a server starts to consume.
 // It returns nil if seg was just opened and the server holds its predecessor. For a reassigned
 // segment, holding the predecessor does not imply that the server is up to date.
-func (i Interest) backlog(s *State, seg *pb.Segment, opened bool) (out []*pb.Change) {
-	for last := range s.segments.At(seg.TableId, seg.Partition, seg.Sequence-1) {
+func (i Interest) backlog(s State, seg *pb.Segment, opened bool) (out []*pb.Change) {
+	for last := range s.SegmentIndex().At(seg.TableId, seg.Partition, seg.Sequence-1) {
 		if opened && segindex.Holds(last, i.Server) {
 			return nil
 		}
 	}
 	if schema.IsWritePartition(seg.Partition) {
 		for b := range s.BucketBlocks(seg.TableId, schema.BucketOfPartition(seg.Partition).FirstSeq()) {
-			out = append(out, blockEntity(b))
+			out = append(out, entity.Block(b))
 		}
 	}
-	for old := range s.PartitionSegments(seg.TableId, seg.Partition) {
+	for old := range s.SegmentIndex().Partition(seg.TableId, seg.Partition) {
 		if !i.wants(old) {
-			out = append(out, segmentEntity(old))
+			out = append(out, entity.Segment(old))
 		}
 	}
 	return out
 }
 
-// EntitiesOf is Entities filtered by i. It does not scan unrelated durable segments.
-func (s *State) EntitiesOf(i Interest, yield func(*pb.Change) bool) {
+// Entities yields the watcher's snapshot. It does not scan unrelated durable segments.
+func (i Interest) Entities(s State, yield func(*pb.Change) bool) {
 	if i.Broker != nil {
 		i.Broker.entities(s, yield)
 		return
 	}
-	if i.Server == "" {
-		s.Entities(yield)
+	if !deletedEntities(s, yield) || !s.ServerEntities(yield) {
 		return
 	}
-	_ = s.headEntities(yield) && s.tableEntities(yield) && each(i.blocks(s), yield, blockEntity) &&
-		each(s.SegmentsOf(i.Server), yield, segmentEntity) && each(i.others(s), yield, segmentEntity)
+	if i.Server == "" {
+		_ = entity.Each(s.Blocks(), yield, entity.Block) && entity.Each(s.SegmentIndex().All(), yield, entity.Segment)
+		return
+	}
+	_ = entity.Each(i.blocks(s), yield, entity.Block) &&
+		entity.Each(s.SegmentIndex().Of(i.Server), yield, entity.Segment) && entity.Each(i.others(s), yield, entity.Segment)
 }
 
 // others iterates over the segments that a server watches but does not hold.
-func (i Interest) others(s *State) func(yield func(*pb.Segment) bool) {
+func (i Interest) others(s State) func(yield func(*pb.Segment) bool) {
 	return func(yield func(*pb.Segment) bool) {
 		var last [2]uint32 // the last partition whose backlog was sent
-		for seg := range s.segments.Pending() {
+		for seg := range s.SegmentIndex().Pending() {
 			if !segindex.Holds(seg, i.Server) {
 				if !yield(seg) {
 					return
@@ -95,7 +114,7 @@ func (i Interest) others(s *State) func(yield func(*pb.Segment) bool) {
 			}
 			if at := [2]uint32{seg.TableId, seg.Partition + 1}; at != last {
 				last = at
-				for old := range s.PartitionSegments(seg.TableId, seg.Partition) {
+				for old := range s.SegmentIndex().Partition(seg.TableId, seg.Partition) {
 					if !i.wants(old) && !yield(old) {
 						return
 					}
@@ -111,17 +130,36 @@ func blockPartition(b *pb.WriteBlock) *pb.Segment {
 }
 
 // blocks iterates over the blocks that a server may have to read.
-func (i Interest) blocks(s *State) iter.Seq[*pb.WriteBlock] {
+func (i Interest) blocks(s State) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
 		var last *pb.WriteBlock
 		wanted := false
-		for b := range sortedmap.Values(s.blocks, "") {
+		for b := range s.Blocks() {
 			if b.TableId != last.GetTableId() || b.Bucket != last.GetBucket() {
-				last, wanted = b, s.segments.Consumes(i.Server, blockPartition(b))
+				last, wanted = b, s.SegmentIndex().Consumes(i.Server, blockPartition(b))
 			}
 			if wanted && !yield(b) {
 				return
 			}
 		}
 	}
+}
+
+// deletedEntities yields the deleted segments whose files await deletion, then their dropped tables.
+func deletedEntities(s State, yield func(*pb.Change) bool) bool {
+	gone := map[uint32]bool{}
+	for seg := range s.Deleted() {
+		if seg.TableId != 0 && s.Table(seg.TableId) == nil { // backup files have no table
+			gone[seg.TableId] = true
+		}
+		if !yield(&pb.Change{Deleted: true, Entity: &pb.Change_Segment{Segment: seg}}) {
+			return false
+		}
+	}
+	for id := range gone {
+		if !yield(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: id}}}) {
+			return false
+		}
+	}
+	return true
 }

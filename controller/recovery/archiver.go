@@ -170,7 +170,7 @@ func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
 	}
 	tables := func(yield func([]*pb.WriteBlock) bool) {
 		for tab := range st.Tables() {
-			if !yield(slices.Collect(st.TableBlocks(tab.Id))) { // BUCKETS: audit
+			if !yield(slices.Collect(st.TableBlocks(tab.Id))) {
 				return
 			}
 		}

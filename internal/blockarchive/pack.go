@@ -1,7 +1,7 @@
 // Package blockarchive stores committed write blocks (rows written with SQL) in the deep store
 // until their segment has been uploaded. controller/DESIGN.md explains its part in a restore.
 //
-// A pack is an object with consecutive blocks of one table:
+// A pack is an object with consecutive blocks of one bucket of a table, which the row numbers identify:
 //
 //	writes/<cluster>/<table ID>/<first row>-<end row>-<fingerprint>.pack
 //

@@ -22,9 +22,10 @@ const (
 	maxRequests    = 16
 	maxUploadBytes = 64 << 20
 
-	// A table with a steady trickle of writes gets a small pack from every Upload, thousands of them
+	// A bucket with a steady trickle of writes gets a small pack from every Upload, thousands of them
 	// before its segment is sealed. To keep a restore fast, mergeFanIn consecutive packs smaller than
 	// smallPackBytes are merged into one. maxMerges bounds the time that this adds to an Upload.
+	// The bound grows with the number of new packs, so that merging keeps up with many buckets.
 	smallPackBytes = 256 << 10
 	mergeFanIn     = 32
 	maxMerges      = 4
@@ -74,22 +75,12 @@ type extent struct {
 func (w *Writer) Upload(ctx context.Context, tables iter.Seq[[]*pb.WriteBlock], source Source) error {
 	w.unused = nil
 	var all []extent
-	merges := 0
 	for blocks := range tables {
-		if len(blocks) == 0 {
-			continue
+		if len(blocks) > 0 {
+			all = append(all, w.plan(blocks)...)
 		}
-		extents := w.plan(blocks)
-		if at := findSmallRun(extents); at >= 0 && merges < maxMerges {
-			var merged []*pb.WriteBlock
-			for _, e := range extents[at : at+mergeFanIn] {
-				merged = append(merged, e.blocks...)
-			}
-			extents = slices.Replace(extents, at, at+mergeFanIn, w.newExtent(merged))
-			merges++
-		}
-		all = append(all, extents...)
 	}
+	all = w.mergeSmallRuns(all)
 
 	var g errgroup.Group
 	g.SetLimit(maxRequests)
@@ -183,6 +174,28 @@ func (w *Writer) newExtent(blocks []*pb.WriteBlock) extent {
 	return extent{blocks: blocks, pack: p}
 }
 
+// mergeSmallRuns replaces some runs of small packs with one new extent each.
+func (w *Writer) mergeSmallRuns(extents []extent) []extent {
+	added := 0
+	for _, e := range extents {
+		if !e.stored {
+			added++
+		}
+	}
+	for range maxMerges + added/(mergeFanIn-1) {
+		at := findSmallRun(extents)
+		if at < 0 {
+			break
+		}
+		var merged []*pb.WriteBlock
+		for _, e := range extents[at : at+mergeFanIn] {
+			merged = append(merged, e.blocks...)
+		}
+		extents = slices.Replace(extents, at, at+mergeFanIn, w.newExtent(merged))
+	}
+	return extents
+}
+
 // findSmallRun returns the index of the first of mergeFanIn adjacent small packs, or -1.
 func findSmallRun(extents []extent) int {
 	start := 0
@@ -190,7 +203,7 @@ func findSmallRun(extents []extent) int {
 		switch {
 		case !e.stored || e.pack.bytes >= smallPackBytes:
 			start = i + 1
-		case i > start && extents[i-1].pack.to != e.pack.from:
+		case i > start && (extents[i-1].pack.table != e.pack.table || extents[i-1].pack.to != e.pack.from):
 			start = i
 		case i+1-start == mergeFanIn:
 			return start

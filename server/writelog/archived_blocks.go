@@ -148,7 +148,7 @@ func (s *Store) Archive(ctx context.Context, standalone bool) error {
 	st, _ = s.env.LatestState(ctx)
 	tables := func(yield func([]*pb.WriteBlock) bool) {
 		for _, t := range st.Tables {
-			if !yield(slices.Collect(t.Blocks())) { // BUCKETS: audit
+			if !yield(slices.Collect(t.Blocks())) {
 				return
 			}
 		}

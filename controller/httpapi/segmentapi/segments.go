@@ -261,10 +261,10 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 	return m
 }
 
-// abandonWrites resumes a table without the SQL writes that its servers have reported as lost. The
+// abandonWrites resumes a bucket without the SQL writes that its servers have reported as lost. The
 // segment's other rows remain.
 func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
-	p := h.Cluster.State().Partition(tab.Id, clusterstate.WritePartition)
+	p := h.Cluster.State().Partition(tab.Id, s.Partition)
 	if p.GetStop().GetSegment() != s.Name {
 		return nil, apierr.Conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
 	}

@@ -24,7 +24,7 @@ import (
 // point in time and seals all rows up to it. Once those segments are in the deep store, Manifest
 // builds the manifest from a later state.
 
-// sealTable ends the write segment and requests that stream segments be sealed, in both tables of a
+// sealTable ends the write segments and requests that stream segments be sealed, in both tables of a
 // hybrid table.
 func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	tab := t.Table(c.TableId)
@@ -67,7 +67,12 @@ func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 
 // sealPoint returns the current position of a table whose written rows are all sealed.
 func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
-	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, clusterstate.WritePartition), Next: s.writeSegment(tab.Id, 0)} // BUCKETS: audit
+	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, clusterstate.WritePartition), Next: s.writeSegment(tab.Id, 0)}
+	for b := schema.Bucket(1); b < clusterstate.Buckets(tab); b++ {
+		if next := s.writeSegment(tab.Id, b); next != nil {
+			out.FurtherWritten, out.FurtherNext = append(out.FurtherWritten, s.Partition(tab.Id, b.Partition())), append(out.FurtherNext, next)
+		}
+	}
 	if tab.Temporal {
 		out.Head, out.Horizon = s.commits.Head(), tab.Horizon
 	}
@@ -120,7 +125,7 @@ func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error)
 	shown := clusterstate.WithoutSecrets(tab)
 	m := &pb.Manifest{Table: &pb.Table{
 		Name: tab.Name, Type: tab.Type, SchemaJson: tab.SchemaJson, ConfigJson: shown.ConfigJson, SchemaVersion: tab.SchemaVersion,
-		ColumnIds: tab.ColumnIds, NextColumnId: tab.NextColumnId, SchemaHistory: tab.SchemaHistory, Lineage: clusterstate.Lineage(tab),
+		ColumnIds: tab.ColumnIds, NextColumnId: tab.NextColumnId, SchemaHistory: tab.SchemaHistory, Lineage: clusterstate.Lineage(tab), LastBucket: tab.LastBucket,
 	}}
 	if tab.Temporal {
 		m.Table.Temporal, m.Table.Horizon = true, withoutHolds(seal.Horizon)
@@ -196,20 +201,16 @@ func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	if s.History(seal.TableId).GetFromIndex() > seal.Index {
 		return apierr.Conflict("the history of table %q that the manifest refers to has expired: retry the request", m.Table.Name)
 	}
+	next := clusterstate.NextSegments(seal)
 	for seg := range s.TableSegments(seal.TableId) {
 		stood := !seg.Staged && seg.VisibleIndex <= seal.Index && (seg.RetiredMicros == 0 || seg.RetiredIndex > seal.Index)
-		if stood && seg.Name != seal.Next.GetName() {
+		if stood && !slices.ContainsFunc(next, func(n *pb.Segment) bool { return n.Name == seg.Name }) {
 			m.Segments = append(m.Segments, manifestSegment(seg, seal.Index))
 		}
 	}
-	if p := seal.Written; p != nil {
-		m.Partitions = []*pb.Partition{{
-			Id: p.Id, Name: p.Name, StartOffset: p.StartOffset, StartOffsetText: p.StartOffsetText, Opened: p.Opened, Stream: p.Stream,
-			Written: p.Written, KeysFrom: p.Written, HeldFrom: p.Written, Fed: p.Fed,
-		}}
-	}
-	if seal.Next != nil {
-		m.Segments = append(m.Segments, emptySegmentAt(seal.Next))
+	m.Partitions = clusterstate.SealedPartitions(seal)
+	for _, seg := range next {
+		m.Segments = append(m.Segments, emptySegmentAt(seg))
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error)
 	}
 	bytes := 0
 	for _, c := range list {
-		bytes += recordBytes + len(c.Message) + len(c.Token)
+		bytes += recordBytes*max(len(c.Tables), 1) + len(c.Message) + len(c.Token)
 	}
 	l.Cache.packed.put(r, data, len(data))
 	l.Cache.records.put(r, list, bytes)
@@ -123,7 +123,7 @@ func (l Log) summarize(ctx context.Context, r *pb.CommitRun) (*runSummary, error
 			bytes += summaryBytes + len(x.Author) + len(x.Message)
 		}
 		if s.codes[i] = codes[key]; removesRows(c) {
-			s.removals, bytes = append(s.removals, c), bytes+recordBytes
+			s.removals, bytes = append(s.removals, c), bytes+recordBytes*len(c.Tables)
 		}
 	}
 	l.Cache.summaries.put(r, s, bytes)

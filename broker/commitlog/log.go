@@ -7,6 +7,7 @@ import (
 	"context"
 	"iter"
 	"regexp"
+	"slices"
 	"sort"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -32,7 +33,9 @@ type Summary struct {
 func Summarize(c *pb.Commit) Summary {
 	s := Summary{Author: c.GetAuthor(), Message: c.GetMessage()}
 	for _, t := range c.GetTables() {
-		s.Tables = append(s.Tables, t.TableId)
+		if !slices.Contains(s.Tables, t.TableId) { // each bucket has its own entry
+			s.Tables = append(s.Tables, t.TableId)
+		}
 	}
 	return s
 }

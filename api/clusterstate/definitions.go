@@ -132,10 +132,14 @@ func tableBody(t *pb.Table) []byte {
 	for _, a := range t.Ancestors {
 		ancestors = append(ancestors, [2]uint64{uint64(a.TableId), a.Last})
 	}
-	body, _ := json.Marshal(map[string]any{ // these types always encode
+	fields := map[string]any{
 		"config": config, "schemaVersion": t.SchemaVersion, "schema": string(t.SchemaJson), "columnIds": columns,
 		"earlierSchemas": hex.EncodeToString(past.Sum()), "ancestors": ancestors,
-	})
+	}
+	if t.LastBucket > 0 {
+		fields["buckets"] = Buckets(t)
+	}
+	body, _ := json.Marshal(fields) // these types always encode
 	return body
 }
 

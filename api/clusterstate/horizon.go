@@ -210,6 +210,23 @@ func Retains(h *pb.Horizon, commit uint64) (valid int64, ok bool) {
 // task is not retried.
 const RemovalRejected = "no rows were removed because verification failed"
 
+// BucketEnds holds the next sequence number of each bucket of a table at one time.
+type BucketEnds struct {
+	First   uint64   `json:"written,omitempty"` // of bucket 0
+	Further []uint64 `json:"furtherWritten,omitempty"`
+}
+
+// Of returns the end of a bucket, or 0 if the table has no such bucket.
+func (e BucketEnds) Of(b schema.Bucket) uint64 {
+	switch {
+	case b == 0:
+		return e.First
+	case int(b) > len(e.Further):
+		return 0
+	}
+	return e.Further[b-1]
+}
+
 // Removed is a task's report on the rows that it physically removed from a temporal table. Digest
 // covers the removed rows, and Rest the remaining rows of their blocks.
 type Removed struct {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -90,13 +89,11 @@ func shortestRetention(t *schema.Temporal) time.Duration {
 func (c *Collector) SealExpiredHistory(ctx context.Context, st *state.State) error {
 	var errs []error
 	for tab := range st.Tables() {
-		h := tab.Horizon
-		if h == nil || tab.TaskMarks[schema.TaskForget] == strconv.FormatUint(h.Number, 10) {
-			continue
+		needsSeal := func(seg *pb.Segment) bool {
+			set := st.CommitLog().PastCommit(tab.Horizon.Number).Index
+			return seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > set })
 		}
-		_, seg := tasks.DurablePrefix(st, tab.Id, h.Written)
-		set := st.CommitLog().PastCommit(h.Number).Index
-		if seg.GetStatus() == pb.SegmentStatus_SEGMENT_CONSUMING && !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > set }) {
+		if _, awaited := tasks.PendingExpiry(st, tab); slices.ContainsFunc(awaited, needsSeal) {
 			_, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: tab.Id}}})
 			errs = append(errs, err)
 		}

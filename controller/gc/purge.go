@@ -26,8 +26,8 @@ const KindPurge = clusterstate.JobPurge
 type PurgeParameters struct {
 	Where string `json:"where"`
 	Now   int64  `json:"nowMicros"`
-	// Written is the row count of a temporal table at the time of ERASE. Later rows are not erased.
-	Written uint64 `json:"written,omitempty"`
+	// BucketEnds is the position of a temporal table at the time of ERASE. Later rows are not erased.
+	clusterstate.BucketEnds
 	// Erasure also discards the stored contents of rejected records, which no predicate can match.
 	Erasure bool `json:"erasure,omitempty"`
 }
@@ -184,10 +184,10 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 		return nil, err
 	}
 	kind, plan := schema.TaskPurge, tasks.Plan{}
-	switch {
-	case tab.Temporal:
-		kind, plan.Units = schema.TaskErase, []tasks.Subtask{tasks.SingleSubtask(tab.Id, segs, job.Parameters)}
-	case def.Model() == schema.ModelUpsert:
+	if tab.Temporal {
+		kind = schema.TaskErase
+	}
+	if tab.Temporal || def.Model() == schema.ModelUpsert {
 		of := map[uint32][]*pb.Segment{}
 		for _, seg := range segs {
 			of[seg.Partition] = append(of[seg.Partition], seg)
@@ -195,7 +195,7 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 		for _, partition := range slices.Sorted(maps.Keys(of)) {
 			plan.Units = append(plan.Units, tasks.SingleSubtask(tab.Id, of[partition], job.Parameters))
 		}
-	default:
+	} else {
 		plan.Units = tasks.Rewrite(tab.Id, segs, job.Parameters)
 	}
 	return tasks.Job(kind, tab, job.Owner, plan)
@@ -222,7 +222,7 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 		there := seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
 		made := seg.EndReason == "task" && seg.CommittedMicros > job.CreatedMicros
 		if temporal { // row numbers are immune to clock skew and cover rows that no segment had yet
-			there, made = seg.FirstSeq < how.Written, seg.EndReason == "task" && seg.Load > job.Number
+			there, made = seg.FirstSeq < how.Of(schema.BucketOfPartition(seg.Partition)), seg.EndReason == "task" && seg.Load > job.Number
 		}
 		switch {
 		case !clusterstate.Visible(seg) || !there || made || seen[seg.Name]:

@@ -13,7 +13,7 @@ import (
 
 // A temporal table expires history in two commits. The first advances the horizon, before which
 // queries are rejected. A task can then remove the unreachable rows at any time; its segment swap
-// is the second commit and records their digest.
+// is the second commit and records their digest. Each bucket has its own swap.
 
 // moveHorizon advances a temporal table's horizon in commits and in valid time.
 func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
@@ -45,7 +45,7 @@ func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
 	return kind == schema.TaskForget || kind == schema.TaskErase, kind == schema.TaskErase
 }
 
-// recordRemoval records a commit for a swap that removes rows from a temporal table.
+// recordRemoval records a commit for a swap that removes rows from one bucket of a temporal table.
 func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	tab := t.Table(l.TableId)
 	if !tab.GetTemporal() {
@@ -77,9 +77,9 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	if !t.cmd.ChainDefinitions {
 		told.Remainders = nil
 	}
-	written := t.NextSeq(tab.Id, 0) // BUCKETS: audit
-	t.record(&pb.TableCommit{TableId: tab.Id, FirstSeq: written, EndSeq: written, SchemaVersion: tab.SchemaVersion,
-		Removal: &pb.Removal{Rows: gone, Digest: told.Digest, Rest: told.Rest, Remainders: told.Remainders, End: told.End, Erased: erases}})
+	c := t.emptyChange(tab, schema.BucketOfSeq(told.End))
+	c.Removal = &pb.Removal{Rows: gone, Digest: told.Digest, Rest: told.Rest, Remainders: told.Remainders, End: told.End, Erased: erases}
+	t.record(c)
 	t.newCommit.Author, t.newCommit.Message = job.GetOwner(), "EXPIRE"
 	if erases {
 		t.newCommit.Message = "ERASE"

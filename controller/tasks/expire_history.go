@@ -11,7 +11,7 @@ import (
 )
 
 // The expiry task removes the expired rows of a temporal table once per horizon. It rewrites all
-// segments in one subtask, because a row can supersede rows in any other segment.
+// segments of a bucket in one subtask, because a row can supersede rows in any of them.
 
 func init() {
 	Add(&Type{Name: schema.TaskForget, Plan: planExpiry, Always: func(s *Scope) bool { return s.Table.GetHorizon() != nil }})
@@ -19,26 +19,48 @@ func init() {
 }
 
 func planExpiry(s *Scope) ([]Subtask, error) {
-	h := s.Table.GetHorizon()
-	was, next := s.Table.TaskMarks[schema.TaskForget], strconv.FormatUint(h.GetNumber(), 10)
-	if h == nil || was == next {
-		return nil, nil
-	}
-	segs, waits := DurablePrefix(s.State, s.Table.Id, h.Written)
-	if waits != nil || len(segs) == 0 {
-		return nil, nil // retried in a later pass
-	}
-	u := SingleSubtask(s.Table.Id, segs, nil)
-	u.Marks = []Mark{{Table: s.Table.Id, Type: schema.TaskForget, Value: next, Was: was}}
-	return []Subtask{u}, nil
+	ready, _ := PendingExpiry(s.State, s.Table) // the other buckets are retried in a later pass
+	return ready, nil
 }
 
-// DurablePrefix returns the leading durable segments of a temporal table, which must cover the
-// first written rows. If they do not, waits is the first segment still to be uploaded. Later
+// PendingExpiry examines the buckets whose expired rows have not been removed yet. It returns a
+// subtask for each that is ready, and for each of the others a segment that is not durable yet.
+func PendingExpiry(st *state.State, tab *pb.Table) (ready []Subtask, awaited []*pb.Segment) {
+	h := tab.GetHorizon()
+	if h == nil {
+		return nil, nil
+	}
+	ends := clusterstate.BucketEnds{First: h.Written, Further: h.FurtherWritten}
+	for b := range clusterstate.Buckets(tab) {
+		mark := Mark{Table: tab.Id, Type: expiryMark(b), Value: strconv.FormatUint(h.Number, 10)}
+		if mark.Was = tab.TaskMarks[mark.Type]; mark.Was == mark.Value {
+			continue
+		}
+		if segs, waits := durablePrefix(st, tab.Id, b, ends.Of(b)); waits != nil {
+			awaited = append(awaited, waits)
+		} else if len(segs) > 0 {
+			u := SingleSubtask(tab.Id, segs, nil)
+			u.Marks = []Mark{mark}
+			ready = append(ready, u)
+		}
+	}
+	return ready, awaited
+}
+
+// expiryMark returns the name of the watermark that holds the last horizon applied to a bucket.
+func expiryMark(b schema.Bucket) string {
+	if b == 0 {
+		return schema.TaskForget
+	}
+	return schema.TaskForget + "." + strconv.Itoa(int(b))
+}
+
+// durablePrefix returns the leading durable segments of a bucket, which must cover the rows below
+// sequence number written. If they do not, waits is the first segment still to be uploaded. Later
 // durable segments are included because a removal records a digest of all rows below some sequence
 // number, which must never decrease.
-func DurablePrefix(st *state.State, table uint32, written uint64) (segs []*pb.Segment, waits *pb.Segment) {
-	for seg := range st.PartitionSegments(table, clusterstate.WritePartition) {
+func durablePrefix(st *state.State, table uint32, b schema.Bucket, written uint64) (segs []*pb.Segment, waits *pb.Segment) {
+	for seg := range st.PartitionSegments(table, b.Partition()) {
 		switch {
 		case !clusterstate.Visible(seg):
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE && seg.FirstSeq >= written:

@@ -129,7 +129,8 @@ func (v *verifier) locateForgery(ctx context.Context, bad *attestation.Head) err
 
 // checkMetadata compares the chain with the copies of its contents from which queries are answered.
 func (v *verifier) checkMetadata(context.Context) error {
-	recorded, changedBy := clusterstate.Definitions{}, map[uint32]uint64{}
+	recorded := clusterstate.Definitions{}
+	v.definedBy = map[uint32]uint64{}
 	for i, c := range v.commits {
 		if c.Hash != nil && !bytes.Equal(c.Hash, v.hashes[i]) {
 			return forged(c.Number, "the commit record does not match its hash")
@@ -137,7 +138,7 @@ func (v *verifier) checkMetadata(context.Context) error {
 		c.Hash = v.hashes[i]
 		recorded.Apply(c.Definitions...)
 		for _, d := range c.Definitions {
-			changedBy[d.Id] = c.Number
+			v.definedBy[d.Id] = c.Number
 		}
 	}
 	next := uint64(1)
@@ -150,12 +151,12 @@ func (v *verifier) checkMetadata(context.Context) error {
 		}
 		next = r.Last + 1
 	}
-	if len(changedBy) == 0 { // the chain has had no commit since it began to record definitions
+	if len(v.definedBy) == 0 { // the chain has had no commit since it began to record definitions
 		return nil
 	}
 	var unrecorded error
 	for _, d := range recorded.ChangesTo(clusterstate.CoveredDefinitions(v.st, recorded)) {
-		switch commit := changedBy[d.Id]; {
+		switch commit := v.definedBy[d.Id]; {
 		case d.Dropped:
 			return forged(commit, "%s %q is missing, and no commit dropped it", d.Kind, d.Name)
 		case commit > 0:

@@ -30,12 +30,12 @@ func (v *verifier) exportCommit(c *pb.Commit) error {
 	return v.export("commit", json.RawMessage(text))
 }
 
-func (v *verifier) exportBlock(commit uint64, digest []byte, rows *column.Batch) error {
+func (v *verifier) exportBlock(commit, firstSeq uint64, digest []byte, rows *column.Batch) error {
 	var cols []exportedColumn
 	for _, c := range rows.Cols {
 		cols = append(cols, exportColumn(c))
 	}
-	return v.export("block", map[string]any{"commit": commit, "digest": digest, "columns": cols})
+	return v.export("block", map[string]any{"commit": commit, "firstSeq": firstSeq, "digest": digest, "columns": cols})
 }
 
 type exportedColumn struct {

@@ -56,7 +56,7 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: %s", ErrExpired, failed.Message))
 	case erased > 0:
 		return cmp.Or(v.checkSigned(erased), fmt.Errorf("%w: the result cannot be recomputed after the ERASE of commit %d", ErrErased, erased))
-	case v.laterRemoval((*pb.Removal).GetHasValid) > 0:
+	case expired > 0: // HISTORY and open time ranges omit expired versions without an error
 		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: the result cannot be recomputed after the expiry of commit %d", ErrExpired, expired))
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrResultMismatch, err)
@@ -159,8 +159,10 @@ func (v *verifier) exportState(out *bytes.Buffer) error {
 			return err
 		}
 		entities = append(entities, &pb.Change{Entity: &pb.Change_Table{Table: t}})
-		if p := v.st.Partition(id, clusterstate.WritePartition); p != nil {
-			entities = append(entities, &pb.Change{Entity: &pb.Change_Partition{Partition: p}})
+		for b := range clusterstate.Buckets(t) {
+			if p := v.st.Partition(id, b.Partition()); p != nil {
+				entities = append(entities, &pb.Change{Entity: &pb.Change_Partition{Partition: p}})
+			}
 		}
 	}
 	for o := range v.st.Objects() {
@@ -192,6 +194,7 @@ func isolatedTable(t *pb.Table) (_ *pb.Table, err error) {
 		Name     string         `json:"tableName"`
 		Type     string         `json:"tableType"`
 		Temporal map[string]any `json:"temporalConfig"`
+		Buckets  any            `json:"buckets"`
 	}
 	if err := json.Unmarshal(t.ConfigJson, &config); err != nil {
 		return nil, fmt.Errorf("config of table %q: %w", t.Name, err)
@@ -202,7 +205,7 @@ func isolatedTable(t *pb.Table) (_ *pb.Table, err error) {
 	for _, s := range t.SchemaHistory {
 		s.ConfigJson = nil
 	}
-	config.Name, config.Type = t.Name, t.Type
+	config.Name, config.Type, config.Buckets = t.Name, t.Type, clusterstate.Buckets(t)
 	t.ConfigJson, err = json.Marshal(config)
 	return t, err
 }

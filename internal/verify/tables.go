@@ -49,25 +49,86 @@ func (v *verifier) localStore() string { return filepath.Join(v.dir, "deep-store
 // tableCheck verifies the rows of one table.
 type tableCheck struct {
 	*verifier
-	table  *pb.Table
-	rows   expiry.RowVerifier
-	open   []*immutable.Segment
-	sealed []*pb.Segment
+	table *pb.Table
+	packs *blockarchive.Reader
 }
 
-func (t *tableCheck) run(ctx context.Context) error {
+func (t *tableCheck) run(ctx context.Context) (err error) {
+	if err := cmp.Or(t.checkBucketCount(), t.checkPlacement()); err != nil {
+		return err
+	}
+	if t.packs, err = blockarchive.OpenReader(ctx, t.Store, t.st.ClusterID, t.st.Predecessors(), t.table.Id); err != nil {
+		return err
+	}
+	sum := TableReport{Name: t.table.Name}
+	for id := range clusterstate.Buckets(t.table) {
+		b := &bucketCheck{tableCheck: t, rows: expiry.RowVerifier{Table: t.table, Bucket: id}}
+		if err := b.run(ctx); err != nil {
+			return err
+		}
+		sum.Verified, sum.Removed, sum.Uncovered = sum.Verified+b.rows.Verified, sum.Removed+b.rows.Removed, sum.Uncovered+b.rows.Uncovered
+	}
+	t.report.Tables = append(t.report.Tables, sum)
+	return nil
+}
+
+// checkBucketCount compares the number of buckets in the config, by which queries locate keys, with
+// the number that the chain authenticates.
+func (t *tableCheck) checkBucketCount() error {
+	def, err := clusterstate.DecodeTable(t.table)
+	if err != nil {
+		return err
+	}
+	if def.Buckets() != clusterstate.Buckets(t.table) {
+		commit := t.definedBy[t.table.Id] // 0 before the table's first commit
+		return &ForgeryError{First: cmp.Or(commit, 1), Last: cmp.Or(commit, t.report.Commits), Reason: fmt.Sprintf("the number of buckets of table %q differs from the recorded one", t.table.Name)}
+	}
+	for number, tc := range t.ownCommits {
+		if b := schema.BucketOfSeq(tc.FirstSeq); b >= def.Buckets() {
+			return forged(number, "bucket %d of table %q is missing", b, t.table.Name)
+		}
+	}
+	return nil
+}
+
+// checkPlacement checks that every segment and block is in the bucket that its sequence numbers
+// identify, and that the table has this bucket. No rows can then escape the checks of the buckets.
+func (t *tableCheck) checkPlacement() error {
+	buckets := clusterstate.Buckets(t.table)
+	for seg := range t.st.TableSegments(t.table.Id) {
+		if b := schema.BucketOfSeq(seg.FirstSeq); clusterstate.Visible(seg) && (b >= buckets || seg.Partition != b.Partition()) {
+			return t.damaged(seg.FirstSeq, clusterstate.SeqCount(seg), fmt.Errorf("segment %s is in the wrong partition", seg.Name))
+		}
+	}
+	for block := range t.st.TableBlocks(t.table.Id) {
+		if b := schema.BucketOfSeq(block.FirstSeq); b >= buckets || schema.Bucket(block.Bucket) != b {
+			return t.damaged(block.FirstSeq, block.Rows, errors.New("a block is in the wrong bucket"))
+		}
+	}
+	return nil
+}
+
+// bucketCheck verifies the rows of one bucket.
+type bucketCheck struct {
+	*tableCheck
+	rows             expiry.RowVerifier
+	open             []*immutable.Segment
+	sealed, unsealed []*pb.Segment
+}
+
+func (t *bucketCheck) run(ctx context.Context) error {
 	defer func() {
 		for _, seg := range t.open {
 			seg.Release()
 		}
 	}()
-	if t.rows.Table = t.table; t.Export != nil {
+	if t.Export != nil {
 		t.rows.OnBlock = t.exportBlock
 	}
 	if err := t.checkBounds(); err != nil {
 		return err
 	}
-	for seg := range t.st.TableSegments(t.table.Id) {
+	for seg := range t.st.PartitionSegments(t.table.Id, t.rows.Bucket.Partition()) {
 		if err := t.addSegment(ctx, seg); err != nil {
 			return err
 		}
@@ -75,9 +136,7 @@ func (t *tableCheck) run(ctx context.Context) error {
 	if err := t.addBlocks(ctx); err != nil {
 		return err
 	}
-	err := t.rows.Verify(ctx, clusterstate.AllCommits(nil, slices.Values(t.commits), nil))
-	t.report.Tables = append(t.report.Tables, TableReport{t.table.Name, t.rows.Verified, t.rows.Removed, t.rows.Uncovered})
-	return err
+	return t.rows.Verify(ctx, clusterstate.AllCommits(nil, slices.Values(t.commits), nil))
 }
 
 // ownCommits iterates over the numbers of the table's commits and their changes to the table.
@@ -92,15 +151,19 @@ func (t *tableCheck) ownCommits(yield func(uint64, *pb.TableCommit) bool) {
 }
 
 // checkBounds checks the row count and the retention horizon, either of which could hide rows.
-func (t *tableCheck) checkBounds() error {
-	var last, written uint64
+func (t *bucketCheck) checkBounds() error {
+	b := t.rows.Bucket
+	last, written := t.report.Commits, b.FirstSeq()
 	var horizon *pb.Removal
 	for number, tc := range t.ownCommits {
+		if schema.BucketOfSeq(tc.FirstSeq) != b {
+			continue
+		}
 		if last, written = number, tc.EndSeq; tc.Removal != nil && tc.Removal.Rows == 0 {
 			horizon = tc.Removal
 		}
 	}
-	if t.st.Partition(t.table.Id, clusterstate.WritePartition).GetWritten() != written {
+	if t.st.NextSeq(t.table.Id, b) != written {
 		return forged(last, "the row count of table %q differs from what the commit recorded", t.table.Name)
 	}
 	if h := t.table.Horizon; h.GetCommit() != horizon.GetCommit() || h.GetHasValid() != horizon.GetHasValid() || h.GetValid() != horizon.GetValid() {
@@ -123,11 +186,11 @@ func (t *tableCheck) damaged(first, count uint64, cause error) error {
 	return e
 }
 
-func (t *tableCheck) nextPath() string {
-	return filepath.Join(t.localStore(), "segments", fmt.Sprintf("%d-%d.seg", t.table.Id, len(t.open)))
+func (t *bucketCheck) nextPath() string {
+	return filepath.Join(t.localStore(), "segments", fmt.Sprintf("%d-%d-%d.seg", t.table.Id, t.rows.Bucket, len(t.open)))
 }
 
-func (t *tableCheck) addFile(path string) (*segment.Metadata, error) {
+func (t *bucketCheck) addFile(path string) (*segment.Metadata, error) {
 	file, err := immutable.Open(vfs.OS, path, immutable.Options{VerifyAll: true})
 	if err != nil {
 		return nil, err
@@ -136,20 +199,24 @@ func (t *tableCheck) addFile(path string) (*segment.Metadata, error) {
 	return file.Metadata(), t.rows.AddSegment(file)
 }
 
-func (t *tableCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
+func (t *bucketCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
 	if !clusterstate.Visible(seg) {
 		return nil
 	}
 	damaged := func(err error) error {
 		return t.damaged(seg.FirstSeq, clusterstate.SeqCount(seg), fmt.Errorf("segment %s: %w", seg.Name, err))
 	}
-	if len(seg.Dead) > 0 || !schema.IsWritePartition(seg.Partition) {
-		return damaged(errors.New("a temporal table cannot have deletion markers or other partitions"))
+	if len(seg.Dead) > 0 {
+		return damaged(errors.New("a temporal table cannot have deletion markers"))
 	}
 	local := proto.CloneOf(seg)
 	local.Encryption, local.KmsKey, local.EncryptedBy = "", "", ""
 	t.verified = append(t.verified, &pb.Change{Entity: &pb.Change_Segment{Segment: local}})
-	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || seg.Rows == 0 && seg.Uri == "" {
+	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+		t.unsealed = append(t.unsealed, seg)
+		return nil
+	}
+	if seg.Rows == 0 && seg.Uri == "" {
 		return nil
 	}
 	path := t.nextPath()
@@ -159,11 +226,13 @@ func (t *tableCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
 		return err
 	}
 	meta, err := t.addFile(path)
-	if err != nil {
+	if e := new(expiry.MisplacedRowError); errors.As(err, &e) {
+		return t.damaged(e.Seq, 1, fmt.Errorf("segment %s: %w", seg.Name, err))
+	} else if err != nil {
 		return damaged(err)
 	}
-	if meta.FirstSeq != seg.FirstSeq {
-		return damaged(errors.New("the file starts at a different row"))
+	if meta.FirstSeq != seg.FirstSeq || schema.BucketOfPartition(meta.Partition) != t.rows.Bucket {
+		return damaged(errors.New("the file starts at a different row or belongs to a different bucket"))
 	}
 	local.Uri, t.sealed = "file://"+filepath.ToSlash(path), append(t.sealed, seg)
 	return nil
@@ -208,13 +277,9 @@ func (v *verifier) download(ctx context.Context, uri, path string) error {
 }
 
 // addBlocks adds the unsealed rows. It converts each run of consecutive blocks to a segment.
-func (t *tableCheck) addBlocks(ctx context.Context) error {
-	packs, err := blockarchive.OpenReader(ctx, t.Store, t.st.ClusterID, t.st.Predecessors(), t.table.Id)
-	if err != nil {
-		return err
-	}
+func (t *bucketCheck) addBlocks(ctx context.Context) error {
 	var run blockRun
-	for b := range t.st.TableBlocks(t.table.Id) {
+	for b := range t.st.BucketBlocks(t.table.Id, t.rows.Bucket.FirstSeq()) {
 		first, end := b.FirstSeq, b.FirstSeq+b.Rows
 		for _, seg := range t.sealed {
 			if seg.FirstSeq <= first {
@@ -224,7 +289,13 @@ func (t *tableCheck) addBlocks(ctx context.Context) error {
 		if first >= end && first > b.FirstSeq {
 			continue
 		}
-		rows, err := t.readBlock(ctx, packs, b)
+		receives := func(seg *pb.Segment) bool {
+			return seg.FirstSeq <= first && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || first < seg.FirstSeq+seg.Rows)
+		}
+		if first < end && !slices.ContainsFunc(t.unsealed, receives) {
+			return t.damaged(b.FirstSeq, b.Rows, errors.New("the segment of an unsealed block is missing"))
+		}
+		rows, err := t.readBlock(ctx, t.packs, b)
 		if err != nil {
 			return err
 		}
@@ -273,7 +344,7 @@ func (t *tableCheck) readBlock(ctx context.Context, packs *blockarchive.Reader, 
 	return rows, nil
 }
 
-func (t *tableCheck) addRun(ctx context.Context, run blockRun) error {
+func (t *bucketCheck) addRun(ctx context.Context, run blockRun) error {
 	if len(run.batches) == 0 {
 		return nil
 	}

@@ -84,6 +84,8 @@ type verifier struct {
 	heads   []string     // keys of the signed heads, oldest first
 	commits []*pb.Commit // as stored
 	hashes  [][]byte     // of commits, recomputed
+	// definedBy holds the commit that last changed each definition, by ID.
+	definedBy map[uint32]uint64
 	// verified holds the tables, segments and blocks from which a receipt is recomputed.
 	verified []*pb.Change
 }

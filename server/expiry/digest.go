@@ -22,7 +22,7 @@ import (
 
 // Digests computes digests of the remaining and the removed rows of the commits that lose, or have
 // lost, rows. gone holds the documents to remove, per segment. segs must contain all existing rows
-// with sequence numbers below end.
+// of one bucket with sequence numbers below end, and end must belong to that bucket.
 func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segment.Segment, gone []*roaring.Bitmap) (out clusterstate.Removed, err error) {
 	d := digests{}
 	out.End = end
@@ -38,7 +38,7 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 		return out, nil
 	}
 	var remainders []*pb.Remainder
-	for c := range t.Bucket(0).CommitRows(0) { // BUCKETS: audit
+	for c := range t.Bucket(schema.BucketOfSeq(end)).CommitRows(0) {
 		if err := ctx.Err(); err != nil {
 			return out, err
 		}

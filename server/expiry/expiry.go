@@ -14,20 +14,46 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/temporal"
 )
 
 // Expired returns, per segment, the documents that no query within horizon h can observe. segs must
-// hold a complete prefix of the table. reserve, if not nil, is called before memory is allocated.
+// hold a complete prefix of each of their buckets. reserve, if not nil, is called before memory is
+// allocated.
 func Expired(ctx context.Context, st *clusterview.State, t *clusterview.Table, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
 	if h == nil {
 		return emptyBitmaps(len(segs)), nil
 	}
-	kept := []temporal.RetainedRange{retainedRange(t, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
+	gone := emptyBitmaps(len(segs))
+	for b := range t.Buckets() {
+		var own []segment.Segment
+		var at []int
+		for i, seg := range segs {
+			if schema.BucketOfPartition(seg.Metadata().Partition) == b.ID {
+				own, at = append(own, seg), append(at, i)
+			}
+		}
+		if len(own) == 0 {
+			continue
+		}
+		found, err := expiredInBucket(ctx, st, t, b, h, own, reserve)
+		if err != nil {
+			return nil, err
+		}
+		for i, docs := range found {
+			gone[at[i]] = docs
+		}
+	}
+	return gone, nil
+}
+
+func expiredInBucket(ctx context.Context, st *clusterview.State, t *clusterview.Table, b clusterview.Bucket, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
+	kept := []temporal.RetainedRange{retainedRange(b, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
 	for _, p := range h.Pins {
-		k := retainedRange(t, p.From, p.To, p.HasValid, p.Valid)
+		k := retainedRange(b, p.From, p.To, p.HasValid, p.Valid)
 		if p.Hold != 0 {
 			_, hold := clusterstate.ParseTagOrHold(st.Objects[p.Hold])
 			if hold == nil {
@@ -52,15 +78,15 @@ func emptyBitmaps(n int) []*roaring.Bitmap {
 }
 
 // retainedRange returns the range that retains the commits [from, to].
-func retainedRange(t *clusterview.Table, from, to uint64, hasValid bool, valid int64) temporal.RetainedRange {
-	k := temporal.RetainedRange{States: [][]temporal.Rows{rows(t.Bucket(0).VisibleAt(from))}, Valid: temporal.Always} // BUCKETS: audit
-	k.Written = temporal.Rows{From: t.Bucket(0).RowsAt(from), To: t.Bucket(0).RowsAt(to)}                             // BUCKETS: audit
+func retainedRange(b clusterview.Bucket, from, to uint64, hasValid bool, valid int64) temporal.RetainedRange {
+	k := temporal.RetainedRange{States: [][]temporal.Rows{rows(b.VisibleAt(from))}, Valid: temporal.Always}
+	k.Written = temporal.Rows{From: b.RowsAt(from), To: b.RowsAt(to)}
 	if to == math.MaxUint64 {
 		k.Written.To = math.MaxInt64
 	}
-	for _, r := range t.Bucket(0).Rollbacks() { // BUCKETS: audit
+	for _, r := range b.Rollbacks() {
 		if from < r.Commit && r.Commit <= to {
-			k.States = append(k.States, rows(t.Bucket(0).VisibleAt(r.To))) // BUCKETS: audit
+			k.States = append(k.States, rows(b.VisibleAt(r.To)))
 		}
 	}
 	if hasValid {
@@ -120,9 +146,9 @@ func docs(ctx context.Context, cond *match.Condition, segs []segment.Segment) ([
 	return out, nil
 }
 
-// Erased returns, per segment, the documents that match where and have a sequence number below
-// written. It returns an error if a legal hold protects any of them.
-func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, where string, now int64, written uint64, segs []segment.Segment) ([]*roaring.Bitmap, error) {
+// Erased returns, per segment, the documents that match where and precede the end of their
+// bucket. It returns an error if a legal hold protects any of them.
+func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, where string, now int64, ends clusterstate.BucketEnds, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	cond, err := match.Compile(t.Def, where, now)
 	if err != nil {
 		return nil, fmt.Errorf("predicate: %w", err)
@@ -132,7 +158,7 @@ func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, wh
 		return nil, err
 	}
 	for i, seg := range segs {
-		if err := dropLater(seg, gone[i], written); err != nil {
+		if err := dropLater(seg, gone[i], ends.Of(schema.BucketOfSeq(seg.Metadata().FirstSeq))); err != nil {
 			return nil, err
 		}
 	}

@@ -2,6 +2,7 @@ package expiry
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,21 +33,31 @@ func (e *MismatchError) Error() string {
 	return fmt.Sprintf("one of commits %d to %d: %s", e.First, e.Last, e.Reason)
 }
 
-// RowVerifier compares the stored rows of a temporal table with the digests in its commits.
+// MisplacedRowError reports that the row with sequence number Seq is stored in another bucket.
+type MisplacedRowError struct{ Seq uint64 }
+
+func (e *MisplacedRowError) Error() string {
+	return fmt.Sprintf("a row of bucket %d is stored in another bucket", schema.BucketOfSeq(e.Seq))
+}
+
+// RowVerifier compares the stored rows of one bucket of a temporal table with the digests in its
+// commits.
 type RowVerifier struct {
-	Table *pb.Table
+	Table  *pb.Table
+	Bucket schema.Bucket
 	// OnBlock, if set, receives each complete block that matches its digest.
-	OnBlock func(commit uint64, digest []byte, rows *column.Batch) error
+	OnBlock func(commit, firstSeq uint64, digest []byte, rows *column.Batch) error
 	// Verify counts the rows that match a digest, that recorded removals account for, and that no
 	// digest covers.
 	Verified, Removed, Uncovered uint64
 
 	rows       digests
+	head       uint64                   // the last commit read
 	defs       map[uint32]*schema.Table // by schema version
 	incomplete []rowRange               // commits that lack rows
 }
 
-// rowRange is the part of a commit that belongs to one table.
+// rowRange is the part of a commit that belongs to one bucket.
 type rowRange struct {
 	*pb.TableCommit
 	commit uint64
@@ -55,14 +66,23 @@ type rowRange struct {
 	firstVersion uint32
 }
 
-// AddSegment adds the rows of a segment, which must stay open until Verify returns.
+// AddSegment adds the rows of a segment, which must stay open until Verify returns. It returns a
+// *MisplacedRowError if the segment has a row of another bucket.
 func (v *RowVerifier) AddSegment(seg segment.Segment) error {
 	s := &seqIndex{seg: seg, gone: roaring.New()}
 	v.rows.segs = append(v.rows.segs, s)
-	return s.number()
+	if err := s.number(); err != nil || seg.NumDocs() == 0 {
+		return err
+	}
+	for _, r := range []row{s.at(0), s.at(seg.NumDocs() - 1)} {
+		if schema.BucketOfSeq(r.seq) != v.Bucket {
+			return &MisplacedRowError{r.seq}
+		}
+	}
+	return nil
 }
 
-// Verify checks every commit of the table. It returns a *MismatchError if rows were changed, added
+// Verify checks every commit of the bucket. It returns a *MismatchError if rows were changed, added
 // or removed without a record.
 func (v *RowVerifier) Verify(ctx context.Context, commits iter.Seq2[*pb.Commit, error]) error {
 	var last rowRange
@@ -78,7 +98,7 @@ func (v *RowVerifier) Verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 		stored += uint64(s.seg.NumDocs())
 	}
 	if stored != v.Verified+v.Uncovered {
-		return v.mismatch(last.commit, last.commit, "include rows that no commit wrote")
+		return v.mismatch(cmp.Or(last.commit, 1), cmp.Or(last.commit, v.head, 1), "include rows that no commit wrote")
 	}
 	return nil
 }
@@ -89,7 +109,7 @@ func VerifyBeforeRemoval(ctx context.Context, t *pb.Table, commits iter.Seq2[*pb
 	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
 		return nil
 	}
-	v, after := RowVerifier{Table: t}, digests{}
+	v, after := RowVerifier{Table: t, Bucket: schema.BucketOfSeq(end)}, digests{}
 	for i, seg := range segs {
 		if err := v.AddSegment(seg); err != nil {
 			return err
@@ -112,8 +132,9 @@ func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
 		}
+		v.head = c.Number
 		for _, tc := range c.Tables {
-			if !clusterstate.OwnCommit(v.Table, tc.TableId, c.Number) {
+			if schema.BucketOfSeq(tc.FirstSeq) != v.Bucket || !clusterstate.OwnCommit(v.Table, tc.TableId, c.Number) {
 				continue
 			}
 			r := rowRange{tc, c.Number, min(version, tc.SchemaVersion)}
@@ -189,7 +210,7 @@ func (v *RowVerifier) checkBlock(r rowRange, b *pb.CommitBlock, rows []row) erro
 			return fmt.Errorf("commit %d: %w", r.commit, err)
 		case !rowblock.HasDigest(batch, b.Digest):
 		case v.OnBlock != nil:
-			return v.OnBlock(r.commit, b.Digest, batch)
+			return v.OnBlock(r.commit, rows[0].seq, b.Digest, batch)
 		default:
 			return nil
 		}

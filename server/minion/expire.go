@@ -27,20 +27,20 @@ func expire(ctx context.Context, w *Work) error {
 // erase rewrites the segments of a temporal table without the keys that ERASE selects.
 func erase(ctx context.Context, w *Work) error {
 	var how struct {
-		Where   string `json:"where"`
-		Now     int64  `json:"nowMicros"`
-		Written uint64 `json:"written"`
+		Where string `json:"where"`
+		Now   int64  `json:"nowMicros"`
+		clusterstate.BucketEnds
 	}
 	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	return w.removeTemporalRows(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
-		return expiry.Erased(ctx, st, t, how.Where, how.Now, how.Written, segs)
+		return expiry.Erased(ctx, st, t, how.Where, how.Now, how.BucketEnds, segs)
 	})
 }
 
 // removeTemporalRows rewrites the input segments without the documents that choose returns, and
-// reports the digests as the subtask's result.
+// reports the digests as the subtask's result. The segments must belong to one bucket.
 func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.State, *clusterview.Table, []segment.Segment) ([]*roaring.Bitmap, error)) error {
 	st, t, err := w.current(ctx)
 	if err != nil {
@@ -68,7 +68,7 @@ func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.
 		return records.GetData(), err
 	})
 	if err := expiry.VerifyBeforeRemoval(ctx, w.Unit.Table, commits, end, segs, gone); err != nil {
-		if errors.As(err, new(*expiry.MismatchError)) {
+		if errors.As(err, new(*expiry.MismatchError)) || errors.As(err, new(*expiry.MisplacedRowError)) {
 			return fmt.Errorf("%s: %w", clusterstate.RemovalRejected, err)
 		}
 		return err

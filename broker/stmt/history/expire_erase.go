@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -213,7 +214,7 @@ func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
-	written := env.Txn.CommittedRows(t.ID)
+	ends := bucketEnds(env.Txn.Writer.Log().State, t)
 	if err := checkKeyCondition(env, r, t, c.Where); err != nil {
 		return err
 	}
@@ -227,7 +228,11 @@ func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if err := f.AwaitErasure(r.Ctx, t.ID); err != nil {
 		return err
 	}
-	params, err := json.Marshal(map[string]any{"where": c.Where, "nowMicros": r.FnCtx.NowMicros, "written": written})
+	params, err := json.Marshal(struct {
+		Where string `json:"where"`
+		Now   int64  `json:"nowMicros"`
+		clusterstate.BucketEnds
+	}{c.Where, r.FnCtx.NowMicros, ends})
 	if err != nil {
 		return err
 	}
@@ -242,6 +247,14 @@ func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	}
 	r.Tag = fmt.Sprint("ERASE ", rows)
 	return nil
+}
+
+func bucketEnds(st *clusterview.State, t *schema.Table) clusterstate.BucketEnds {
+	var ends []uint64
+	for b := range t.Buckets() {
+		ends = append(ends, st.Tables[t.ID].Bucket(b).NextSeq())
+	}
+	return clusterstate.BucketEnds{First: ends[0], Further: ends[1:]}
 }
 
 // checkLegalHold fails if a legal hold covers any key that is to be erased.

@@ -2,6 +2,8 @@ package history
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -35,6 +37,41 @@ const (
 	partlyChecked   = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
 )
 
+// severities orders the states. A commit gets the most severe state of its buckets.
+var severities = []string{verified, partlyGone, partlyChecked, withoutContents, changedColumns, otherRows, brokenChain}
+
+// commitResult is the outcome for one commit, in one bucket or in all of them.
+type commitResult struct {
+	commit, rows, removed uint64
+	state                 string
+}
+
+// combineResults returns the output of VERIFY for the results of all buckets.
+func combineResults(results []commitResult) *column.Batch {
+	slices.SortFunc(results, func(a, b commitResult) int { return cmp.Compare(a.commit, b.commit) })
+	out := &column.Batch{}
+	for _, c := range verifyColumns {
+		out.Cols = append(out.Cols, column.New(c.Type, 0))
+	}
+	for ; len(results) > 0; out.N++ {
+		sum := commitResult{commit: results[0].commit, state: verified}
+		for ; len(results) > 0 && results[0].commit == sum.commit; results = results[1:] {
+			x := results[0]
+			sum.rows, sum.removed = sum.rows+x.rows, sum.removed+x.removed
+			if slices.Index(severities, x.state) > slices.Index(severities, sum.state) {
+				sum.state = x.state
+			}
+		}
+		if sum.state == partlyGone || sum.state == partlyChecked {
+			sum.state = fmt.Sprintf(sum.state, sum.removed)
+		}
+		out.Cols[0].Append(column.IntValue(schema.Int64, int64(sum.commit)))
+		out.Cols[1].Append(column.IntValue(schema.Int64, int64(sum.rows)))
+		out.Cols[2].AppendString(sum.state)
+	}
+	return out
+}
+
 // verifyTable executes VERIFY. It recomputes the hash chain of all commits, and compares the
 // table's rows with the digests in the chain.
 func verifyTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
@@ -46,59 +83,72 @@ func verifyTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if log == nil {
 		return sqlerr.Unsupported("VERIFY on this server")
 	}
-	for attempt := 1; ; attempt++ {
-		v, err := verify(env, r, t, c, log)
-		if err != nil {
-			return err
-		}
-		if v.proven && !v.missing || attempt == verifyAttempts {
-			r.Batches = []*column.Batch{v.out}
-			return nil
-		}
+	buckets, head, err := planVerification(r.Ctx, t, c, log)
+	if err != nil {
+		return err
 	}
+	var results []commitResult
+	for b, v := range buckets {
+		for attempt := 1; ; attempt++ {
+			if err := v.run(env, r, log, c.From <= 1 && c.To == 0); err != nil {
+				return err
+			}
+			if v.proven && !v.missing || attempt == verifyAttempts {
+				break
+			}
+			again, _, err := planVerification(r.Ctx, t, c, log)
+			if err != nil {
+				return err
+			}
+			v = again[b]
+		}
+		// A retry also checks newer commits, but not in all of their buckets.
+		results = append(results, slices.DeleteFunc(v.results, func(x commitResult) bool { return x.commit > head })...)
+	}
+	r.Batches = []*column.Batch{combineResults(results)}
+	return nil
 }
 
-// verifyAttempts bounds the attempts of VERIFY. Rows that are removed concurrently can cause a
+// verifyAttempts bounds the attempts per bucket. Rows that are removed concurrently can cause a
 // spurious mismatch.
 const verifyAttempts = 3
 
-// verify checks the commits that a command names.
-func verify(env *stmt.Env, r *stmt.Execution, t *schema.Table, c *sql.Command, log txn.CommitLog) (*verification, error) {
-	v := &verification{table: t, out: &column.Batch{}}
-	for _, c := range verifyColumns {
-		v.out.Cols = append(v.out.Cols, column.New(c.Type, 0))
+// planVerification recomputes the hash chain up to its head, and returns the verification of each
+// bucket for the commits that a command names.
+func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log txn.CommitLog) (buckets []*verification, head uint64, _ error) {
+	for range t.Buckets() {
+		buckets = append(buckets, &verification{table: t})
 	}
 	var before []byte
-	version, own := uint32(1), log.OwnCommits(t.ID)
-	for x, err := range log.Commits(r.Ctx) {
+	versions, own := slices.Repeat([]uint32{1}, len(buckets)), log.OwnCommits(t.ID)
+	for x, err := range log.Commits(ctx) {
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		intact := bytes.Equal(clusterstate.CommitHash(before, x), x.Hash)
-		before = x.Hash
+		before, head = x.Hash, x.Number
 		if !intact && !slices.ContainsFunc(x.Tables, func(tc *pb.TableCommit) bool { return own(tc.TableId, x.Number) }) {
-			return nil, sqlerr.New(sqlerr.DataCorrupted, "commit %d: %s", x.Number, brokenChain) // the result has no row for this commit
+			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "commit %d: %s", x.Number, brokenChain) // the result has no row for this commit
 		}
 		for _, tc := range x.Tables {
 			if !own(tc.TableId, x.Number) {
 				continue
 			}
-			if x.Number >= c.From && (c.To == 0 || x.Number <= c.To) {
-				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact, tc.SchemaVersion != version})
+			b := schema.BucketOfSeq(tc.FirstSeq)
+			if b >= t.Buckets() {
+				return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "commit %d: table %q has no bucket %d", x.Number, t.Name, b)
 			}
-			version = tc.SchemaVersion
+			v := buckets[b]
+			if x.Number >= c.From && (c.To == 0 || x.Number <= c.To) {
+				v.todo = append(v.todo, checkedCommit{x.Number, tc, intact, tc.SchemaVersion != versions[b]})
+			}
+			versions[b] = tc.SchemaVersion
 			if tc.Removal.GetRows() > 0 {
 				v.removal, v.removedEnd = tc.Removal, max(v.removedEnd, tc.Removal.End)
 			}
 		}
 	}
-	for len(v.todo) > 0 {
-		if err := v.read(env, r, log); err != nil {
-			return nil, err
-		}
-	}
-	v.checkRest(c.From <= 1 && c.To == 0)
-	return v, nil
+	return buckets, head, nil
 }
 
 type checkedCommit struct {
@@ -108,7 +158,7 @@ type checkedCommit struct {
 	changed bool // the commit changed the schema, possibly between its blocks
 }
 
-// verification compares a stream of rows, in sequence order, with the digests of their blocks.
+// verification compares the rows of a bucket, in sequence order, with the digests of their blocks.
 type verification struct {
 	table *schema.Table
 	todo  []checkedCommit
@@ -118,20 +168,29 @@ type verification struct {
 	rows    *column.Batch // rows of the current block so far
 	wrong   bool          // a block of the current commit does not match
 	removed uint64        // rows of the current commit that were removed
-	out     *column.Batch
+	results []commitResult
 
 	// removal is the latest record of removed rows, or nil. left digests the remaining rows of the
-	// current commit, and rest combines these digests for all commits that lost rows. partly maps
-	// their rows in out to the number of rows lost.
+	// current commit, and rest combines these digests for all commits that lost rows.
 	removal *pb.Removal
 	// removedEnd is the sequence number from which no row was ever removed. after counts the
 	// current block's rows from that number on.
 	removedEnd, after uint64
 	left              rowblock.RemainderDigest
 	rest              []byte
-	partly            map[int]uint64
 	proven            bool // rest matches the digest in removal
 	missing           bool // rows are missing that no removal accounts for
+}
+
+// run verifies the commits in todo. whole is true if they are all commits of the bucket.
+func (v *verification) run(env *stmt.Env, r *stmt.Execution, log txn.CommitLog, whole bool) error {
+	for len(v.todo) > 0 {
+		if err := v.read(env, r, log); err != nil {
+			return err
+		}
+	}
+	v.checkRest(whole)
+	return nil
 }
 
 // read verifies the next run of commits that share a schema version.
@@ -183,6 +242,8 @@ func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, 
 		Where:   []*pg.Node{sql.Op(seq, ">=", sql.Int(int64(v.first))), sql.Op(seq, "<", sql.Int(int64(end)))},
 		OrderBy: []*pg.Node{seq},
 	}
+	// A row that was moved to another bucket must count as missing.
+	q.Where = append(q.Where, sql.Equal(sql.Column("_partition"), sql.Int(int64(schema.BucketOfSeq(v.first).Partition()))))
 	for _, f := range then.Visible().Schema.Fields {
 		q.Columns = append(q.Columns, sql.Column(f.Name))
 	}
@@ -230,23 +291,17 @@ func (v *verification) compare(b *pb.CommitBlock) {
 // recorded. That is possible only if all commits were read (whole).
 func (v *verification) checkRest(whole bool) {
 	v.proven = !whole || bytes.Equal(v.rest, v.removal.GetRest())
-	if len(v.partly) == 0 {
-		return
-	}
-	states := column.New(schema.Text, v.out.N)
-	for i := range v.out.N {
-		switch gone, partly := v.partly[i]; {
-		case !partly:
-			states.AppendFrom(v.out.Cols[2], i)
+	for i := range v.results {
+		switch x := &v.results[i]; {
+		case x.removed == 0 || x.state != verified:
 		case !whole:
-			states.AppendString(fmt.Sprintf(partlyChecked, gone))
+			x.state = partlyChecked
 		case v.proven:
-			states.AppendString(fmt.Sprintf(partlyGone, gone))
+			x.state = partlyGone
 		default:
-			states.AppendString(otherRows)
+			x.state = otherRows
 		}
 	}
-	v.out.Cols[2] = states
 }
 
 // take consumes the rows of b, from index from, that belong to one block, and returns their number.
@@ -302,16 +357,8 @@ func (v *verification) end() {
 		state = changedColumns
 	case v.wrong:
 		state = otherRows
-	case v.removed > 0:
-		if v.partly == nil {
-			v.partly = map[int]uint64{}
-		}
-		v.partly[v.out.N] = v.removed
 	}
-	v.out.Cols[0].Append(column.IntValue(schema.Int64, int64(c.number)))
-	v.out.Cols[1].Append(column.IntValue(schema.Int64, int64(c.EndSeq-c.FirstSeq)))
-	v.out.Cols[2].AppendString(state)
-	v.out.N++
+	v.results = append(v.results, commitResult{c.number, c.EndSeq - c.FirstSeq, v.removed, state})
 	v.todo, v.block, v.rows, v.after, v.wrong, v.removed = v.todo[1:], 0, nil, 0, false, 0
 	if len(v.todo) > 0 {
 		v.first = v.todo[0].FirstSeq

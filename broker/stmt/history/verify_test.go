@@ -1,6 +1,7 @@
 package history
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -25,10 +26,7 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 	var removal *pb.Removal
 	f := func(found *column.Batch, want ...string) {
 		t.Helper()
-		v := verification{out: &column.Batch{}, removal: removal, removedEnd: removal.GetEnd()}
-		for _, c := range verifyColumns {
-			v.out.Cols = append(v.out.Cols, column.New(c.Type, 0))
-		}
+		v := verification{removal: removal, removedEnd: removal.GetEnd()}
 		for i := range int64(3) { // each has two blocks of two rows
 			c := &pb.TableCommit{FirstSeq: uint64(4 * i), EndSeq: uint64(4*i + 4)}
 			for _, first := range []int64{4 * i, 4*i + 2} {
@@ -42,8 +40,8 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 		}
 		v.reach(math.MaxUint64)
 		var got []string
-		for i := range v.out.N {
-			got = append(got, string(v.out.Cols[2].Bytes(i)))
+		for _, x := range v.results {
+			got = append(got, x.state)
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%q, want %q", got, want)
@@ -62,4 +60,19 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 	f(rows(0, 1, 4, 5, 6, 7, 8, 9, 10, 11), verified, verified, verified)
 	f(rows(0, 1, 5, 6, 7, 8, 9), verified, verified, otherRows)
 	f(rows(0, 1, 6, 7, 8, 9, 10, 11), verified, otherRows, verified)
+}
+
+func TestCommitGetsTheWorstStateOfItsBuckets(t *testing.T) {
+	out := combineResults([]commitResult{
+		{1, 2, 0, verified}, {3, 4, 1, partlyGone}, {4, 1, 0, otherRows},
+		{2, 5, 0, verified}, {3, 3, 2, partlyGone}, {4, 2, 1, partlyGone},
+		{1, 1, 0, verified}, {3, 1, 0, verified}, {4, 1, 0, verified},
+	})
+	var got []string
+	for i := range out.N {
+		got = append(got, fmt.Sprintf("%d %d %s", out.Cols[0].Int64s[i], out.Cols[1].Int64s[i], out.Cols[2].Bytes(i)))
+	}
+	if want := []string{"1 3 ok", "2 5 ok", "3 8 ok, excluding 3 removed rows", "4 4 " + otherRows}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
 }

@@ -63,7 +63,7 @@ def commit_hash(previous, c):
         b += counted(c["definitions"], lambda d: num(d["commit"], d["id"]) + text(d["kind"], d["name"]) + binary(d["body"]) + num(d["dropped"]))
         b += num(len(c["tables"]))
     for t in c["tables"]:
-        b += num(t["tableId"]) + (num(t.get("bucket", 0)) if new else b"") + num(t["firstSeq"], t["endSeq"], t["schemaVersion"], t["rollback"])
+        b += num(t["tableId"]) + (num(int(t["firstSeq"]) >> 46) if new else b"") + num(t["firstSeq"], t["endSeq"], t["schemaVersion"], t["rollback"])
         b += counted(t["blocks"], lambda x: num(x["rows"]) + binary(x["digest"]))
         r = t["removal"]
         b += num(r is not None) if new else b""
@@ -71,6 +71,19 @@ def commit_hash(previous, c):
             b += num(r["commit"], 2 * r["hasValid"] + r["erased"], r["valid"], r["rows"]) + binary(r["digest"]) + binary(r["rest"]) + num(r["end"])
             b += counted(r["remainders"], lambda x: num(x["first"], x["last"]) + binary(x["digest"])) if new else b""
     return sha(b)
+
+
+def positioned_digests(c, buckets):
+    """Yields the first sequence number and the digest of each block. Updates buckets, by table ID."""
+    for d in c["definitions"]:
+        if d["kind"] == "table" and not d["dropped"]:
+            buckets[d["id"]] = json.loads(b64decode(d["body"])).get("buckets", 1)
+    for t in c["tables"]:
+        seq = int(t["firstSeq"])
+        require(seq >> 46 < buckets.get(t["tableId"], 128), f"commit {c['number']}: the table has no such bucket")
+        for b in t["blocks"]:
+            yield seq, b64decode(b["digest"])
+            seq += int(b["rows"])
 
 
 def packed(values):
@@ -112,12 +125,12 @@ def result_hash(result):
 
 def main(key_file, evidence_file, receipt_file=None):
     key = b64decode("".join(line for line in open(key_file) if "-----" not in line))
-    hashes, digests, signed, rows = [b""], [[]], 0, 0
+    hashes, digests, buckets, signed, rows = [b""], [set()], {}, 0, 0
     for line in open(evidence_file, encoding="utf-8"):
         [(kind, x)] = json.loads(line).items()
         if kind == "commit":
             hashes.append(commit_hash(hashes[-1], x))
-            digests.append([b64decode(b["digest"]) for t in x["tables"] for b in t["blocks"]])
+            digests.append(set(positioned_digests(x, buckets)))
         elif kind == "head":
             head = open_envelope(x, "alluvium chain head 1", key)
             signed = head["commit"]
@@ -125,7 +138,7 @@ def main(key_file, evidence_file, receipt_file=None):
         elif len(b64decode(x["digest"])) == 33:  # older digests have no version byte
             n = len(x["columns"][0]["values"])
             digest = b"\x02" + sha(uvarint(n) + b"".join(column(**c) for c in x["columns"]))
-            require(digest in digests[x["commit"]], f"commit {x['commit']}: the rows do not match their digest")
+            require((x["firstSeq"], digest) in digests[x["commit"]], f"commit {x['commit']}: the rows do not match their digest")
             rows += n
     if receipt_file:
         document = json.load(open(receipt_file, encoding="utf-8"))

@@ -43,6 +43,10 @@ type point struct {
 	day    int64
 }
 
+// Buckets returns the option of NewTable for a table with n buckets. To fill many buckets, raise
+// Table.Keys before the first Step.
+func Buckets(n int) string { return fmt.Sprint("buckets = ", n) }
+
 // NewTable creates a table with the given WITH options. Odd seeds create FORWARD tables.
 func NewTable(t testing.TB, conn Conn, name string, seed uint64, again func(error) bool, options ...string) *Table {
 	t.Helper()

@@ -167,24 +167,23 @@ func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableRea
 	if t == nil || !t.OnlyAppendedSince(base) {
 		return concurrentUpdateError(def)
 	}
-	if rows := (clusterview.SeqRange{From: t.Bucket(0).RowsAt(base), To: t.Bucket(0).RowsAt(st.Head())}); rows.From < rows.To { // BUCKETS: query
-		if keys == nil {
+	byBucket := reads.splitKeys(t, keys)
+	for b := range t.Buckets() {
+		rows := clusterview.SeqRange{From: b.RowsAt(base), To: b.RowsAt(st.Head())}
+		switch {
+		case rows.From >= rows.To:
+			continue
+		case keys == nil:
 			return concurrentUpdateError(def)
+		case byBucket[b.ID] == nil:
+			continue
 		}
-		unseen := column.New(schema.Int64, keys.N)
-		for _, r := range reads {
-			first := column.IntValue(schema.Int64, int64(t.Bucket(0).RowsAt(r.base))) // BUCKETS: query
-			for range r.keys.N {
-				unseen.Append(first)
-			}
-		}
-		keys.Cols = append(keys.Cols, unseen)
-		found, err := tx.SearchKeys(ctx, def, keys, rows)
+		found, err := tx.SearchKeys(ctx, def, byBucket[b.ID], rows)
 		if err != nil {
 			return err
 		}
 		// The search reads the latest state, in which some of the rows may have expired.
-		if t = tx.Writer.Log().State.Tables[def.ID]; found || t == nil || !t.OnlyAppendedSince(base) {
+		if now := tx.Writer.Log().State.Tables[def.ID]; found || now == nil || !now.OnlyAppendedSince(base) {
 			return concurrentUpdateError(def)
 		}
 	}
@@ -192,6 +191,34 @@ func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableRea
 		r.base = st.Head()
 	}
 	return nil
+}
+
+// splitKeys divides the result of keysOf into the argument of KeySearch for each bucket that has keys.
+func (reads tableReads) splitKeys(t *clusterview.Table, keys *column.Batch) map[schema.Bucket]*column.Batch {
+	if keys == nil {
+		return nil
+	}
+	out, buckets, row := map[schema.Bucket]*column.Batch{}, rowblock.BucketsOf(keys, reads[0].table.Buckets()), 0
+	for _, r := range reads {
+		unseen := map[schema.Bucket]uint64{}
+		for end := row + r.keys.N; row < end; row++ {
+			b := buckets[row]
+			if out[b] == nil {
+				out[b] = keys.EmptyLike(0)
+				out[b].Cols = append(out[b].Cols, column.New(schema.Int64, 0))
+			}
+			if _, known := unseen[b]; !known {
+				unseen[b] = t.Bucket(b).RowsAt(r.base)
+			}
+			part := out[b]
+			for i, v := range keys.Cols {
+				part.Cols[i].AppendFrom(v, row)
+			}
+			part.Cols[len(keys.Cols)].Append(column.IntValue(schema.Int64, int64(unseen[b])))
+			part.N++
+		}
+	}
+	return out
 }
 
 func concurrentUpdateError(t *schema.Table) error {

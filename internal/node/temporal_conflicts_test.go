@@ -9,9 +9,15 @@ import (
 // Large commits have no key hashes, so they take the path that searches the stored rows.
 func TestTemporalKeyConflicts(t *testing.T) {
 	t.Parallel()
+	for _, buckets := range []string{"1", "5"} {
+		t.Run(buckets+" buckets", func(t *testing.T) { testTemporalKeyConflicts(t, buckets) })
+	}
+}
+
+func testTemporalKeyConflicts(t *testing.T, buckets string) {
 	n := start(t, testConfig(t))
 	a, b := connect(t, n), connect(t, n)
-	script(t, a, "CREATE TABLE px (id numeric, venue char(3), price int, day date, KEY (id, venue), VALID_TIME FORWARD (day)) WITH SYSTEM VERSIONING",
+	script(t, a, "CREATE TABLE px (id numeric, venue char(3), price int, day date, KEY (id, venue), VALID_TIME FORWARD (day)) WITH SYSTEM VERSIONING WITH (buckets = "+buckets+")",
 		"CREATE TABLE notes (n int)")
 	put := func(from, to int) string {
 		return fmt.Sprintf("PUT INTO px SELECT i + 0.00, 'X', 0, '2024-01-01' FROM generate_series(%d, %d) i", from, to)

@@ -33,12 +33,15 @@ func (l *Log) recordKeys(e logentry.Entry, c *pb.Commit) {
 			l.keys.Delete(keysID(k.Commit, k.TableId))
 		}
 	}
-	for _, t := range c.Tables {
+	for i, t := range c.Tables {
 		if t.Removal.GetErased() {
 			l.dropKeys(t.TableId)
 		}
 		if e.Command.Version < cmdversion.WithCommitKeys || t.Rollback > 0 || t.Removal != nil {
 			continue
+		}
+		if i > 0 && c.Tables[i-1].TableId == t.TableId {
+			continue // the hashes cover all buckets
 		}
 		if hashes := writtenKeys(e.Command.GetCommitWrites(), t.TableId); len(hashes) > 0 {
 			l.AddKeys(&pb.CommitKeys{TableId: t.TableId, Commit: c.Number, Hashes: hashes})

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/logentry"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Log holds the recent commits in full and older commits as archived runs.
@@ -112,7 +113,9 @@ func (l *Log) IsRetryOf(e logentry.Entry, number uint64, is []*pb.TableCommit) b
 // upgrade must not fail because of that.
 func adoptLegacyDigests(was, is []*pb.TableCommit) {
 	for _, tab := range is {
-		i := slices.IndexFunc(was, func(x *pb.TableCommit) bool { return x.TableId == tab.TableId })
+		i := slices.IndexFunc(was, func(x *pb.TableCommit) bool {
+			return x.TableId == tab.TableId && schema.BucketOfSeq(x.FirstSeq) == schema.BucketOfSeq(tab.FirstSeq)
+		})
 		if i < 0 || len(was[i].Blocks) != len(tab.Blocks) {
 			continue
 		}

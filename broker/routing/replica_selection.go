@@ -114,6 +114,8 @@ func newRoutingTables(st *clusterview.State, x *listing, h *Health) *routingTabl
 	for n := range max(c.maxReplicas, 1) {
 		var at []int32
 		switch {
+		case whole && x.table.Def.Buckets() > 1:
+			at = c.byBucket(n)
 		case whole:
 			at = c.byPartition(n)
 		case how == schema.SelectBalanced:
@@ -366,6 +368,7 @@ func (w *routingTable) route(x *listing, some []int32) *Route {
 			out.Parts = append(out.Parts, Assignment{Instance: name, Segments: names[from : from : from+k], Replicated: true})
 		}
 	}
+	hashed := hashesKeys(x.table)
 	for i := range n {
 		s := &x.segs[seg(i)]
 		at := w.at[seg(i)]
@@ -379,6 +382,9 @@ func (w *routingTable) route(x *listing, some []int32) *Route {
 		p.Replicated = p.Replicated && len(clusterstate.Serving(s.seg)) > 1
 		if s.seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING { // consuming segments sort last, so a count identifies them
 			p.open++
+		}
+		if hashed {
+			p.Buckets.Add(s.bucket())
 		}
 	}
 	for i := range out.Parts {

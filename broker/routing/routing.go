@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -27,7 +28,11 @@ type Assignment struct {
 	// Replicated is true if every segment has another serving replica.
 	Replicated bool
 
-	// Uncommitted is true if the part reads the transaction's uncommitted blocks.
+	// Buckets holds the buckets that the part reads, each in full. It is empty unless the table
+	// assigns rows to buckets by their key.
+	Buckets BucketSet
+	// Uncommitted is true if the part reads the transaction's uncommitted blocks: those of Buckets, or
+	// all of them if Buckets is empty.
 	Uncommitted bool
 
 	open int // number of consuming segments
@@ -191,19 +196,31 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 				return nil, nil, true
 			}
 		}
-		i, ok := slices.BinarySearchFunc(parts, inst, func(a Assignment, inst string) int { return strings.Compare(a.Instance, inst) })
-		if !ok {
-			parts = slices.Insert(parts, i, Assignment{Instance: inst, Replicated: true})
-		}
-		p := &parts[i]
-		p.Segments = append(p.Segments, name)
-		p.Rows += int64(seg.Rows)
-		p.Replicated = p.Replicated && len(clusterstate.Serving(seg)) > 1
-		if consumed {
-			p.Consuming = append(p.Consuming, name)
-		}
+		partOn(&parts, inst).add(st.Tables[tableID], seg, consumed)
 	}
 	return parts, unserved, false
+}
+
+// partOn returns the part of an instance in a list that is sorted by instance, adding it if necessary.
+func partOn(parts *[]Assignment, instance string) *Assignment {
+	i, ok := slices.BinarySearchFunc(*parts, instance, func(a Assignment, inst string) int { return strings.Compare(a.Instance, inst) })
+	if !ok {
+		*parts = slices.Insert(*parts, i, Assignment{Instance: instance, Replicated: true})
+	}
+	return &(*parts)[i]
+}
+
+// add appends a segment of t.
+func (p *Assignment) add(t *clusterview.Table, seg *pb.Segment, consuming bool) {
+	p.Segments = append(p.Segments, seg.Name)
+	p.Rows += int64(seg.Rows)
+	p.Replicated = p.Replicated && len(clusterstate.Serving(seg)) > 1
+	if consuming {
+		p.Consuming = append(p.Consuming, seg.Name)
+	}
+	if hashesKeys(t) {
+		p.Buckets.Add(schema.BucketOfPartition(seg.Partition))
+	}
 }
 
 // pickWithSuccessors returns a responsive replica that serves seg and all later segments of its

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/pruning"
 	"github.com/alluviumdb/alluvium/segment"
@@ -34,6 +35,8 @@ type listedSegment struct {
 	stats  *segment.Stats
 	ranges pruning.RangeFunc // derived from stats
 }
+
+func (s *listedSegment) bucket() schema.Bucket { return schema.BucketOfPartition(s.seg.Partition) }
 
 // class returns the primary sort key of a listing: 0 for segments with statistics, 2 for consuming
 // segments, and 1 for the rest.

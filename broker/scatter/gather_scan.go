@@ -184,7 +184,7 @@ func (x *gatherRun) read(s *scan, part int, ready func()) {
 	p := &s.parts[part]
 	f := s.run.fragment(x.ctx, x.st, p, s.want)
 	var shared int
-	f.Seen, shared = s.run.marks(p)
+	f.Seen, shared = s.run.marks(x.st, p)
 	f.Send = s.to.send()
 	waits := len(s.inputs) > 0
 	if waits {

@@ -188,7 +188,7 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	srv, err := l.r.s.servers.Server(st, p.Instance)
 	f := l.fragment(ctx, st, p, want)
 	var shared int
-	f.Seen, shared = l.marks(p)
+	f.Seen, shared = l.marks(st, p)
 	var cost stats.Leaf
 	if err == nil {
 		cost, err = l.r.execute(ctx, srv, f, func(b *column.Batch) error {

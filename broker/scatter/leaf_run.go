@@ -237,7 +237,7 @@ const retryBackoff = 200 * time.Millisecond
 func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	st := l.r.s.view.State()
 	if p.Uncommitted && len(p.Segments) == 0 {
-		return l.failoverOwnWrites(st, tried, cause)
+		return l.failoverOwnWrites(st, p, tried, cause)
 	}
 	parts, missing, gone := l.place(st, p, tried)
 	switch {
@@ -313,7 +313,7 @@ func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, p *routing.As
 	f.EncodeSides = l.encoder(p)
 	own := l.ownWrites()
 	if p.Uncommitted {
-		f.Private = ownBlocks(own.Blocks)
+		f.Private = ownBlocks(l.blocksOf(p))
 	}
 	for _, d := range own.Dead {
 		f.Dead = append(f.Dead, plan.DeadRows{Segment: d.Segment, Rows: d.Rows})

@@ -38,7 +38,7 @@ func (r *runner) Finished(leaf *plan.Leaf) bool {
 	case err != nil:
 		return false
 	case leaf.Temporal != nil:
-		return true // one server reads all of it
+		return leaf.Table.Buckets() == 1
 	case len(halves) > 1:
 		return false
 	}

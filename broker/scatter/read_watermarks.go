@@ -24,7 +24,10 @@ type partitionKey struct{ table, partition uint32 }
 
 // marks returns the position that the server must reach in each consuming partition of p before it
 // reads. The partitions in out[:shared] have read watermarks, which the response updates.
-func (l *leafRun) marks(p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
+func (l *leafRun) marks(st *clusterview.State, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
+	if l.leaf.Temporal != nil {
+		return l.bucketMarks(st, p), 0
+	}
 	if l.src.at == nil {
 		return l.r.s.watermarks.marks(l.src.st, l.leaf.Table.ID, p)
 	}

@@ -7,9 +7,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
-	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -51,30 +49,6 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 		return def, nil
 	}
 	return then.Visible(), nil
-}
-
-// routeTemporal resolves the time clauses of a temporal leaf and routes it to a single server.
-func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
-	leaf, newer, err := l.r.atTimes(ctx, l.leaf)
-	if err != nil {
-		return nil, err
-	}
-	l.leaf = leaf
-	var src *tableSource
-	if newer != nil {
-		src = &tableSource{st: newer, router: l.r.s.router, index: newer.Index}
-	} else if src, err = l.r.source(ctx, l.leaf, st); err != nil {
-		return nil, err
-	}
-	l.src = *src
-	if l.leaf, err = l.r.applyHorizon(ctx, l.leaf, src.st); err != nil {
-		return nil, err
-	}
-	route, err := src.router.Route(src.st, l.leaf.ForPruning())
-	if err != nil {
-		return nil, err
-	}
-	return l.onSingleServer(route)
 }
 
 // atTimes resolves the time clauses of a temporal leaf. If the leaf needs commits that the pinned
@@ -361,58 +335,4 @@ func (m *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
 		}
 	}
 	return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("Query system.tags to list the existing tags.")
-}
-
-// onSingleServer routes all segments and uncommitted blocks of a temporal table to one server,
-// because row visibility depends on all of them.
-func (l *leafRun) onSingleServer(route *routing.Route) (*routing.Route, error) {
-	own, out := l.ownWrites(), *route
-	switch n := len(out.Parts); {
-	case n == 0 || own.Truncated:
-		return l.withOwnWrites(route), nil
-	case n == 1 || l.leaf.Table.Buckets() > 1: // BUCKETS: query
-		if len(own.Blocks) == 0 {
-			return route, nil
-		}
-		out.Parts = slices.Clone(out.Parts)
-	default:
-		one, ok := l.mergeParts(out.Parts)
-		if !ok {
-			return nil, sqlerr.Unsupported("reading a temporal table whose segments are spread across multiple servers").
-				WithHint("Raise the replication of table %q to match its number of servers, or assign it to a tenant with a single server.", l.leaf.Table.Name)
-		}
-		out.Parts = []routing.Assignment{one}
-	}
-	out.Parts[0].Uncommitted = len(own.Blocks) > 0
-	return &out, nil
-}
-
-// mergeParts combines parts into one, if one of their servers has all segments.
-func (l *leafRun) mergeParts(parts []routing.Assignment) (all routing.Assignment, ok bool) {
-	var segs []*pb.Segment
-	for _, p := range parts {
-		all.Segments, all.Consuming, all.Rows = append(all.Segments, p.Segments...), append(all.Consuming, p.Consuming...), all.Rows+p.Rows
-		for _, name := range p.Segments {
-			segs = append(segs, l.src.st.Segment(l.leaf.Table.ID, name))
-		}
-	}
-	for _, p := range parts {
-		if !slices.ContainsFunc(segs, func(s *pb.Segment) bool { return !slices.Contains(clusterstate.Serving(s), p.Instance) }) {
-			all.Instance = p.Instance
-			return all, true
-		}
-	}
-	return all, false
-}
-
-// place wraps Router.Place. A temporal part cannot be split over servers, so a split sets gone.
-func (l *leafRun) place(st *clusterview.State, p routing.Assignment, avoid []string) (parts []routing.Assignment, unserved []string, gone bool) {
-	parts, unserved, gone = l.r.s.router.Place(st, l.leaf.Table.ID, p, avoid)
-	if l.leaf.Temporal == nil {
-		return parts, unserved, gone
-	}
-	for i := range parts {
-		parts[i].Uncommitted = p.Uncommitted
-	}
-	return parts, unserved, gone || len(parts) > 1
 }

@@ -38,13 +38,27 @@ func (l *leafRun) withOwnWrites(route *routing.Route) *routing.Route {
 		out.Parts, out.Unserved = nil, nil
 	}
 	if len(own.Blocks) > 0 {
-		first := "" // fails later as an unknown instance
-		if servers := l.ownServers(own.Blocks); len(servers) > 0 {
-			first = servers[0]
-		}
-		out.Parts = append(slices.Clip(out.Parts), routing.Assignment{Instance: first, Uncommitted: true})
+		out.Parts = append(slices.Clip(out.Parts), l.uncommittedPart(routing.BucketSet{}))
 	}
 	return &out
+}
+
+// uncommittedPart returns a part without segments. See Assignment.Uncommitted for buckets.
+func (l *leafRun) uncommittedPart(buckets routing.BucketSet) routing.Assignment {
+	p := routing.Assignment{Buckets: buckets, Uncommitted: true}
+	if servers := l.ownServers(l.blocksOf(&p)); len(servers) > 0 { // otherwise it fails as an unknown instance
+		p.Instance = servers[0]
+	}
+	return p
+}
+
+// blocksOf returns the uncommitted blocks that a part reads.
+func (l *leafRun) blocksOf(p *routing.Assignment) []*pb.WriteBlock {
+	blocks := l.ownWrites().Blocks
+	if p.Buckets.Empty() {
+		return blocks
+	}
+	return slices.DeleteFunc(slices.Clone(blocks), func(b *pb.WriteBlock) bool { return !p.Buckets.Has(schema.Bucket(b.Bucket)) })
 }
 
 // checkOwnDeletes fails if rows that the transaction has deleted have moved to another segment, where
@@ -98,22 +112,27 @@ func ownBlocks(blocks []*pb.WriteBlock) (out []plan.PrivateBlock) {
 }
 
 // failoverOwnWrites picks an untried server for the uncommitted blocks.
-func (l *leafRun) failoverOwnWrites(st *clusterview.State, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
-	for _, s := range l.ownServers(l.ownWrites().Blocks) {
+func (l *leafRun) failoverOwnWrites(st *clusterview.State, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
+	for _, s := range l.ownServers(l.blocksOf(&p)) {
 		if !slices.Contains(tried, s) {
-			return []routing.Assignment{{Instance: s, Uncommitted: true}}, st, nil
+			p.Instance = s
+			return []routing.Assignment{p}, st, nil
 		}
 	}
 	return nil, st, outage(cause)
 }
 
 // ownServers returns the candidates for reading uncommitted blocks: servers that have staged one,
-// then the write segment's replicas. Small blocks are not staged and are sent with the fragment.
+// then the replicas of their buckets. Small blocks are not staged and are sent with the fragment.
 func (l *leafRun) ownServers(blocks []*pb.WriteBlock) (out []string) {
 	for _, b := range blocks {
 		out = append(out, b.Servers...)
 	}
-	return append(out, l.r.s.view.State().Tables[l.leaf.Table.ID].Bucket(0).Segment().GetReplicas()...) // BUCKETS: query
+	t := l.r.s.view.State().Tables[l.leaf.Table.ID]
+	for _, b := range blocks {
+		out = merge(out, t.Bucket(schema.Bucket(b.Bucket)).Segment().GetReplicas())
+	}
+	return out
 }
 
 func privateBlocks(f *plan.Fragment) (out []*pb.WriteBlock) {

@@ -79,27 +79,44 @@ func (s *Uncommitted) find(first string, now time.Time) *uncommittedRows {
 func isUncommitted(seg segment.Segment) bool { return seg.Metadata().FirstSeq >= uncommittedSeq }
 
 // Segments returns the rows that a fragment's transaction has written to the table, as one segment
-// for each schema version. Sequence numbers continue from one segment to the next, because they
-// order the writes to a temporal table and make ctid unique.
+// for each schema version and, in a temporal table, for each bucket. Sequence numbers continue from
+// one schema version to the next, because they order the writes to a temporal table and make ctid
+// unique.
 func (s *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
-	firstSeq := uint64(uncommittedSeq)
-	for list := f.Private; len(list) > 0; {
-		n := 1
-		for n < len(list) && list[n].SchemaVersion == list[0].SchemaVersion {
-			n++
+	for b, list := range s.blocksByBucket(f) {
+		bucket := schema.Bucket(b)
+		for firstSeq := uncommittedSeq + bucket.FirstSeq(); len(list) > 0; {
+			n := 1
+			for n < len(list) && list[n].SchemaVersion == list[0].SchemaVersion {
+				n++
+			}
+			seg, err := s.buildSegment(ctx, f.Leaf.Table.ID, bucket, firstSeq, list[:n], f.Dead)
+			if err != nil {
+				segstore.ReleaseAll(out)
+				return nil, err
+			}
+			out, list = append(out, seg), list[n:]
+			firstSeq += uint64(seg.NumDocs())
 		}
-		seg, err := s.buildSegment(ctx, f.Leaf.Table.ID, firstSeq, list[:n], f.Dead)
-		if err != nil {
-			segstore.ReleaseAll(out)
-			return nil, err
-		}
-		out, list = append(out, seg), list[n:]
-		firstSeq += uint64(seg.NumDocs())
 	}
 	return out, nil
 }
 
-func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
+// blocksByBucket divides a fragment's blocks by bucket. Only temporal rows are resolved together with
+// their bucket, so the blocks of other tables all count as bucket 0.
+func (s *Uncommitted) blocksByBucket(f *plan.Fragment) [][]plan.PrivateBlock {
+	t := s.env.View.State().Tables[f.Leaf.Table.ID]
+	if t == nil || t.Def.Model() != schema.ModelTemporal {
+		return [][]plan.PrivateBlock{f.Private}
+	}
+	out := make([][]plan.PrivateBlock, t.Def.Buckets())
+	for _, b := range f.Private {
+		out[b.Bucket] = append(out[b.Bucket], b)
+	}
+	return out
+}
+
+func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, bucket schema.Bucket, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
 	r := s.find(blocks[0].ID, time.Now())
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -115,7 +132,7 @@ func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, firstSeq u
 		}
 		r.ids, r.ends = nil, nil
 		if r.live, err = mutable.New(mutable.Config{
-			Name: clusterstate.UncommittedSegment(blocks[0].ID), Table: def, Partition: clusterstate.WritePartition, FirstSeq: firstSeq, CreatedMicros: time.Now().UnixMicro(),
+			Name: clusterstate.UncommittedSegment(blocks[0].ID), Table: def, Partition: bucket.Partition(), FirstSeq: firstSeq, CreatedMicros: time.Now().UnixMicro(),
 		}); err != nil {
 			return nil, err
 		}

@@ -1,0 +1,118 @@
+package routing
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// BucketSet is a set of a table's buckets. The zero value is empty.
+type BucketSet [schema.MaxBuckets / 64]uint64
+
+// Add inserts b.
+func (s *BucketSet) Add(b schema.Bucket) { s[b/64] |= 1 << (b % 64) }
+
+// Has reports whether b is in the set.
+func (s BucketSet) Has(b schema.Bucket) bool { return s[b/64]&(1<<(b%64)) != 0 }
+
+// Empty reports whether the set has no buckets.
+func (s BucketSet) Empty() bool { return s == BucketSet{} }
+
+// Union returns the buckets that are in s or in o.
+func (s BucketSet) Union(o BucketSet) BucketSet {
+	for i := range s {
+		s[i] |= o[i]
+	}
+	return s
+}
+
+// Without returns the buckets of s that are not in o.
+func (s BucketSet) Without(o BucketSet) BucketSet {
+	for i := range s {
+		s[i] &^= o[i]
+	}
+	return s
+}
+
+// Intersect returns the buckets that are in both s and o.
+func (s BucketSet) Intersect(o BucketSet) BucketSet { return s.Without(s.Without(o)) }
+
+// hashesKeys reports whether every row of t is in the bucket that its key selects.
+func hashesKeys(t *clusterview.Table) bool {
+	return isColocated(t) && t.Def.Source() != schema.SourceStream
+}
+
+// PlaceBuckets is like Place for whole buckets of the leaf's table, which must exist in st. It reads
+// the segments that the buckets have in st, so it also succeeds after a merge.
+func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets BucketSet, avoid []string) (parts []Assignment, unserved []string) {
+	var current Assignment
+	x := r.listings.of(st, leaf.Table.ID, r.decoded())
+	x.matches(leaf, func(i int) {
+		if seg := x.segs[i].seg; buckets.Has(schema.BucketOfPartition(seg.Partition)) {
+			current.add(x.table, seg, seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING)
+		}
+	})
+	parts, unserved, _ = r.Place(st, leaf.Table.ID, current, avoid) // no segment of st is gone from st
+	return parts, unserved
+}
+
+// byBucket is like byPartition for buckets, which have about the same size whether or not their rows
+// are sealed. A query waits for its busiest server, so byBucket minimizes that server's buckets.
+func (c *replicaSelector) byBucket(n int) []int32 {
+	buckets := int(c.listing.table.Def.Buckets())
+	m := bucketMatching{
+		replicas: make([][]int32, buckets), server: slices.Repeat([]int32{-1}, buckets),
+		load: make([]int, len(c.servers)), limit: buckets / cmp.Or(c.busy, 1),
+	}
+	for i, may := range c.eligible {
+		if b := c.listing.segs[i].bucket(); m.replicas[b] == nil && len(may) > 0 {
+			m.replicas[b] = slices.Concat(may[n%len(may):], may[:n%len(may)])
+		}
+	}
+	for b := range buckets {
+		for m.replicas[b] != nil && !m.assign(b, make([]bool, len(c.servers))) {
+			m.limit++
+		}
+	}
+	at := make([]int32, len(c.eligible))
+	for i := range at {
+		at[i] = m.server[c.listing.segs[i].bucket()]
+	}
+	return at
+}
+
+// bucketMatching is a bipartite matching of buckets to servers that take up to limit buckets each.
+type bucketMatching struct {
+	replicas [][]int32 // by bucket, in order of preference
+	server   []int32   // by bucket; -1 if unassigned
+	load     []int     // by server
+	limit    int
+}
+
+// assign finds a server for a bucket, if necessary by moving other buckets along an augmenting path.
+func (m *bucketMatching) assign(bucket int, visited []bool) bool {
+	for _, s := range m.replicas[bucket] {
+		if m.load[s] < m.limit {
+			m.server[bucket] = s
+			m.load[s]++
+			return true
+		}
+	}
+	for _, s := range m.replicas[bucket] {
+		if visited[s] {
+			continue
+		}
+		visited[s] = true
+		for other := range m.server {
+			if m.server[other] == s && m.assign(other, visited) {
+				m.server[bucket] = s
+				return true
+			}
+		}
+	}
+	return false
+}

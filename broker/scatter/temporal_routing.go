@@ -1,0 +1,110 @@
+package scatter
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// The visibility of a temporal row depends on all events of its key. One server therefore reads all
+// segments of a bucket, together with the transaction's uncommitted blocks of that bucket.
+//
+// The leaf's commit numbers determine the result, regardless of how the events are divided into
+// segments. A bucket can thus be read from the segments of any later state that has the same history.
+
+// routeTemporal resolves the time clauses of a temporal leaf and routes its buckets.
+func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
+	leaf, newer, err := l.r.atTimes(ctx, l.leaf)
+	if err != nil {
+		return nil, err
+	}
+	l.leaf = leaf
+	var src *tableSource
+	if newer != nil {
+		src = &tableSource{st: newer, router: l.r.s.router, index: newer.Index}
+	} else if src, err = l.r.source(ctx, l.leaf, st); err != nil {
+		return nil, err
+	}
+	l.src = *src
+	if l.leaf, err = l.r.applyHorizon(ctx, l.leaf, src.st); err != nil {
+		return nil, err
+	}
+	route, err := src.router.Route(src.st, l.leaf.ForPruning())
+	if now := l.r.s.view.State(); err == nil && len(route.Unserved) > 0 && l.sameHistory(now) {
+		// A bucket may have moved without the replaced segments that a snapshot lists.
+		l.src.st, l.src.router = now, l.r.s.router
+		route, err = l.src.router.Route(now, l.leaf.ForPruning())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return l.withOwnBuckets(route), nil
+}
+
+// sameHistory reports whether no events have expired or been erased between the leaf's state and st.
+func (l *leafRun) sameHistory(st *clusterview.State) bool {
+	then, now := l.src.st.Tables[l.leaf.Table.ID], st.Tables[l.leaf.Table.ID]
+	return now != nil && proto.Equal(then.Horizon(), now.Horizon()) && len(now.Erasures(l.src.st.Head())) == 0
+}
+
+// withOwnBuckets is withOwnWrites for a temporal leaf. Buckets that have only uncommitted rows form an
+// extra part.
+func (l *leafRun) withOwnBuckets(route *routing.Route) *routing.Route {
+	own := l.ownWrites()
+	if own.Truncated || len(own.Blocks) == 0 {
+		return l.withOwnWrites(route)
+	}
+	var written, unserved routing.BucketSet
+	for _, b := range own.Blocks {
+		written.Add(schema.Bucket(b.Bucket))
+	}
+	for _, name := range route.Unserved {
+		unserved.Add(schema.BucketOfPartition(l.src.st.Segment(l.leaf.Table.ID, name).GetPartition()))
+	}
+	out, rest := *route, written.Without(unserved)
+	out.Parts = slices.Clone(route.Parts)
+	for i := range out.Parts {
+		p := &out.Parts[i]
+		p.Uncommitted, rest = !written.Intersect(p.Buckets).Empty(), rest.Without(p.Buckets)
+	}
+	if !rest.Empty() {
+		out.Parts = append(out.Parts, l.uncommittedPart(rest))
+	}
+	return &out
+}
+
+// place reassigns a part for a retry or a hedge. See Router.Place.
+func (l *leafRun) place(st *clusterview.State, p routing.Assignment, avoid []string) (parts []routing.Assignment, unserved []string, gone bool) {
+	if l.leaf.Temporal != nil && l.sameHistory(st) {
+		parts, unserved = l.r.s.router.PlaceBuckets(st, l.leaf.ForPruning(), p.Buckets, avoid)
+	} else {
+		parts, unserved, gone = l.r.s.router.Place(st, l.leaf.Table.ID, p, avoid)
+	}
+	for i := range parts {
+		parts[i].Uncommitted = p.Uncommitted // only temporal parts have both segments and blocks
+	}
+	return parts, unserved, gone
+}
+
+// bucketMarks is marks for a temporal leaf. st is the state in which p was placed, whose consuming
+// segments may be newer than those of the leaf's state.
+func (l *leafRun) bucketMarks(st *clusterview.State, p *routing.Assignment) (out []plan.SnapshotMark) {
+	id := l.leaf.Table.ID
+	for _, name := range p.Consuming {
+		if seg := cmp.Or(l.src.st.Segment(id, name), st.Segment(id, name)); seg != nil {
+			end := l.src.st.Tables[id].BucketOf(seg.Partition).NextSeq()
+			if i := slices.IndexFunc(l.src.cut, func(m plan.SnapshotMark) bool { return m.Partition == seg.Partition }); i >= 0 {
+				end = l.src.cut[i].Seq
+			}
+			out = append(out, plan.SnapshotMark{Partition: seg.Partition, Seq: end})
+		}
+	}
+	return out
+}

@@ -71,7 +71,7 @@ func testTemporalWithCrashes(t *testing.T) {
 	for seed := range uint64(testutil.Scale(min(*temporalProgrammes, 1), *temporalProgrammes)) {
 		since = time.Now()
 		r := rand.New(rand.NewPCG(seed, 5))
-		h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again)
+		h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, temporaltest.Buckets([...]int{3, 1, 1, 2, 7}[seed%5]))
 		for range 3 + r.IntN(4) {
 			if r.IntN(2) == 0 {
 				c.disk.left.Store(1 + r.Int64N(25))

@@ -18,7 +18,7 @@ func TestTemporalModel(t *testing.T) {
 	n := start(t, testConfig(t))
 	conn := connect(t, n)
 	for seed := range uint64(testutil.Scale(2, *temporalProgrammes)) {
-		h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, nil)
+		h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, nil, temporaltest.Buckets([...]int{3, 1, 1, 2, 7}[seed%5]))
 		for i := range 3 + int(seed*7%4) {
 			h.Step(t)
 			h.Check(t, uint64(len(h.Commits)))

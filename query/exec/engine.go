@@ -103,6 +103,27 @@ func New(cfg Config) *Engine {
 // CacheStats returns statistics for each kind of cache entry.
 func (e *Engine) CacheStats() []cache.Stats { return e.cache.Stats() }
 
+// RunTasks calls task for 0 to n-1, to prepare the input of a leaf. The tasks share the helper
+// goroutines and the CPU scheduler with all leaves, but are not preempted. work estimates their total
+// time. The first error, or the end of ctx, stops new tasks.
+func (e *Engine) RunTasks(ctx *fn.Context, n int, work time.Duration, task func(i int) error) error {
+	if n == 1 {
+		return task(0)
+	}
+	usage := &resource.CPUUsage{Scheduler: e.turns, Done: ctx.Done()}
+	usage.Pacer.Start(ctx.NowMicros)
+	return e.helpers.Parallel(n, e.helpers.Workers(float64(work)), func(_, i int) error {
+		w := resource.Worker{Usage: usage}
+		w.Begin()
+		defer w.Leave()
+		defer w.End()
+		if err := pool.Canceled(ctx); err != nil {
+			return err
+		}
+		return task(i)
+	})
+}
+
 // RunLeaf executes leaf on segs, which the caller must retain until it returns. emit is never
 // called concurrently and takes ownership of each batch. An error from emit aborts the leaf and is
 // returned.

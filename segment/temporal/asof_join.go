@@ -21,6 +21,8 @@ type Probes struct {
 	// Query.Seen must include all of them. If Seen is nil, all probes use Query.Seen.
 	Seen [][]Rows
 	Of   []uint32
+	// Index, if set, holds the ProbeIndex of each probe. The default is its position.
+	Index []uint32
 }
 
 // LookUp executes an ASOF JOIN. It returns segments with one row per matched probe, whose index is
@@ -152,6 +154,9 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 		}
 		g, at := &l.groups[k], numberAt(when, i)
 		a := probe{end: math.MaxUint64, row: uint32(i)}
+		if probes.Index != nil {
+			a.row = probes.Index[i]
+		}
 		if probes.Seen != nil {
 			a.setVisibility(probes.Seen, probes.Of[i])
 		}

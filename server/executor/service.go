@@ -180,7 +180,7 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 		return to.Put(b)
 	}
 	err = to.End(segment.Guard(func() (err error) {
-		scan.Eval = fctx
+		scan.Eval, scan.RunTasks = fctx, s.cfg.Engine.RunTasks
 		if scan, err = late.Apply(ctx, scan); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ package visibility
 
 import (
 	"context"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
@@ -25,6 +26,8 @@ type Scan struct {
 	Segments []segment.Segment
 	// Eval evaluates expressions and accounts for memory. Only late filters use it.
 	Eval *fn.Context
+	// RunTasks is exec.Engine.RunTasks. Only late filters use it.
+	RunTasks func(ctx *fn.Context, n int, work time.Duration, task func(i int) error) error
 }
 
 // Filter restricts a scan to the rows that its fragment may see.

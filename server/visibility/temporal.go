@@ -94,14 +94,15 @@ var extraColumns = map[string]temporal.ExtraKind{
 }
 
 func (s *temporalFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
-	in.Leaf, in.Segments, err = s.resolveTimes(in.Eval, in.Leaf, in.Segments)
+	in.Leaf, in.Segments, err = s.resolveTimes(in)
 	return in, err
 }
 
 // resolveTimes turns a temporal table's event segments into segments with the row versions at the
 // requested valid and system times. It returns them with an ordinary, non-temporal leaf to run over
 // them.
-func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+func (s *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, error) {
+	fctx, leaf, segs := in.Eval, in.Leaf, in.Segments
 	table, err := s.awaitCommits(fctx, leaf)
 	if err != nil {
 		return nil, nil, err
@@ -109,85 +110,134 @@ func (s *temporalFilter) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []
 	if leaf.Temporal.System.Expired {
 		return s.expirableRows(fctx, leaf, table, segs)
 	}
-	byBucket := make([][]segment.Segment, leaf.Table.Buckets())
-	for _, seg := range segs {
-		b := schema.BucketOfPartition(seg.Metadata().Partition)
-		byBucket[b] = append(byBucket[b], seg)
-	}
-	var out *plan.Leaf
-	var visible []segment.Segment
-	for bucket := range table.Buckets() { // BUCKETS: query
-		if len(byBucket[bucket.ID]) == 0 && len(segs) > 0 {
-			continue
+	r, out := s.newRead(in, table)
+	defer func() {
+		for _, b := range r.buckets {
+			s.updateCache(b.index, leaf.Table.Name)
 		}
-		var seen []segment.Segment
-		if out, seen, err = s.resolveBucket(fctx, leaf, bucket, byBucket[bucket.ID]); err != nil {
-			return nil, nil, err
+	}()
+	if err := r.restrictKeys(out); err != nil {
+		return nil, nil, err
+	}
+	if len(leaf.Joins) > 0 && slices.ContainsFunc(r.buckets, func(b *bucketRead) bool { return b.query.Keys == nil }) {
+		if joined, err := r.resolveAsOfJoin(); err != nil || joined != nil {
+			return joined, r.visible(), err
 		}
-		visible = append(visible, seen...)
-	}
-	return out, visible, nil
-}
-
-// resolveBucket is resolveTimes for the segments of one bucket.
-func (s *temporalFilter) resolveBucket(fctx *fn.Context, leaf *plan.Leaf, bucket clusterview.Bucket, segs []segment.Segment) (_ *plan.Leaf, _ []segment.Segment, err error) {
-	t := s.find(leaf.Table, bucket.ID)
-	defer s.updateCache(t, leaf.Table.Name)
-	q := &temporal.Query{Valid: validSpan(leaf.Temporal.Valid), Own: uncommittedSeq, Reserve: fctx.Memory.Reserve}
-	if k := leaf.Temporal.Known; k != (plan.TimeSpan{}) {
-		q.Known = temporal.Span{From: k.From, To: k.To}
-	}
-	s.setSystemTime(q, bucket, leaf.Temporal.System, leaf.Temporal.Base)
-	for _, seg := range segs {
-		if isUncommitted(seg) {
-			q.Seen = append(q.Seen, temporal.Rows{From: uncommittedSeq, To: math.MaxInt64})
-			break
-		}
-	}
-	out := *leaf
-	out.Temporal, out.Cols = nil, t.bindColumns(q, leaf.Cols)
-	if len(q.Extra) > 0 || q.System != nil {
-		q.Commits = newCommitTimes(s.env.View.State(), bucket, fctx.NowMicros)
-	}
-	if leaf.Filter != nil {
-		if err := t.Index(segs, q); err != nil {
-			return nil, nil, err
-		}
-		if q.Keys, err = matchingKeys(fctx, &out, t); err != nil {
+		if err := r.restrictToProbes(); err != nil {
 			return nil, nil, err
 		}
 	}
-	if sys := leaf.Temporal.System; sys.Changes || sys.AsOf && sys.To > 0 {
-		first := q.Seen
-		if sys.Changes {
-			first = rowsOf(bucket.VisibleAt(uint64(sys.From)))
-		}
-		other := rowsOf(bucket.VisibleAt(uint64(sys.To - 1)))
-		changed, parts, err := t.Changed(segs, uncommittedSeq, first, other)
-		if err != nil {
-			return nil, nil, err
-		}
-		if sys.AsOf {
-			q.Except = other
-		}
-		q.Keys, q.Parts = intersectKeys(changed, parts, q.Keys)
-	}
-	if q.Keys == nil && len(leaf.Joins) > 0 && leaf.Table.Buckets() == 1 { // BUCKETS: query
-		if own, seen, err := t.resolveAsOfJoin(fctx, s.env.View.State(), q, leaf, segs); err != nil || own != nil {
-			return own, seen, err
-		}
-		if err := t.Index(segs, q); err != nil {
-			return nil, nil, err
-		}
-		if err := t.restrictToProbes(q, leaf, rowsIn(segs)); err != nil {
-			return nil, nil, err
-		}
-	}
-	seen, err := t.Resolve(segs, q)
+	err = r.eachBucket(func(b *bucketRead) (err error) {
+		b.visible, err = b.index.Resolve(b.events, &b.query)
+		return err
+	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("table %s: %w", leaf.Table.Name, err)
 	}
-	return &out, seen, nil
+	return out, r.visible(), nil
+}
+
+// temporalRead is the state of resolveTimes for one leaf.
+type temporalRead struct {
+	Scan
+	st      *clusterview.State
+	cols    temporal.Columns
+	buckets []*bucketRead // those that have events
+}
+
+// bucketRead is the part of a temporalRead for one bucket. Buckets have no keys in common, so they are
+// resolved independently.
+type bucketRead struct {
+	clusterview.Bucket
+	index           *temporalTable
+	query           temporal.Query
+	events, visible []segment.Segment
+}
+
+// newRead divides a scan by bucket. It also returns the leaf to run over the results of the buckets'
+// queries.
+func (s *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRead, *plan.Leaf) {
+	r := &temporalRead{Scan: in, st: s.env.View.State(), cols: temporal.ColumnsOf(in.Leaf.Table)}
+	asked, out := in.Leaf.Temporal, *in.Leaf
+	q := temporal.Query{Valid: validSpan(asked.Valid), Known: temporal.Span{From: asked.Known.From, To: asked.Known.To}, Own: uncommittedSeq, Reserve: in.Eval.Memory.Reserve}
+	out.Temporal, out.Cols = nil, r.bindColumns(&q, in.Leaf.Cols)
+	byBucket := make([][]segment.Segment, in.Leaf.Table.Buckets())
+	for _, seg := range in.Segments {
+		b := schema.BucketOfPartition(seg.Metadata().Partition)
+		byBucket[b] = append(byBucket[b], seg)
+	}
+	for bucket := range table.Buckets() {
+		if rowsIn(byBucket[bucket.ID]) == 0 {
+			continue
+		}
+		b := &bucketRead{Bucket: bucket, index: s.find(in.Leaf.Table, bucket.ID), query: q, events: byBucket[bucket.ID]}
+		s.setSystemTime(&b.query, bucket, asked.System, asked.Base)
+		if slices.ContainsFunc(b.events, isUncommitted) {
+			b.query.Seen = append(b.query.Seen, temporal.Rows{From: uncommittedSeq, To: math.MaxInt64})
+		}
+		if len(q.Extra) > 0 || b.query.System != nil {
+			b.query.Commits = newCommitTimes(r.st, bucket, in.Eval.NowMicros)
+		}
+		r.buckets = append(r.buckets, b)
+	}
+	return r, &out
+}
+
+// timePerEvent is roughly what indexing or resolving one event costs.
+const timePerEvent = 5 * time.Nanosecond
+
+// eachBucket calls f for the buckets, in parallel if they are large enough.
+func (r *temporalRead) eachBucket(f func(*bucketRead) error) error {
+	work := time.Duration(rowsIn(r.Segments)) * timePerEvent
+	return r.RunTasks(r.Eval, len(r.buckets), work, func(i int) error { return f(r.buckets[i]) })
+}
+
+// visible returns the results of all buckets.
+func (r *temporalRead) visible() (out []segment.Segment) {
+	for _, b := range r.buckets {
+		out = append(out, b.visible...)
+	}
+	return out
+}
+
+// restrictKeys limits each bucket's query to the keys that pass the filter of bound and, for DIFF, that
+// have changed. bound is the leaf from newRead.
+func (r *temporalRead) restrictKeys(bound *plan.Leaf) error {
+	sys := r.Leaf.Temporal.System
+	diff := sys.Changes || sys.AsOf && sys.To > 0
+	if bound.Filter == nil && !diff {
+		return nil
+	}
+	return r.eachBucket(func(b *bucketRead) (err error) {
+		if bound.Filter != nil {
+			if err = b.index.Index(b.events, &b.query); err == nil {
+				b.query.Keys, err = matchingKeys(r.Eval, bound, b.index)
+			}
+		}
+		if err != nil || !diff {
+			return err
+		}
+		return b.restrictToChanges(sys)
+	})
+}
+
+// restrictToChanges limits the query to the keys that differ between the two commits of sys.
+func (b *bucketRead) restrictToChanges(sys plan.TimeSpan) error {
+	q := &b.query
+	first := q.Seen
+	if sys.Changes {
+		first = rowsOf(b.VisibleAt(uint64(sys.From)))
+	}
+	other := rowsOf(b.VisibleAt(uint64(sys.To - 1)))
+	changed, parts, err := b.index.Changed(b.events, uncommittedSeq, first, other)
+	if err != nil {
+		return err
+	}
+	if sys.AsOf {
+		q.Except = other
+	}
+	q.Keys, q.Parts = intersectKeys(changed, parts, q.Keys)
+	return nil
 }
 
 func rowsIn(segs []segment.Segment) (n int) {
@@ -218,7 +268,7 @@ func intersectKeys(keys []uint32, parts [][]temporal.Span, wanted []uint32) ([]u
 
 // bindColumns adds the pseudo-columns in cols to q, and returns cols with their column IDs. Without
 // pseudo-columns it returns the same slice, which the executor recognizes.
-func (t *temporalTable) bindColumns(q *temporal.Query, cols []plan.LeafCol) []plan.LeafCol {
+func (r *temporalRead) bindColumns(q *temporal.Query, cols []plan.LeafCol) []plan.LeafCol {
 	out := cols
 	for i, c := range cols {
 		kind, extra := extraColumns[c.Pseudo]
@@ -230,7 +280,7 @@ func (t *temporalTable) bindColumns(q *temporal.Query, cols []plan.LeafCol) []pl
 		case c.Pseudo == schema.OpColumn:
 			c.ID, c.Pseudo = schema.OpColumnID, ""
 		default:
-			q.Clip = q.Clip || c.ID != 0 && (c.ID == t.cols.From || c.ID == t.cols.To)
+			q.Clip = q.Clip || c.ID != 0 && (c.ID == r.cols.From || c.ID == r.cols.To)
 			continue
 		}
 		if &out[0] == &cols[0] {

@@ -2,39 +2,73 @@ package visibility
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/query/reduce"
 	"github.com/alluviumdb/alluvium/segment/temporal"
 )
 
-// restrictToProbes limits q to the keys and timestamps that an as-of join probes, if there are few.
-// The join still evaluates its conditions.
-func (t *temporalTable) restrictToProbes(q *temporal.Query, leaf *plan.Leaf, rows int) error {
-	if t.cols.Forward() {
+// restrictToProbes limits the queries to the keys and timestamps that an as-of join probes, if there
+// are few. The join still evaluates its conditions.
+func (r *temporalRead) restrictToProbes() error {
+	if r.cols.Forward() {
 		return nil
 	}
+	leaf, rows := r.Leaf, rowsIn(r.Segments)
 	for i := range leaf.Joins {
 		j := &leaf.Joins[i]
 		if j.Table == nil || j.Kind != plan.JoinInner && j.Kind != plan.JoinSemi || j.Table.Rows().N > rows/fewProbesRatio {
 			continue
 		}
-		keys, x := t.joinKey(leaf, j), t.analyzeJoin(leaf, i)
+		keys, x := r.joinKey(leaf, j), r.analyzeJoin(leaf, i)
 		if keys == nil || x.at < 0 {
 			continue
 		}
-		var err error
-		q.Keys, q.Parts, err = t.ProbeSpans(keys, j.Table.Rows().Cols[x.at], j.Table.Rows().N)
-		return err
+		return r.probeBuckets(j.Table.Rows().N, keys, j.Table.Rows().Cols[x.at], func(b *bucketRead, p *temporal.Probes) (err error) {
+			if b.query.Keys != nil {
+				return nil
+			}
+			if err = b.index.Index(b.events, &b.query); err == nil {
+				b.query.Keys, b.query.Parts, err = b.index.ProbeSpans(p.Key, p.At, p.N)
+			}
+			return err
+		})
 	}
 	return nil
+}
+
+// splitProbeBytes is the memory for the hash, the bucket and the index of a probe.
+const splitProbeBytes = 8 + 4 + 4
+
+// probeBuckets is eachBucket for n probes with the given keys and valid times. It passes each bucket
+// only its own probes, so that the work does not grow with the number of buckets.
+func (r *temporalRead) probeBuckets(n int, keys []*column.Vector, at *column.Vector, f func(*bucketRead, *temporal.Probes) error) error {
+	buckets := r.Leaf.Table.Buckets()
+	if buckets == 1 { // saves a copy
+		return r.eachBucket(func(b *bucketRead) error { return f(b, &temporal.Probes{N: n, Key: keys, At: at}) })
+	}
+	all := &column.Batch{N: n, Cols: append(slices.Clip(keys), at)}
+	bytes := column.MemoryBytes(all.Cols) + splitProbeBytes*int64(n)
+	if err := r.Eval.Memory.Reserve(bytes); err != nil {
+		return err
+	}
+	defer r.Eval.Memory.Release(bytes)
+	rows := slices.Repeat([][]uint32{{}}, int(buckets))
+	for i, b := range rowblock.BucketsOf(&column.Batch{N: n, Cols: keys}, buckets) {
+		rows[b] = append(rows[b], uint32(i))
+	}
+	return r.eachBucket(func(b *bucketRead) error {
+		own := reduce.Take(all, rows[b.ID])
+		return f(b, &temporal.Probes{N: own.N, Key: own.Cols[:len(keys)], At: own.Cols[len(keys)], Index: rows[b.ID]})
+	})
 }
 
 // fewProbesRatio is the minimum number of table rows per probe row for restrictToProbes.
@@ -42,15 +76,15 @@ const fewProbesRatio = 8
 
 // joinKey returns the build-side columns that are joined to the table's key, or nil unless they
 // cover the whole key.
-func (t *temporalTable) joinKey(leaf *plan.Leaf, j *plan.LeafJoin) []*column.Vector {
-	out := make([]*column.Vector, len(t.cols.Key))
+func (r *temporalRead) joinKey(leaf *plan.Leaf, j *plan.LeafJoin) []*column.Vector {
+	out := make([]*column.Vector, len(r.cols.Key))
 	for n, e := range j.Keys {
 		c, ok := e.(*plan.ColRef)
 		if !ok {
 			continue
 		}
 		v := j.Table.Rows().Cols[j.BuildKeys[n]]
-		for i, id := range t.cols.Key {
+		for i, id := range r.cols.Key {
 			if leaf.Cols[c.Index].ID == id && scan.SameValues(leaf.Cols[c.Index].Type, v.Type) {
 				out[i] = v
 			}
@@ -74,11 +108,11 @@ type asOfJoin struct {
 
 // analyzeJoin extracts a join's time conditions. known is -1 if the leaf reads a single system
 // time.
-func (t *temporalTable) analyzeJoin(leaf *plan.Leaf, join int) asOfJoin {
+func (r *temporalRead) analyzeJoin(leaf *plan.Leaf, join int) asOfJoin {
 	out, conds := asOfJoin{at: -1, known: -1}, plan.Conjuncts(leaf.Joins[join].Residual)
 	pairs := make([]timeCond, len(conds))
 	for i, e := range conds {
-		pairs[i] = t.timeCond(leaf, join, e)
+		pairs[i] = r.timeCond(leaf, join, e)
 	}
 	both := func(a, z timeCond) bool { return slices.Contains(pairs, a) && slices.Contains(pairs, z) }
 	for _, c := range pairs {
@@ -108,10 +142,10 @@ type timeCond struct {
 // noTime is the timeCond of a predicate that is not a time condition.
 var noTime = timeCond{temporal.ProbeIndex, -1}
 
-func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
+func (r *temporalRead) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
 	or, ok := e.(*plan.Or)
 	if !ok {
-		if c := t.comparison(leaf, join, e); c.of != temporal.SystemTo {
+		if c := r.comparison(leaf, join, e); c.of != temporal.SystemTo {
 			return c
 		}
 		return noTime // without IS NULL, it excludes current rows
@@ -124,14 +158,14 @@ func (t *temporalTable) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCon
 		return noTime
 	}
 	end, ok := null.Arg.(*plan.ColRef)
-	if c := t.comparison(leaf, join, or.Args[1]); ok && c.of == temporal.SystemTo && leaf.Cols[end.Index].Pseudo == "_sys_to" {
+	if c := r.comparison(leaf, join, or.Args[1]); ok && c.of == temporal.SystemTo && leaf.Cols[end.Index].Pseudo == "_sys_to" {
 		return c
 	}
 	return noTime
 }
 
 // comparison is timeCond for a single comparison.
-func (t *temporalTable) comparison(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
+func (r *temporalRead) comparison(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
 	c, ok := e.(*plan.Call)
 	if !ok || len(c.Args) != 2 {
 		return noTime
@@ -155,9 +189,9 @@ func (t *temporalTable) comparison(leaf *plan.Leaf, join int, e plan.Expr) timeC
 	}
 	at := int(leaf.Cols[with.Index].BuildCol)
 	switch {
-	case op == "<=" && (col.Pseudo == "_valid_from" || col.ID == t.cols.From && col.ID != 0):
+	case op == "<=" && (col.Pseudo == "_valid_from" || col.ID == r.cols.From && col.ID != 0):
 		return timeCond{temporal.ValidFrom, at}
-	case op == ">" && (col.Pseudo == "_valid_to" || col.ID == t.cols.To && col.ID != 0):
+	case op == ">" && (col.Pseudo == "_valid_to" || col.ID == r.cols.To && col.ID != 0):
 		return timeCond{temporal.ValidTo, at}
 	case op == "<=" && col.Pseudo == "_sys_from":
 		return timeCond{temporal.SystemFrom, at}
@@ -173,46 +207,65 @@ const manyProbesRatio = 512
 
 // resolveAsOfJoin finds, for each build-side row, the version of its key at the row's valid time
 // and optional system time. It returns a leaf that joins those versions by row number, or nil if no
-// join qualifies. q is the query of the original leaf.
-func (t *temporalTable) resolveAsOfJoin(fctx *fn.Context, st *clusterview.State, q *temporal.Query, leaf *plan.Leaf, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
-	sys, rows := leaf.Temporal.System, rowsIn(segs)
-	if t.cols.Forward() || sys.AsOf && sys.To > 0 || !sys.AsOf && (sys.From > 0 || sys.Shadowed || sys.Changes || leaf.Temporal.Base > 0) {
-		return nil, nil, nil
+// join qualifies.
+func (r *temporalRead) resolveAsOfJoin() (*plan.Leaf, error) {
+	leaf := r.Leaf
+	sys, rows := leaf.Temporal.System, rowsIn(r.Segments)
+	if r.cols.Forward() || sys.AsOf && sys.To > 0 || !sys.AsOf && (sys.From > 0 || sys.Shadowed || sys.Changes || leaf.Temporal.Base > 0) {
+		return nil, nil
 	}
 	for i := range leaf.Joins {
 		j := &leaf.Joins[i]
-		if j.Table == nil || j.Kind != plan.JoinInner || len(j.Keys) != len(t.cols.Key) || j.Table.Rows().N > rows || j.Table.Rows().N < rows/manyProbesRatio {
+		if j.Table == nil || j.Kind != plan.JoinInner || len(j.Keys) != len(r.cols.Key) || j.Table.Rows().N > rows || j.Table.Rows().N < rows/manyProbesRatio {
 			continue
 		}
-		keys, x := t.joinKey(leaf, j), t.analyzeJoin(leaf, i)
-		if keys == nil || x.at < 0 || (x.known < 0) != sys.AsOf {
-			continue
+		if keys, x := r.joinKey(leaf, j), r.analyzeJoin(leaf, i); keys != nil && x.at >= 0 && (x.known < 0) == sys.AsOf {
+			return r.lookUp(i, keys, x)
 		}
-		with := j.Table.Rows()
-		if err := fctx.Memory.Reserve(join.MaxBuildBytes(with.N) + 8*int64(with.N)); err != nil {
-			return nil, nil, err
-		}
-		looks, own := &temporal.Probes{N: with.N, Key: keys, At: with.Cols[x.at]}, *q
-		out := joinByRowNumber(leaf, i, x.rest)
-		own.Extra, own.Clip, own.System = nil, false, nil
-		out.Cols = t.bindColumns(&own, out.Cols)
-		if !sys.AsOf {
-			// Across system time, period bounds depend on all commits, which the lookup does not
-			// compute.
-			times := own.Clip || slices.ContainsFunc(own.Extra, func(e temporal.Extra) bool { return e.Kind <= temporal.SystemTo })
-			if times || q.Seen[len(q.Seen)-1].From == uncommittedSeq {
-				return nil, nil, nil
-			}
-			looks.Seen, looks.Of = visibleAtTimes(st, st.Tables[leaf.Table.ID], with.Cols[x.known], with.N, uint64(sys.To-1))
-		}
-		own.Extra = append(own.Extra, temporal.Extra{Kind: temporal.ProbeIndex, Type: schema.Int32})
-		seen, ok, err := t.LookUp(segs, &own, looks)
-		if err != nil || !ok {
-			return nil, nil, err
-		}
-		return out, seen, nil
 	}
-	return nil, nil, nil
+	return nil, nil
+}
+
+// errNoLookup stops lookUp when one bucket cannot use it, because all buckets must run the same leaf.
+var errNoLookup = errors.New("the as-of join must resolve all versions")
+
+// lookUp is resolveAsOfJoin for join i.
+func (r *temporalRead) lookUp(i int, keys []*column.Vector, x asOfJoin) (*plan.Leaf, error) {
+	sys, with := r.Leaf.Temporal.System, r.Leaf.Joins[i].Table.Rows()
+	if err := r.Eval.Memory.Reserve(join.MaxBuildBytes(with.N) + 8*int64(with.N)); err != nil {
+		return nil, err
+	}
+	var reads temporal.Query
+	out := joinByRowNumber(r.Leaf, i, x.rest)
+	out.Cols = r.bindColumns(&reads, out.Cols)
+	// Across system time, period bounds depend on all commits, which the lookup does not compute.
+	times := reads.Clip || slices.ContainsFunc(reads.Extra, func(e temporal.Extra) bool { return e.Kind <= temporal.SystemTo })
+	if !sys.AsOf && (times || slices.ContainsFunc(r.Segments, isUncommitted)) {
+		return nil, nil
+	}
+	reads.Extra = append(reads.Extra, temporal.Extra{Kind: temporal.ProbeIndex, Type: schema.Int32})
+	err := r.probeBuckets(with.N, keys, with.Cols[x.at], func(b *bucketRead, p *temporal.Probes) (err error) {
+		if p.N == 0 {
+			return nil
+		}
+		q, ok := b.query, false
+		q.Extra, q.Clip, q.System, q.Keys = reads.Extra, reads.Clip, nil, nil
+		if !sys.AsOf {
+			when := &column.Batch{N: with.N, Cols: with.Cols[x.known:][:1]}
+			if p.Index != nil {
+				when = reduce.Take(when, p.Index)
+			}
+			p.Seen, p.Of = visibleAtTimes(r.st, b.Bucket, when.Cols[0], p.N, uint64(sys.To-1))
+		}
+		if b.visible, ok, err = b.index.LookUp(b.events, &q, p); err == nil && !ok {
+			return errNoLookup
+		}
+		return err
+	})
+	if errors.Is(err, errNoLookup) {
+		return nil, nil
+	}
+	return out, err
 }
 
 // joinByRowNumber returns a copy of leaf whose join i matches on the build-side row number, with
@@ -245,14 +298,14 @@ func joinByRowNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
 
 // visibleAtTimes returns the visible row ranges for each of n system times, given as commit numbers
 // or timestamps: row i sees seen[of[i]]. Commits after last are ignored.
-func visibleAtTimes(st *clusterview.State, table *clusterview.Table, when *column.Vector, n int, last uint64) (seen [][]temporal.Rows, of []uint32) {
+func visibleAtTimes(st *clusterview.State, bucket clusterview.Bucket, when *column.Vector, n int, last uint64) (seen [][]temporal.Rows, of []uint32) {
 	// The commits that change visibility and their times, both ascending.
 	var commits []uint64
 	var micros []int64
-	for c := range table.Bucket(0).CommitRows(0) { // BUCKETS: query
+	for c := range bucket.CommitRows(0) {
 		commits, micros = append(commits, c.Number), append(micros, c.Micros)
 	}
-	for _, back := range table.Bucket(0).Rollbacks() { // BUCKETS: query
+	for _, back := range bucket.Rollbacks() {
 		if i, found := slices.BinarySearch(commits, back.Commit); !found {
 			commits, micros = slices.Insert(commits, i, back.Commit), slices.Insert(micros, i, st.CommitMicros(back.Commit))
 		}
@@ -273,7 +326,11 @@ func visibleAtTimes(st *clusterview.State, table *clusterview.Table, when *colum
 		}
 		if at > 0 && known[at] == 0 {
 			known[at] = uint32(len(seen))
-			seen = append(seen, rowsOf(table.Bucket(0).VisibleAt(commits[at-1]))) // BUCKETS: query
+			rows := rowsOf(bucket.VisibleAt(commits[at-1]))
+			if len(rows) > 0 && rows[0].From == bucket.ID.FirstSeq() {
+				rows[0].From = 0 // lets the lookup skip the test of the lower bound
+			}
+			seen = append(seen, rows)
 		}
 		of[i] = known[at]
 	}

@@ -1,0 +1,18 @@
+package node
+
+import (
+	"regexp"
+	"testing"
+)
+
+// TestTemporalPagesWithBuckets checks that buckets do not change the results of temporal SQL.
+func TestTemporalPagesWithBuckets(t *testing.T) {
+	t.Parallel()
+	create := regexp.MustCompile(`(CREATE TABLE [^;]*(SYSTEM VERSIONING|WITHOUT OVERLAPS)[^;]*);`)
+	for _, pages := range [][]string{{"../../docs/querying/bitemporal.md", "testdata/temporal.md"}, {"testdata/sql2011.md"}} {
+		n := start(t, testConfig(t))
+		for _, path := range pages {
+			runText(t, connect(t, n), create.ReplaceAllString(readPage(t, path), "$1 WITH (buckets = 3);"))
+		}
+	}
+}

@@ -45,9 +45,9 @@ func KeyHashes(keys *column.Batch, limit int) []uint32 {
 func appendHashInput(dst []byte, v column.Value) []byte {
 	switch v.Type.Kind() {
 	case schema.KindBool, schema.KindInt32, schema.KindInt64:
-		return binary.LittleEndian.AppendUint64(dst, uint64(v.I))
+		return appendIntInput(dst, v.I)
 	case schema.KindBytes:
-		return append(append(dst, bytes.TrimRight(v.B, " ")...), 0)
+		return appendBytesInput(dst, v.B)
 	case schema.KindDecimal:
 		return append(dst, strings.Trim(v.D.String(), "0.-")...)
 	case schema.KindFloat32, schema.KindFloat64:
@@ -56,4 +56,12 @@ func appendHashInput(dst []byte, v column.Value) []byte {
 		}
 	}
 	return dst
+}
+
+func appendIntInput(dst []byte, v int64) []byte {
+	return binary.LittleEndian.AppendUint64(dst, uint64(v))
+}
+
+func appendBytesInput(dst, v []byte) []byte {
+	return append(append(dst, bytes.TrimRight(v, " ")...), 0)
 }

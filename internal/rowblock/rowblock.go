@@ -51,11 +51,7 @@ var encoders = sync.Pool{New: func() any { return &encoder{} }}
 
 // Append appends a batch of at most MaxRows rows to dst.
 func Append(dst []byte, b *column.Batch) ([]byte, error) {
-	cols := make([]column.Encoded, len(b.Cols))
-	for i, v := range b.Cols {
-		cols[i] = column.Encoded{N: b.N, Values: v}
-	}
-	return AppendRuns(dst, b.N, cols)
+	return AppendRuns(dst, b.N, RunsOf(b))
 }
 
 // AppendRuns is like Append for n rows whose columns may be dictionary-encoded. It produces the

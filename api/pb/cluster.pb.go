@@ -3849,10 +3849,11 @@ type FedPartition struct {
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset        []byte                 `protobuf:"bytes,2,opt,name=offset,proto3" json:"offset,omitempty"` // of the next record
 	OffsetText    string                 `protobuf:"bytes,3,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
-	Stream        string                 `protobuf:"bytes,4,opt,name=stream,proto3" json:"stream,omitempty"` // as in Partition
-	Mark          string                 `protobuf:"bytes,5,opt,name=mark,proto3" json:"mark,omitempty"`     // ingest.Position.Mark, where the stream has no identity
-	Done          bool                   `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`    // closed and read to its end
-	Moves         uint32                 `protobuf:"varint,7,opt,name=moves,proto3" json:"moves,omitempty"`  // number of seeks by operators
+	Stream        string                 `protobuf:"bytes,4,opt,name=stream,proto3" json:"stream,omitempty"`                                       // as in Partition
+	Mark          string                 `protobuf:"bytes,5,opt,name=mark,proto3" json:"mark,omitempty"`                                           // ingest.Position.Mark, where the stream has no identity
+	Done          bool                   `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`                                          // closed and read to its end
+	Moves         uint32                 `protobuf:"varint,7,opt,name=moves,proto3" json:"moves,omitempty"`                                        // number of seeks by operators
+	LastRowBucket uint32                 `protobuf:"varint,8,opt,name=last_row_bucket,json=lastRowBucket,proto3" json:"last_row_bucket,omitempty"` // change data capture only: the bucket of the last row before offset
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3932,6 +3933,13 @@ func (x *FedPartition) GetDone() bool {
 func (x *FedPartition) GetMoves() uint32 {
 	if x != nil {
 		return x.Moves
+	}
+	return 0
+}
+
+func (x *FedPartition) GetLastRowBucket() uint32 {
+	if x != nil {
+		return x.LastRowBucket
 	}
 	return 0
 }
@@ -9623,12 +9631,13 @@ type CommitWrites struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Tables []*TableWrites         `protobuf:"bytes,1,rep,name=tables,proto3" json:"tables,omitempty"`
 	// For deduplication; see Writer.
-	Writer        string      `protobuf:"bytes,2,opt,name=writer,proto3" json:"writer,omitempty"`
-	Number        uint64      `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
-	Settled       uint64      `protobuf:"varint,4,opt,name=settled,proto3" json:"settled,omitempty"`
-	Info          *CommitInfo `protobuf:"bytes,50,opt,name=info,proto3" json:"info,omitempty"`                           // where one of the tables is temporal
-	LockOwner     *LockOwner  `protobuf:"bytes,5,opt,name=lock_owner,json=lockOwner,proto3" json:"lock_owner,omitempty"` // set if the transaction holds row locks, which do not conflict with it
-	Request       *RequestKey `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"`                      // set if the client supplied an idempotency key
+	Writer        string       `protobuf:"bytes,2,opt,name=writer,proto3" json:"writer,omitempty"`
+	Number        uint64       `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	Settled       uint64       `protobuf:"varint,4,opt,name=settled,proto3" json:"settled,omitempty"`
+	Info          *CommitInfo  `protobuf:"bytes,50,opt,name=info,proto3" json:"info,omitempty"`                           // where one of the tables is temporal
+	LockOwner     *LockOwner   `protobuf:"bytes,5,opt,name=lock_owner,json=lockOwner,proto3" json:"lock_owner,omitempty"` // set if the transaction holds row locks, which do not conflict with it
+	Request       *RequestKey  `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"`                      // set if the client supplied an idempotency key
+	Combine       *CombineHint `protobuf:"bytes,70,opt,name=combine,proto3" json:"combine,omitempty"`                     // the leader removes it before it logs the command
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9712,6 +9721,66 @@ func (x *CommitWrites) GetRequest() *RequestKey {
 	return nil
 }
 
+func (x *CommitWrites) GetCombine() *CombineHint {
+	if x != nil {
+		return x.Combine
+	}
+	return nil
+}
+
+// CombineHint lets the leader merge a feeder's commit with those of the table's other feeders.
+type CombineHint struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Feeder         string                 `protobuf:"bytes,1,opt,name=feeder,proto3" json:"feeder,omitempty"`                                        // instance ID
+	IntervalMicros int64                  `protobuf:"varint,2,opt,name=interval_micros,json=intervalMicros,proto3" json:"interval_micros,omitempty"` // the table's commit interval
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *CombineHint) Reset() {
+	*x = CombineHint{}
+	mi := &file_pb_cluster_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CombineHint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CombineHint) ProtoMessage() {}
+
+func (x *CombineHint) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CombineHint.ProtoReflect.Descriptor instead.
+func (*CombineHint) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *CombineHint) GetFeeder() string {
+	if x != nil {
+		return x.Feeder
+	}
+	return ""
+}
+
+func (x *CombineHint) GetIntervalMicros() int64 {
+	if x != nil {
+		return x.IntervalMicros
+	}
+	return 0
+}
+
 // RequestKey identifies a client request that must be committed at most once.
 type RequestKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9725,7 +9794,7 @@ type RequestKey struct {
 
 func (x *RequestKey) Reset() {
 	*x = RequestKey{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9737,7 +9806,7 @@ func (x *RequestKey) String() string {
 func (*RequestKey) ProtoMessage() {}
 
 func (x *RequestKey) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9750,7 +9819,7 @@ func (x *RequestKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestKey.ProtoReflect.Descriptor instead.
 func (*RequestKey) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RequestKey) GetKey() []byte {
@@ -9792,7 +9861,7 @@ type ValidateReads struct {
 
 func (x *ValidateReads) Reset() {
 	*x = ValidateReads{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9804,7 +9873,7 @@ func (x *ValidateReads) String() string {
 func (*ValidateReads) ProtoMessage() {}
 
 func (x *ValidateReads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9817,7 +9886,7 @@ func (x *ValidateReads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
 func (*ValidateReads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ValidateReads) GetTables() []*TableRead {
@@ -9841,7 +9910,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9853,7 +9922,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9866,7 +9935,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -9921,7 +9990,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9933,7 +10002,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9946,7 +10015,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Lock) GetShared() bool {
@@ -10009,7 +10078,7 @@ type LockOwner struct {
 
 func (x *LockOwner) Reset() {
 	*x = LockOwner{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10021,7 +10090,7 @@ func (x *LockOwner) String() string {
 func (*LockOwner) ProtoMessage() {}
 
 func (x *LockOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10034,7 +10103,7 @@ func (x *LockOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
 func (*LockOwner) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *LockOwner) GetLease() string {
@@ -10064,7 +10133,7 @@ type SessionLocks struct {
 
 func (x *SessionLocks) Reset() {
 	*x = SessionLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10076,7 +10145,7 @@ func (x *SessionLocks) String() string {
 func (*SessionLocks) ProtoMessage() {}
 
 func (x *SessionLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10089,7 +10158,7 @@ func (x *SessionLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
 func (*SessionLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SessionLocks) GetSession() uint64 {
@@ -10135,7 +10204,7 @@ type LockLease struct {
 
 func (x *LockLease) Reset() {
 	*x = LockLease{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10147,7 +10216,7 @@ func (x *LockLease) String() string {
 func (*LockLease) ProtoMessage() {}
 
 func (x *LockLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10160,7 +10229,7 @@ func (x *LockLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
 func (*LockLease) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *LockLease) GetId() string {
@@ -10223,7 +10292,7 @@ type UpdateLocks struct {
 
 func (x *UpdateLocks) Reset() {
 	*x = UpdateLocks{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10235,7 +10304,7 @@ func (x *UpdateLocks) String() string {
 func (*UpdateLocks) ProtoMessage() {}
 
 func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10248,7 +10317,7 @@ func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
 func (*UpdateLocks) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *UpdateLocks) GetLease() string {
@@ -10316,7 +10385,7 @@ type UpdateLocksResult struct {
 
 func (x *UpdateLocksResult) Reset() {
 	*x = UpdateLocksResult{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10328,7 +10397,7 @@ func (x *UpdateLocksResult) String() string {
 func (*UpdateLocksResult) ProtoMessage() {}
 
 func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10341,7 +10410,7 @@ func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
 func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UpdateLocksResult) GetOutcome() LockOutcome {
@@ -10362,7 +10431,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10374,7 +10443,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10387,7 +10456,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -10414,7 +10483,7 @@ type KeepWrites struct {
 
 func (x *KeepWrites) Reset() {
 	*x = KeepWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10426,7 +10495,7 @@ func (x *KeepWrites) String() string {
 func (*KeepWrites) ProtoMessage() {}
 
 func (x *KeepWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10439,7 +10508,7 @@ func (x *KeepWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepWrites.ProtoReflect.Descriptor instead.
 func (*KeepWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *KeepWrites) GetKept() []*KeptWrites {
@@ -10471,7 +10540,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10483,7 +10552,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10496,7 +10565,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -10587,7 +10656,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10599,7 +10668,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10612,7 +10681,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -10671,7 +10740,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10683,7 +10752,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10696,7 +10765,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -10746,7 +10815,7 @@ type DeadRows struct {
 
 func (x *DeadRows) Reset() {
 	*x = DeadRows{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10758,7 +10827,7 @@ func (x *DeadRows) String() string {
 func (*DeadRows) ProtoMessage() {}
 
 func (x *DeadRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10771,7 +10840,7 @@ func (x *DeadRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadRows.ProtoReflect.Descriptor instead.
 func (*DeadRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *DeadRows) GetSegment() string {
@@ -10806,7 +10875,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10818,7 +10887,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10831,7 +10900,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -10857,7 +10926,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10869,7 +10938,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10882,7 +10951,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -10901,7 +10970,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10913,7 +10982,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10926,7 +10995,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -10949,7 +11018,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10961,7 +11030,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10974,7 +11043,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -11021,7 +11090,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11033,7 +11102,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11046,7 +11115,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -11068,7 +11137,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11080,7 +11149,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11093,7 +11162,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -11138,7 +11207,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11150,7 +11219,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11163,7 +11232,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -11225,7 +11294,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11237,7 +11306,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11250,7 +11319,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -11369,7 +11438,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11381,7 +11450,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11394,7 +11463,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -11420,7 +11489,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11432,7 +11501,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11445,7 +11514,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -11467,7 +11536,7 @@ type OtherHalf struct {
 
 func (x *OtherHalf) Reset() {
 	*x = OtherHalf{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11479,7 +11548,7 @@ func (x *OtherHalf) String() string {
 func (*OtherHalf) ProtoMessage() {}
 
 func (x *OtherHalf) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11492,7 +11561,7 @@ func (x *OtherHalf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OtherHalf.ProtoReflect.Descriptor instead.
 func (*OtherHalf) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *OtherHalf) GetExpectedVersion() uint32 {
@@ -11528,7 +11597,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11540,7 +11609,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11553,7 +11622,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -11587,7 +11656,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11599,7 +11668,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11612,7 +11681,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -11632,7 +11701,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11644,7 +11713,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11657,7 +11726,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -11686,7 +11755,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11698,7 +11767,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11711,7 +11780,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -11748,7 +11817,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11760,7 +11829,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11773,7 +11842,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -11819,7 +11888,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11831,7 +11900,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11844,7 +11913,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -11894,7 +11963,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11906,7 +11975,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11919,7 +11988,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -11948,7 +12017,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11960,7 +12029,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11973,7 +12042,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -12004,7 +12073,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12016,7 +12085,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12029,7 +12098,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -12085,7 +12154,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12097,7 +12166,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12110,7 +12179,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -12137,7 +12206,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12149,7 +12218,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12162,7 +12231,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -12189,7 +12258,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12201,7 +12270,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12214,7 +12283,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -12244,7 +12313,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12256,7 +12325,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12269,7 +12338,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -12317,7 +12386,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12329,7 +12398,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12342,7 +12411,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -12372,7 +12441,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12384,7 +12453,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12397,7 +12466,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -12435,7 +12504,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12447,7 +12516,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12460,7 +12529,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -12508,7 +12577,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12520,7 +12589,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12533,7 +12602,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -12555,7 +12624,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12567,7 +12636,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12580,7 +12649,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -12622,7 +12691,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12634,7 +12703,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12647,7 +12716,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -12690,7 +12759,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12702,7 +12771,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12715,7 +12784,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -12799,7 +12868,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12811,7 +12880,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12824,7 +12893,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -12852,7 +12921,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12864,7 +12933,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12877,7 +12946,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -12906,7 +12975,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12918,7 +12987,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12931,7 +13000,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -12966,7 +13035,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12978,7 +13047,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12991,7 +13060,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -13018,7 +13087,7 @@ type TidyLoads struct {
 
 func (x *TidyLoads) Reset() {
 	*x = TidyLoads{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13030,7 +13099,7 @@ func (x *TidyLoads) String() string {
 func (*TidyLoads) ProtoMessage() {}
 
 func (x *TidyLoads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13043,7 +13112,7 @@ func (x *TidyLoads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TidyLoads.ProtoReflect.Descriptor instead.
 func (*TidyLoads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *TidyLoads) GetLoads() []uint64 {
@@ -13067,7 +13136,7 @@ type TuneInstance struct {
 
 func (x *TuneInstance) Reset() {
 	*x = TuneInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13079,7 +13148,7 @@ func (x *TuneInstance) String() string {
 func (*TuneInstance) ProtoMessage() {}
 
 func (x *TuneInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13092,7 +13161,7 @@ func (x *TuneInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstance.ProtoReflect.Descriptor instead.
 func (*TuneInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *TuneInstance) GetId() string {
@@ -13140,7 +13209,7 @@ type TuneInstances struct {
 
 func (x *TuneInstances) Reset() {
 	*x = TuneInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13152,7 +13221,7 @@ func (x *TuneInstances) String() string {
 func (*TuneInstances) ProtoMessage() {}
 
 func (x *TuneInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13165,7 +13234,7 @@ func (x *TuneInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstances.ProtoReflect.Descriptor instead.
 func (*TuneInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *TuneInstances) GetInstances() []*TuneInstance {
@@ -13184,7 +13253,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13196,7 +13265,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13209,7 +13278,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *TagList) GetTags() []string {
@@ -13230,7 +13299,7 @@ type DivideInstances struct {
 
 func (x *DivideInstances) Reset() {
 	*x = DivideInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13242,7 +13311,7 @@ func (x *DivideInstances) String() string {
 func (*DivideInstances) ProtoMessage() {}
 
 func (x *DivideInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13255,7 +13324,7 @@ func (x *DivideInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DivideInstances.ProtoReflect.Descriptor instead.
 func (*DivideInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *DivideInstances) GetTableId() uint32 {
@@ -13283,7 +13352,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13295,7 +13364,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13308,7 +13377,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -13334,7 +13403,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13346,7 +13415,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13359,7 +13428,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -13423,7 +13492,7 @@ type SteerJob struct {
 
 func (x *SteerJob) Reset() {
 	*x = SteerJob{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13435,7 +13504,7 @@ func (x *SteerJob) String() string {
 func (*SteerJob) ProtoMessage() {}
 
 func (x *SteerJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13448,7 +13517,7 @@ func (x *SteerJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerJob.ProtoReflect.Descriptor instead.
 func (*SteerJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SteerJob) GetId() string {
@@ -13488,7 +13557,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13500,7 +13569,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13513,7 +13582,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -13578,7 +13647,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13590,7 +13659,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13603,7 +13672,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -13644,7 +13713,7 @@ type ForgetJobs struct {
 
 func (x *ForgetJobs) Reset() {
 	*x = ForgetJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13656,7 +13725,7 @@ func (x *ForgetJobs) String() string {
 func (*ForgetJobs) ProtoMessage() {}
 
 func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13669,7 +13738,7 @@ func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetJobs.ProtoReflect.Descriptor instead.
 func (*ForgetJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ForgetJobs) GetJobs() []uint64 {
@@ -13693,7 +13762,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13705,7 +13774,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13718,7 +13787,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *Answer) GetKey() string {
@@ -13790,7 +13859,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13802,7 +13871,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13815,7 +13884,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -14158,7 +14227,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14170,7 +14239,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14183,7 +14252,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -14239,7 +14308,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14251,7 +14320,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14264,7 +14333,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -14291,7 +14360,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14303,7 +14372,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14316,7 +14385,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -14342,7 +14411,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14354,7 +14423,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14367,7 +14436,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -14386,7 +14455,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14398,7 +14467,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14411,7 +14480,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -14437,7 +14506,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14449,7 +14518,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14462,7 +14531,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -14526,7 +14595,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14538,7 +14607,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14551,7 +14620,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -14595,7 +14664,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14607,7 +14676,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14620,7 +14689,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -14655,7 +14724,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14667,7 +14736,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14680,7 +14749,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -14719,7 +14788,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14731,7 +14800,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14744,7 +14813,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -14809,7 +14878,7 @@ type LeaseUnitsRequest struct {
 
 func (x *LeaseUnitsRequest) Reset() {
 	*x = LeaseUnitsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14821,7 +14890,7 @@ func (x *LeaseUnitsRequest) String() string {
 func (*LeaseUnitsRequest) ProtoMessage() {}
 
 func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14834,7 +14903,7 @@ func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsRequest.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *LeaseUnitsRequest) GetProtocolVersion() uint32 {
@@ -14881,7 +14950,7 @@ type LeaseUnitsResponse struct {
 
 func (x *LeaseUnitsResponse) Reset() {
 	*x = LeaseUnitsResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14893,7 +14962,7 @@ func (x *LeaseUnitsResponse) String() string {
 func (*LeaseUnitsResponse) ProtoMessage() {}
 
 func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14906,7 +14975,7 @@ func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsResponse.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *LeaseUnitsResponse) GetUnits() []*TaskUnit {
@@ -14936,7 +15005,7 @@ type TaskUnit struct {
 
 func (x *TaskUnit) Reset() {
 	*x = TaskUnit{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14948,7 +15017,7 @@ func (x *TaskUnit) String() string {
 func (*TaskUnit) ProtoMessage() {}
 
 func (x *TaskUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14961,7 +15030,7 @@ func (x *TaskUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUnit.ProtoReflect.Descriptor instead.
 func (*TaskUnit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *TaskUnit) GetLoad() uint64 {
@@ -15060,7 +15129,7 @@ type ReportUnitRequest struct {
 
 func (x *ReportUnitRequest) Reset() {
 	*x = ReportUnitRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15072,7 +15141,7 @@ func (x *ReportUnitRequest) String() string {
 func (*ReportUnitRequest) ProtoMessage() {}
 
 func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15085,7 +15154,7 @@ func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitRequest.ProtoReflect.Descriptor instead.
 func (*ReportUnitRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ReportUnitRequest) GetProtocolVersion() uint32 {
@@ -15175,7 +15244,7 @@ type ReportUnitResponse struct {
 
 func (x *ReportUnitResponse) Reset() {
 	*x = ReportUnitResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15187,7 +15256,7 @@ func (x *ReportUnitResponse) String() string {
 func (*ReportUnitResponse) ProtoMessage() {}
 
 func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15200,7 +15269,7 @@ func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitResponse.ProtoReflect.Descriptor instead.
 func (*ReportUnitResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ReportUnitResponse) GetLost() bool {
@@ -15236,7 +15305,7 @@ type DefineRequest struct {
 
 func (x *DefineRequest) Reset() {
 	*x = DefineRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15248,7 +15317,7 @@ func (x *DefineRequest) String() string {
 func (*DefineRequest) ProtoMessage() {}
 
 func (x *DefineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15261,7 +15330,7 @@ func (x *DefineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineRequest.ProtoReflect.Descriptor instead.
 func (*DefineRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *DefineRequest) GetProtocolVersion() uint32 {
@@ -15325,7 +15394,7 @@ type DefineResponse struct {
 
 func (x *DefineResponse) Reset() {
 	*x = DefineResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15337,7 +15406,7 @@ func (x *DefineResponse) String() string {
 func (*DefineResponse) ProtoMessage() {}
 
 func (x *DefineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15350,7 +15419,7 @@ func (x *DefineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineResponse.ProtoReflect.Descriptor instead.
 func (*DefineResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *DefineResponse) GetIndex() uint64 {
@@ -15392,7 +15461,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15404,7 +15473,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15417,7 +15486,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -15457,7 +15526,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15469,7 +15538,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[166]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15482,7 +15551,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -15600,7 +15669,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15612,7 +15681,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[167]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15625,7 +15694,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -15689,7 +15758,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15701,7 +15770,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[168]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15714,7 +15783,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -15750,7 +15819,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15762,7 +15831,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[169]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15775,7 +15844,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -15808,7 +15877,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15820,7 +15889,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[170]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15833,7 +15902,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -15852,7 +15921,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15864,7 +15933,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[171]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15877,7 +15946,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -15907,7 +15976,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15919,7 +15988,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[172]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15932,7 +16001,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -16027,7 +16096,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16039,7 +16108,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[173]
+	mi := &file_pb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16052,7 +16121,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -16112,7 +16181,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16124,7 +16193,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[174]
+	mi := &file_pb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16137,7 +16206,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -16195,7 +16264,7 @@ type TendAudit struct {
 
 func (x *TendAudit) Reset() {
 	*x = TendAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16207,7 +16276,7 @@ func (x *TendAudit) String() string {
 func (*TendAudit) ProtoMessage() {}
 
 func (x *TendAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[175]
+	mi := &file_pb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16220,7 +16289,7 @@ func (x *TendAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendAudit.ProtoReflect.Descriptor instead.
 func (*TendAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *TendAudit) GetArchived() *AuditBlock {
@@ -16266,7 +16335,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16278,7 +16347,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[176]
+	mi := &file_pb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16291,7 +16360,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -16347,7 +16416,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16359,7 +16428,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[177]
+	mi := &file_pb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16372,7 +16441,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -16740,7 +16809,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04kept\x18- \x03(\v2\x17.alluvium.v1.KeptWritesR\x04kept\x12+\n" +
 	"\x03fed\x183 \x03(\v2\x19.alluvium.v1.FedPartitionR\x03fed\x12\"\n" +
 	"\fpurged_index\x18\xc0\x02 \x01(\x04R\vpurgedIndex\x12-\n" +
-	"\x12staged_from_micros\x18\xc1\x02 \x01(\x03R\x10stagedFromMicros\"\xbb\x01\n" +
+	"\x12staged_from_micros\x18\xc1\x02 \x01(\x03R\x10stagedFromMicros\"\xe3\x01\n" +
 	"\fFedPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\fR\x06offset\x12\x1f\n" +
@@ -16749,7 +16818,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06stream\x18\x04 \x01(\tR\x06stream\x12\x12\n" +
 	"\x04mark\x18\x05 \x01(\tR\x04mark\x12\x12\n" +
 	"\x04done\x18\x06 \x01(\bR\x04done\x12\x14\n" +
-	"\x05moves\x18\a \x01(\rR\x05moves\"\x8a\x01\n" +
+	"\x05moves\x18\a \x01(\rR\x05moves\x12&\n" +
+	"\x0flast_row_bucket\x18\b \x01(\rR\rlastRowBucket\"\x8a\x01\n" +
 	"\bFedRange\x12-\n" +
 	"\x04from\x18\x01 \x01(\v2\x19.alluvium.v1.FedPartitionR\x04from\x12)\n" +
 	"\x02to\x18\x02 \x01(\v2\x19.alluvium.v1.FedPartitionR\x02to\x12$\n" +
@@ -17292,7 +17362,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04body\"@\n" +
 	"\vDrawNumbers\x12\x1b\n" +
 	"\tobject_id\x18\x01 \x01(\rR\bobjectId\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xa1\x02\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xd5\x02\n" +
 	"\fCommitWrites\x120\n" +
 	"\x06tables\x18\x01 \x03(\v2\x18.alluvium.v1.TableWritesR\x06tables\x12\x16\n" +
 	"\x06writer\x18\x02 \x01(\tR\x06writer\x12\x16\n" +
@@ -17301,7 +17371,11 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04info\x182 \x01(\v2\x17.alluvium.v1.CommitInfoR\x04info\x125\n" +
 	"\n" +
 	"lock_owner\x18\x05 \x01(\v2\x16.alluvium.v1.LockOwnerR\tlockOwner\x121\n" +
-	"\arequest\x18\x06 \x01(\v2\x17.alluvium.v1.RequestKeyR\arequest\"v\n" +
+	"\arequest\x18\x06 \x01(\v2\x17.alluvium.v1.RequestKeyR\arequest\x122\n" +
+	"\acombine\x18F \x01(\v2\x18.alluvium.v1.CombineHintR\acombine\"N\n" +
+	"\vCombineHint\x12\x16\n" +
+	"\x06feeder\x18\x01 \x01(\tR\x06feeder\x12'\n" +
+	"\x0finterval_micros\x18\x02 \x01(\x03R\x0eintervalMicros\"v\n" +
 	"\n" +
 	"RequestKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
@@ -17954,7 +18028,7 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 187)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 188)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.v1.SegmentStatus
@@ -18049,119 +18123,120 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*Command)(nil),                  // 90: alluvium.v1.Command
 	(*DrawNumbers)(nil),              // 91: alluvium.v1.DrawNumbers
 	(*CommitWrites)(nil),             // 92: alluvium.v1.CommitWrites
-	(*RequestKey)(nil),               // 93: alluvium.v1.RequestKey
-	(*ValidateReads)(nil),            // 94: alluvium.v1.ValidateReads
-	(*TableRead)(nil),                // 95: alluvium.v1.TableRead
-	(*Lock)(nil),                     // 96: alluvium.v1.Lock
-	(*LockOwner)(nil),                // 97: alluvium.v1.LockOwner
-	(*SessionLocks)(nil),             // 98: alluvium.v1.SessionLocks
-	(*LockLease)(nil),                // 99: alluvium.v1.LockLease
-	(*UpdateLocks)(nil),              // 100: alluvium.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 101: alluvium.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 102: alluvium.v1.ArchiveCommits
-	(*KeepWrites)(nil),               // 103: alluvium.v1.KeepWrites
-	(*TableWrites)(nil),              // 104: alluvium.v1.TableWrites
-	(*KeyWrites)(nil),                // 105: alluvium.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 106: alluvium.v1.WrittenKeys
-	(*DeadRows)(nil),                 // 107: alluvium.v1.DeadRows
-	(*Bootstrap)(nil),                // 108: alluvium.v1.Bootstrap
-	(*PutInstance)(nil),              // 109: alluvium.v1.PutInstance
-	(*RemoveInstance)(nil),           // 110: alluvium.v1.RemoveInstance
-	(*PutSchema)(nil),                // 111: alluvium.v1.PutSchema
-	(*DeleteSchema)(nil),             // 112: alluvium.v1.DeleteSchema
-	(*CreateTable)(nil),              // 113: alluvium.v1.CreateTable
-	(*UpdateTable)(nil),              // 114: alluvium.v1.UpdateTable
-	(*ChangeTable)(nil),              // 115: alluvium.v1.ChangeTable
-	(*PutObject)(nil),                // 116: alluvium.v1.PutObject
-	(*DeleteObject)(nil),             // 117: alluvium.v1.DeleteObject
-	(*OtherHalf)(nil),                // 118: alluvium.v1.OtherHalf
-	(*MoveBoundary)(nil),             // 119: alluvium.v1.MoveBoundary
-	(*Batch)(nil),                    // 120: alluvium.v1.Batch
-	(*DeleteTable)(nil),              // 121: alluvium.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 122: alluvium.v1.ResumePartitions
-	(*PauseTable)(nil),               // 123: alluvium.v1.PauseTable
-	(*DisableTable)(nil),             // 124: alluvium.v1.DisableTable
-	(*CommitSegments)(nil),           // 125: alluvium.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 126: alluvium.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 127: alluvium.v1.OffsetMove
-	(*Placement)(nil),                // 128: alluvium.v1.Placement
-	(*ProposePartitions)(nil),        // 129: alluvium.v1.ProposePartitions
-	(*EndSegment)(nil),               // 130: alluvium.v1.EndSegment
-	(*Assignment)(nil),               // 131: alluvium.v1.Assignment
-	(*AssignSegments)(nil),           // 132: alluvium.v1.AssignSegments
-	(*ServeSegments)(nil),            // 133: alluvium.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 134: alluvium.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 135: alluvium.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 136: alluvium.v1.PutUser
-	(*PutSetting)(nil),               // 137: alluvium.v1.PutSetting
-	(*BeginLoad)(nil),                // 138: alluvium.v1.BeginLoad
-	(*StageSegment)(nil),             // 139: alluvium.v1.StageSegment
-	(*CommitLoad)(nil),               // 140: alluvium.v1.CommitLoad
-	(*AbortLoad)(nil),                // 141: alluvium.v1.AbortLoad
-	(*RevertLoad)(nil),               // 142: alluvium.v1.RevertLoad
-	(*TidyLoads)(nil),                // 143: alluvium.v1.TidyLoads
-	(*TuneInstance)(nil),             // 144: alluvium.v1.TuneInstance
-	(*TuneInstances)(nil),            // 145: alluvium.v1.TuneInstances
-	(*TagList)(nil),                  // 146: alluvium.v1.TagList
-	(*DivideInstances)(nil),          // 147: alluvium.v1.DivideInstances
-	(*BeginJob)(nil),                 // 148: alluvium.v1.BeginJob
-	(*AdvanceJob)(nil),               // 149: alluvium.v1.AdvanceJob
-	(*SteerJob)(nil),                 // 150: alluvium.v1.SteerJob
-	(*BeginSwap)(nil),                // 151: alluvium.v1.BeginSwap
-	(*StageSwap)(nil),                // 152: alluvium.v1.StageSwap
-	(*ForgetJobs)(nil),               // 153: alluvium.v1.ForgetJobs
-	(*Answer)(nil),                   // 154: alluvium.v1.Answer
-	(*SnapshotRecord)(nil),           // 155: alluvium.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 156: alluvium.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 157: alluvium.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 158: alluvium.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 159: alluvium.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 160: alluvium.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 161: alluvium.v1.JoinRequest
-	(*JoinResponse)(nil),             // 162: alluvium.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 163: alluvium.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 164: alluvium.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 165: alluvium.v1.ControllerMember
-	(*LeaseUnitsRequest)(nil),        // 166: alluvium.v1.LeaseUnitsRequest
-	(*LeaseUnitsResponse)(nil),       // 167: alluvium.v1.LeaseUnitsResponse
-	(*TaskUnit)(nil),                 // 168: alluvium.v1.TaskUnit
-	(*ReportUnitRequest)(nil),        // 169: alluvium.v1.ReportUnitRequest
-	(*ReportUnitResponse)(nil),       // 170: alluvium.v1.ReportUnitResponse
-	(*DefineRequest)(nil),            // 171: alluvium.v1.DefineRequest
-	(*DefineResponse)(nil),           // 172: alluvium.v1.DefineResponse
-	(*CommitRecordsRequest)(nil),     // 173: alluvium.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 174: alluvium.v1.UsageCounts
-	(*UsageRow)(nil),                 // 175: alluvium.v1.UsageRow
-	(*RecordUsage)(nil),              // 176: alluvium.v1.RecordUsage
-	(*UsageMark)(nil),                // 177: alluvium.v1.UsageMark
-	(*UsageRequest)(nil),             // 178: alluvium.v1.UsageRequest
-	(*UsageRows)(nil),                // 179: alluvium.v1.UsageRows
-	(*AuditBlock)(nil),               // 180: alluvium.v1.AuditBlock
-	(*AuditHead)(nil),                // 181: alluvium.v1.AuditHead
-	(*RecordAudit)(nil),              // 182: alluvium.v1.RecordAudit
-	(*TendAudit)(nil),                // 183: alluvium.v1.TendAudit
-	(*AuditRequest)(nil),             // 184: alluvium.v1.AuditRequest
-	(*AuditPage)(nil),                // 185: alluvium.v1.AuditPage
-	nil,                              // 186: alluvium.v1.Table.SecretsEntry
-	nil,                              // 187: alluvium.v1.Table.TaskMarksEntry
-	nil,                              // 188: alluvium.v1.User.AttributesEntry
-	nil,                              // 189: alluvium.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 190: alluvium.v1.UpdateTable.SecretsEntry
-	nil,                              // 191: alluvium.v1.ChangeTable.RenamedEntry
-	nil,                              // 192: alluvium.v1.ChangeTable.SecretsEntry
-	nil,                              // 193: alluvium.v1.OtherHalf.SecretsEntry
-	nil,                              // 194: alluvium.v1.AuditHead.SentEntry
+	(*CombineHint)(nil),              // 93: alluvium.v1.CombineHint
+	(*RequestKey)(nil),               // 94: alluvium.v1.RequestKey
+	(*ValidateReads)(nil),            // 95: alluvium.v1.ValidateReads
+	(*TableRead)(nil),                // 96: alluvium.v1.TableRead
+	(*Lock)(nil),                     // 97: alluvium.v1.Lock
+	(*LockOwner)(nil),                // 98: alluvium.v1.LockOwner
+	(*SessionLocks)(nil),             // 99: alluvium.v1.SessionLocks
+	(*LockLease)(nil),                // 100: alluvium.v1.LockLease
+	(*UpdateLocks)(nil),              // 101: alluvium.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 102: alluvium.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 103: alluvium.v1.ArchiveCommits
+	(*KeepWrites)(nil),               // 104: alluvium.v1.KeepWrites
+	(*TableWrites)(nil),              // 105: alluvium.v1.TableWrites
+	(*KeyWrites)(nil),                // 106: alluvium.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 107: alluvium.v1.WrittenKeys
+	(*DeadRows)(nil),                 // 108: alluvium.v1.DeadRows
+	(*Bootstrap)(nil),                // 109: alluvium.v1.Bootstrap
+	(*PutInstance)(nil),              // 110: alluvium.v1.PutInstance
+	(*RemoveInstance)(nil),           // 111: alluvium.v1.RemoveInstance
+	(*PutSchema)(nil),                // 112: alluvium.v1.PutSchema
+	(*DeleteSchema)(nil),             // 113: alluvium.v1.DeleteSchema
+	(*CreateTable)(nil),              // 114: alluvium.v1.CreateTable
+	(*UpdateTable)(nil),              // 115: alluvium.v1.UpdateTable
+	(*ChangeTable)(nil),              // 116: alluvium.v1.ChangeTable
+	(*PutObject)(nil),                // 117: alluvium.v1.PutObject
+	(*DeleteObject)(nil),             // 118: alluvium.v1.DeleteObject
+	(*OtherHalf)(nil),                // 119: alluvium.v1.OtherHalf
+	(*MoveBoundary)(nil),             // 120: alluvium.v1.MoveBoundary
+	(*Batch)(nil),                    // 121: alluvium.v1.Batch
+	(*DeleteTable)(nil),              // 122: alluvium.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 123: alluvium.v1.ResumePartitions
+	(*PauseTable)(nil),               // 124: alluvium.v1.PauseTable
+	(*DisableTable)(nil),             // 125: alluvium.v1.DisableTable
+	(*CommitSegments)(nil),           // 126: alluvium.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 127: alluvium.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 128: alluvium.v1.OffsetMove
+	(*Placement)(nil),                // 129: alluvium.v1.Placement
+	(*ProposePartitions)(nil),        // 130: alluvium.v1.ProposePartitions
+	(*EndSegment)(nil),               // 131: alluvium.v1.EndSegment
+	(*Assignment)(nil),               // 132: alluvium.v1.Assignment
+	(*AssignSegments)(nil),           // 133: alluvium.v1.AssignSegments
+	(*ServeSegments)(nil),            // 134: alluvium.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 135: alluvium.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 136: alluvium.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 137: alluvium.v1.PutUser
+	(*PutSetting)(nil),               // 138: alluvium.v1.PutSetting
+	(*BeginLoad)(nil),                // 139: alluvium.v1.BeginLoad
+	(*StageSegment)(nil),             // 140: alluvium.v1.StageSegment
+	(*CommitLoad)(nil),               // 141: alluvium.v1.CommitLoad
+	(*AbortLoad)(nil),                // 142: alluvium.v1.AbortLoad
+	(*RevertLoad)(nil),               // 143: alluvium.v1.RevertLoad
+	(*TidyLoads)(nil),                // 144: alluvium.v1.TidyLoads
+	(*TuneInstance)(nil),             // 145: alluvium.v1.TuneInstance
+	(*TuneInstances)(nil),            // 146: alluvium.v1.TuneInstances
+	(*TagList)(nil),                  // 147: alluvium.v1.TagList
+	(*DivideInstances)(nil),          // 148: alluvium.v1.DivideInstances
+	(*BeginJob)(nil),                 // 149: alluvium.v1.BeginJob
+	(*AdvanceJob)(nil),               // 150: alluvium.v1.AdvanceJob
+	(*SteerJob)(nil),                 // 151: alluvium.v1.SteerJob
+	(*BeginSwap)(nil),                // 152: alluvium.v1.BeginSwap
+	(*StageSwap)(nil),                // 153: alluvium.v1.StageSwap
+	(*ForgetJobs)(nil),               // 154: alluvium.v1.ForgetJobs
+	(*Answer)(nil),                   // 155: alluvium.v1.Answer
+	(*SnapshotRecord)(nil),           // 156: alluvium.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 157: alluvium.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 158: alluvium.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 159: alluvium.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 160: alluvium.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 161: alluvium.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 162: alluvium.v1.JoinRequest
+	(*JoinResponse)(nil),             // 163: alluvium.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 164: alluvium.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 165: alluvium.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 166: alluvium.v1.ControllerMember
+	(*LeaseUnitsRequest)(nil),        // 167: alluvium.v1.LeaseUnitsRequest
+	(*LeaseUnitsResponse)(nil),       // 168: alluvium.v1.LeaseUnitsResponse
+	(*TaskUnit)(nil),                 // 169: alluvium.v1.TaskUnit
+	(*ReportUnitRequest)(nil),        // 170: alluvium.v1.ReportUnitRequest
+	(*ReportUnitResponse)(nil),       // 171: alluvium.v1.ReportUnitResponse
+	(*DefineRequest)(nil),            // 172: alluvium.v1.DefineRequest
+	(*DefineResponse)(nil),           // 173: alluvium.v1.DefineResponse
+	(*CommitRecordsRequest)(nil),     // 174: alluvium.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 175: alluvium.v1.UsageCounts
+	(*UsageRow)(nil),                 // 176: alluvium.v1.UsageRow
+	(*RecordUsage)(nil),              // 177: alluvium.v1.RecordUsage
+	(*UsageMark)(nil),                // 178: alluvium.v1.UsageMark
+	(*UsageRequest)(nil),             // 179: alluvium.v1.UsageRequest
+	(*UsageRows)(nil),                // 180: alluvium.v1.UsageRows
+	(*AuditBlock)(nil),               // 181: alluvium.v1.AuditBlock
+	(*AuditHead)(nil),                // 182: alluvium.v1.AuditHead
+	(*RecordAudit)(nil),              // 183: alluvium.v1.RecordAudit
+	(*TendAudit)(nil),                // 184: alluvium.v1.TendAudit
+	(*AuditRequest)(nil),             // 185: alluvium.v1.AuditRequest
+	(*AuditPage)(nil),                // 186: alluvium.v1.AuditPage
+	nil,                              // 187: alluvium.v1.Table.SecretsEntry
+	nil,                              // 188: alluvium.v1.Table.TaskMarksEntry
+	nil,                              // 189: alluvium.v1.User.AttributesEntry
+	nil,                              // 190: alluvium.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 191: alluvium.v1.UpdateTable.SecretsEntry
+	nil,                              // 192: alluvium.v1.ChangeTable.RenamedEntry
+	nil,                              // 193: alluvium.v1.ChangeTable.SecretsEntry
+	nil,                              // 194: alluvium.v1.OtherHalf.SecretsEntry
+	nil,                              // 195: alluvium.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.v1.Instance.role:type_name -> alluvium.v1.Role
 	10,  // 1: alluvium.v1.InstancePartitions.groups:type_name -> alluvium.v1.InstanceGroup
 	21,  // 2: alluvium.v1.Table.column_ids:type_name -> alluvium.v1.ColumnID
 	22,  // 3: alluvium.v1.Table.schema_history:type_name -> alluvium.v1.Schema
-	186, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
+	187, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
 	9,   // 5: alluvium.v1.Table.instance_partitions:type_name -> alluvium.v1.InstancePartitions
 	20,  // 6: alluvium.v1.Table.pause:type_name -> alluvium.v1.TablePause
 	20,  // 7: alluvium.v1.Table.disabled:type_name -> alluvium.v1.TablePause
-	187, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
+	188, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
 	19,  // 9: alluvium.v1.Table.boundary:type_name -> alluvium.v1.TimeBoundary
 	18,  // 10: alluvium.v1.Table.pending:type_name -> alluvium.v1.PendingTable
 	15,  // 11: alluvium.v1.Table.keys:type_name -> alluvium.v1.TableKeys
@@ -18211,7 +18286,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	46,  // 55: alluvium.v1.Removal.remainders:type_name -> alluvium.v1.Remainder
 	57,  // 56: alluvium.v1.CommitInfo.read_keys:type_name -> alluvium.v1.CommitKeys
 	64,  // 57: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
-	188, // 58: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
+	189, // 58: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
 	8,   // 59: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
 	67,  // 60: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
 	8,   // 61: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
@@ -18233,7 +18308,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	8,   // 77: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
 	73,  // 78: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
 	74,  // 79: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
-	189, // 80: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
+	190, // 80: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
 	76,  // 81: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
 	39,  // 82: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
 	62,  // 83: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
@@ -18241,208 +18316,209 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	24,  // 85: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
 	24,  // 86: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
 	75,  // 87: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
-	108, // 88: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
-	109, // 89: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
-	110, // 90: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
-	111, // 91: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
-	112, // 92: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
-	113, // 93: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
-	121, // 94: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
-	129, // 95: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
-	130, // 96: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
+	109, // 88: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
+	110, // 89: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
+	111, // 90: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
+	112, // 91: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
+	113, // 92: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
+	114, // 93: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
+	122, // 94: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
+	130, // 95: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
+	131, // 96: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
 	81,  // 97: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
 	82,  // 98: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
-	132, // 99: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
-	134, // 100: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
-	135, // 101: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
-	136, // 102: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
-	137, // 103: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
-	138, // 104: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
-	139, // 105: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
-	140, // 106: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
-	141, // 107: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
-	143, // 108: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
-	114, // 109: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
+	133, // 99: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
+	135, // 100: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
+	136, // 101: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
+	137, // 102: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
+	138, // 103: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
+	139, // 104: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
+	140, // 105: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
+	141, // 106: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
+	142, // 107: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
+	144, // 108: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
+	115, // 109: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
 	84,  // 110: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
-	122, // 111: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
-	133, // 112: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
-	148, // 113: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
-	149, // 114: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
-	150, // 115: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
-	145, // 116: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
-	147, // 117: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
-	115, // 118: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
-	123, // 119: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
-	125, // 120: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
-	126, // 121: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
-	120, // 122: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
-	151, // 123: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
-	152, // 124: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
+	123, // 111: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
+	134, // 112: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
+	149, // 113: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
+	150, // 114: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
+	151, // 115: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
+	146, // 116: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
+	148, // 117: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
+	116, // 118: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
+	124, // 119: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
+	126, // 120: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
+	127, // 121: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
+	121, // 122: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
+	152, // 123: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
+	153, // 124: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
 	37,  // 125: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
-	153, // 126: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
-	119, // 127: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
-	124, // 128: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
-	142, // 129: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
+	154, // 126: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
+	120, // 127: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
+	125, // 128: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
+	143, // 129: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
 	92,  // 130: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
-	103, // 131: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
-	102, // 132: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
-	94,  // 133: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
-	100, // 134: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
-	116, // 135: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
-	117, // 136: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
+	104, // 131: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
+	103, // 132: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
+	95,  // 133: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
+	101, // 134: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
+	117, // 135: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
+	118, // 136: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
 	91,  // 137: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
-	176, // 138: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
-	182, // 139: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
-	183, // 140: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
+	177, // 138: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
+	183, // 139: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
+	184, // 140: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
 	27,  // 141: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
 	29,  // 142: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
 	30,  // 143: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
 	31,  // 144: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
 	32,  // 145: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
 	33,  // 146: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
-	104, // 147: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
+	105, // 147: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
 	56,  // 148: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
-	97,  // 149: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
-	93,  // 150: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
-	95,  // 151: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
-	96,  // 152: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
-	96,  // 153: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
-	98,  // 154: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
-	98,  // 155: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
-	5,   // 156: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
-	47,  // 157: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
-	42,  // 158: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
-	107, // 159: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
-	43,  // 160: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
-	105, // 161: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
-	107, // 162: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
-	41,  // 163: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
-	13,  // 164: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
-	63,  // 165: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
-	8,   // 166: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
-	22,  // 167: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
-	15,  // 168: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
-	11,  // 169: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
-	22,  // 170: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
-	190, // 171: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
-	15,  // 172: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
-	191, // 173: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
-	192, // 174: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
-	15,  // 175: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
-	118, // 176: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
-	68,  // 177: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
-	193, // 178: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
-	19,  // 179: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
-	19,  // 180: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
-	90,  // 181: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
-	127, // 182: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
-	78,  // 183: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
-	128, // 184: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
-	79,  // 185: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
-	128, // 186: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
-	131, // 187: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
-	63,  // 188: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
-	63,  // 189: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
-	2,   // 190: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
-	24,  // 191: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
-	146, // 192: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
-	144, // 193: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
-	9,   // 194: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
-	69,  // 195: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
-	4,   // 196: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
-	4,   // 197: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
-	37,  // 198: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
-	24,  // 199: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
-	156, // 200: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
-	67,  // 201: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
-	137, // 202: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
-	154, // 203: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
-	24,  // 204: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
-	158, // 205: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
-	36,  // 206: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
-	157, // 207: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
-	58,  // 208: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
-	106, // 209: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
-	51,  // 210: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
-	99,  // 211: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
-	93,  // 212: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
-	57,  // 213: alluvium.v1.SnapshotRecord.commit_keys:type_name -> alluvium.v1.CommitKeys
-	175, // 214: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
-	177, // 215: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
-	180, // 216: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
-	177, // 217: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
-	181, // 218: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
-	26,  // 219: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
-	32,  // 220: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
-	165, // 221: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
-	168, // 222: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
-	11,  // 223: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
-	24,  // 224: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
-	24,  // 225: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
-	11,  // 226: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
-	6,   // 227: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
-	24,  // 228: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
-	90,  // 229: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
-	90,  // 230: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
-	104, // 231: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
-	90,  // 232: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
-	67,  // 233: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
-	7,   // 234: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
-	174, // 235: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
-	175, // 236: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
-	175, // 237: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
-	194, // 238: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
-	180, // 239: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
-	180, // 240: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
-	171, // 241: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
-	71,  // 242: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
-	75,  // 243: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
-	65,  // 244: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
-	78,  // 245: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
-	79,  // 246: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
-	81,  // 247: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
-	82,  // 248: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
-	86,  // 249: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
-	86,  // 250: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
-	88,  // 251: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
-	161, // 252: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
-	163, // 253: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
-	135, // 254: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
-	84,  // 255: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
-	159, // 256: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
-	85,  // 257: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
-	166, // 258: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
-	169, // 259: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
-	173, // 260: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
-	178, // 261: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
-	184, // 262: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
-	172, // 263: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
-	72,  // 264: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
-	77,  // 265: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
-	66,  // 266: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
-	87,  // 267: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
-	80,  // 268: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
-	83,  // 269: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
-	83,  // 270: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
-	87,  // 271: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
-	87,  // 272: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
-	89,  // 273: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
-	162, // 274: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
-	164, // 275: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
-	87,  // 276: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
-	87,  // 277: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
-	160, // 278: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
-	87,  // 279: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
-	167, // 280: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
-	170, // 281: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
-	51,  // 282: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
-	179, // 283: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
-	185, // 284: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
-	263, // [263:285] is the sub-list for method output_type
-	241, // [241:263] is the sub-list for method input_type
-	241, // [241:241] is the sub-list for extension type_name
-	241, // [241:241] is the sub-list for extension extendee
-	0,   // [0:241] is the sub-list for field type_name
+	98,  // 149: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
+	94,  // 150: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
+	93,  // 151: alluvium.v1.CommitWrites.combine:type_name -> alluvium.v1.CombineHint
+	96,  // 152: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
+	97,  // 153: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
+	97,  // 154: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
+	99,  // 155: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
+	99,  // 156: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
+	5,   // 157: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
+	47,  // 158: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
+	42,  // 159: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
+	108, // 160: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
+	43,  // 161: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
+	106, // 162: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
+	108, // 163: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
+	41,  // 164: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
+	13,  // 165: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
+	63,  // 166: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
+	8,   // 167: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
+	22,  // 168: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
+	15,  // 169: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
+	11,  // 170: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
+	22,  // 171: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
+	191, // 172: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
+	15,  // 173: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
+	192, // 174: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
+	193, // 175: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
+	15,  // 176: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
+	119, // 177: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
+	68,  // 178: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
+	194, // 179: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
+	19,  // 180: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
+	19,  // 181: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
+	90,  // 182: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
+	128, // 183: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
+	78,  // 184: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
+	129, // 185: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
+	79,  // 186: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
+	129, // 187: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
+	132, // 188: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
+	63,  // 189: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
+	63,  // 190: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
+	2,   // 191: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
+	24,  // 192: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
+	147, // 193: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
+	145, // 194: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
+	9,   // 195: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
+	69,  // 196: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
+	4,   // 197: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
+	4,   // 198: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
+	37,  // 199: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
+	24,  // 200: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
+	157, // 201: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
+	67,  // 202: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
+	138, // 203: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
+	155, // 204: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
+	24,  // 205: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
+	159, // 206: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
+	36,  // 207: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
+	158, // 208: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
+	58,  // 209: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
+	107, // 210: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
+	51,  // 211: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
+	100, // 212: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
+	94,  // 213: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
+	57,  // 214: alluvium.v1.SnapshotRecord.commit_keys:type_name -> alluvium.v1.CommitKeys
+	176, // 215: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
+	178, // 216: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
+	181, // 217: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
+	178, // 218: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
+	182, // 219: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
+	26,  // 220: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
+	32,  // 221: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
+	166, // 222: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
+	169, // 223: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
+	11,  // 224: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
+	24,  // 225: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
+	24,  // 226: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
+	11,  // 227: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
+	6,   // 228: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
+	24,  // 229: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
+	90,  // 230: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
+	90,  // 231: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
+	105, // 232: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
+	90,  // 233: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
+	67,  // 234: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
+	7,   // 235: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
+	175, // 236: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
+	176, // 237: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
+	176, // 238: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
+	195, // 239: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
+	181, // 240: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
+	181, // 241: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
+	172, // 242: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
+	71,  // 243: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
+	75,  // 244: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
+	65,  // 245: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
+	78,  // 246: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
+	79,  // 247: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
+	81,  // 248: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
+	82,  // 249: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
+	86,  // 250: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
+	86,  // 251: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
+	88,  // 252: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
+	162, // 253: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
+	164, // 254: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
+	136, // 255: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
+	84,  // 256: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
+	160, // 257: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
+	85,  // 258: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
+	167, // 259: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
+	170, // 260: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
+	174, // 261: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
+	179, // 262: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
+	185, // 263: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
+	173, // 264: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
+	72,  // 265: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
+	77,  // 266: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
+	66,  // 267: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
+	87,  // 268: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
+	80,  // 269: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
+	83,  // 270: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
+	83,  // 271: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
+	87,  // 272: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
+	87,  // 273: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
+	89,  // 274: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
+	163, // 275: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
+	165, // 276: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
+	87,  // 277: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
+	87,  // 278: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
+	161, // 279: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
+	87,  // 280: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
+	168, // 281: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
+	171, // 282: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
+	51,  // 283: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
+	180, // 284: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
+	186, // 285: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
+	264, // [264:286] is the sub-list for method output_type
+	242, // [242:264] is the sub-list for method input_type
+	242, // [242:242] is the sub-list for extension type_name
+	242, // [242:242] is the sub-list for extension extendee
+	0,   // [0:242] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -18529,8 +18605,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[136].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[147].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[137].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[148].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -18559,7 +18635,7 @@ func file_pb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   187,
+			NumMessages:   188,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

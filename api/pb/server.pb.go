@@ -21,6 +21,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// FeederHealth ranks feeders. A feeder ignores the leases of those that rank below it.
+type FeederHealth int32
+
+const (
+	FeederHealth_FEEDER_IDLE     FeederHealth = 0 // does not read the stream
+	FeederHealth_FEEDER_IMPAIRED FeederHealth = 1 // cannot reach the stream, or cannot commit
+	FeederHealth_FEEDER_HEALTHY  FeederHealth = 2
+)
+
+// Enum value maps for FeederHealth.
+var (
+	FeederHealth_name = map[int32]string{
+		0: "FEEDER_IDLE",
+		1: "FEEDER_IMPAIRED",
+		2: "FEEDER_HEALTHY",
+	}
+	FeederHealth_value = map[string]int32{
+		"FEEDER_IDLE":     0,
+		"FEEDER_IMPAIRED": 1,
+		"FEEDER_HEALTHY":  2,
+	}
+)
+
+func (x FeederHealth) Enum() *FeederHealth {
+	p := new(FeederHealth)
+	*p = x
+	return p
+}
+
+func (x FeederHealth) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (FeederHealth) Descriptor() protoreflect.EnumDescriptor {
+	return file_pb_server_proto_enumTypes[0].Descriptor()
+}
+
+func (FeederHealth) Type() protoreflect.EnumType {
+	return &file_pb_server_proto_enumTypes[0]
+}
+
+func (x FeederHealth) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use FeederHealth.Descriptor instead.
+func (FeederHealth) EnumDescriptor() ([]byte, []int) {
+	return file_pb_server_proto_rawDescGZIP(), []int{0}
+}
+
 // QueryRequest carries a plan fragment for one server. fragment is the output of fragcodec.Encode,
 // and lists the segments to read.
 type QueryRequest struct {
@@ -1085,6 +1135,59 @@ func (x *StageBlockRequest) GetData() []byte {
 	return nil
 }
 
+// StageBlocksRequest stores several blocks with one fsync.
+type StageBlocksRequest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
+	Blocks          []*StageBlockRequest   `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *StageBlocksRequest) Reset() {
+	*x = StageBlocksRequest{}
+	mi := &file_pb_server_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StageBlocksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StageBlocksRequest) ProtoMessage() {}
+
+func (x *StageBlocksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_server_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StageBlocksRequest.ProtoReflect.Descriptor instead.
+func (*StageBlocksRequest) Descriptor() ([]byte, []int) {
+	return file_pb_server_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *StageBlocksRequest) GetProtocolVersion() uint32 {
+	if x != nil {
+		return x.ProtocolVersion
+	}
+	return 0
+}
+
+func (x *StageBlocksRequest) GetBlocks() []*StageBlockRequest {
+	if x != nil {
+		return x.Blocks
+	}
+	return nil
+}
+
 type StageBlockResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1093,7 +1196,7 @@ type StageBlockResponse struct {
 
 func (x *StageBlockResponse) Reset() {
 	*x = StageBlockResponse{}
-	mi := &file_pb_server_proto_msgTypes[16]
+	mi := &file_pb_server_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1208,7 @@ func (x *StageBlockResponse) String() string {
 func (*StageBlockResponse) ProtoMessage() {}
 
 func (x *StageBlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[16]
+	mi := &file_pb_server_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1221,238 @@ func (x *StageBlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageBlockResponse.ProtoReflect.Descriptor instead.
 func (*StageBlockResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{16}
+	return file_pb_server_proto_rawDescGZIP(), []int{17}
+}
+
+// FeederStatus is what the feeders of a table with several buckets tell each other.
+type FeederStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	Server        string                 `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
+	Incarnation   uint64                 `protobuf:"fixed64,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // random; changes when the server restarts
+	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`          // increases with every change
+	Health        FeederHealth           `protobuf:"varint,5,opt,name=health,proto3,enum=alluvium.v1.FeederHealth" json:"health,omitempty"`
+	Wanted        []uint32               `protobuf:"varint,6,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`                             // the server's share of the stream partitions, in its own view
+	Held          []uint32               `protobuf:"varint,7,rep,packed,name=held,proto3" json:"held,omitempty"`                                 // stream partitions whose records the server may still commit
+	ReleasedIndex uint64                 `protobuf:"varint,8,opt,name=released_index,json=releasedIndex,proto3" json:"released_index,omitempty"` // log index of its last commit before a recent release, or 0
+	Backlogged    bool                   `protobuf:"varint,9,opt,name=backlogged,proto3" json:"backlogged,omitempty"`                            // its consumers are too far behind the commits
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FeederStatus) Reset() {
+	*x = FeederStatus{}
+	mi := &file_pb_server_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeederStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeederStatus) ProtoMessage() {}
+
+func (x *FeederStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_server_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeederStatus.ProtoReflect.Descriptor instead.
+func (*FeederStatus) Descriptor() ([]byte, []int) {
+	return file_pb_server_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *FeederStatus) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+func (x *FeederStatus) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *FeederStatus) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *FeederStatus) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *FeederStatus) GetHealth() FeederHealth {
+	if x != nil {
+		return x.Health
+	}
+	return FeederHealth_FEEDER_IDLE
+}
+
+func (x *FeederStatus) GetWanted() []uint32 {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+func (x *FeederStatus) GetHeld() []uint32 {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *FeederStatus) GetReleasedIndex() uint64 {
+	if x != nil {
+		return x.ReleasedIndex
+	}
+	return 0
+}
+
+func (x *FeederStatus) GetBacklogged() bool {
+	if x != nil {
+		return x.Backlogged
+	}
+	return false
+}
+
+type FeederStatusRequest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
+	Status          *FeederStatus          `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"` // of the caller
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *FeederStatusRequest) Reset() {
+	*x = FeederStatusRequest{}
+	mi := &file_pb_server_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FeederStatusRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FeederStatusRequest) ProtoMessage() {}
+
+func (x *FeederStatusRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_server_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FeederStatusRequest.ProtoReflect.Descriptor instead.
+func (*FeederStatusRequest) Descriptor() ([]byte, []int) {
+	return file_pb_server_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *FeederStatusRequest) GetProtocolVersion() uint32 {
+	if x != nil {
+		return x.ProtocolVersion
+	}
+	return 0
+}
+
+func (x *FeederStatusRequest) GetStatus() *FeederStatus {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+// ReadBucketRequest runs a fragment over one bucket of a temporal table. The replica chooses the
+// segments, because other servers do not know them.
+type ReadBucketRequest struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
+	Fragment        []byte                 `protobuf:"bytes,2,opt,name=fragment,proto3" json:"fragment,omitempty"`
+	Bucket          uint32                 `protobuf:"varint,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Commit          uint64                 `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"` // the replica waits for the rows up to this commit
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ReadBucketRequest) Reset() {
+	*x = ReadBucketRequest{}
+	mi := &file_pb_server_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadBucketRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadBucketRequest) ProtoMessage() {}
+
+func (x *ReadBucketRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_server_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadBucketRequest.ProtoReflect.Descriptor instead.
+func (*ReadBucketRequest) Descriptor() ([]byte, []int) {
+	return file_pb_server_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ReadBucketRequest) GetProtocolVersion() uint32 {
+	if x != nil {
+		return x.ProtocolVersion
+	}
+	return 0
+}
+
+func (x *ReadBucketRequest) GetFragment() []byte {
+	if x != nil {
+		return x.Fragment
+	}
+	return nil
+}
+
+func (x *ReadBucketRequest) GetBucket() uint32 {
+	if x != nil {
+		return x.Bucket
+	}
+	return 0
+}
+
+func (x *ReadBucketRequest) GetCommit() uint64 {
+	if x != nil {
+		return x.Commit
+	}
+	return 0
 }
 
 // DropBlocksRequest names staged blocks that are not going to be committed.
@@ -1131,7 +1465,7 @@ type DropBlocksRequest struct {
 
 func (x *DropBlocksRequest) Reset() {
 	*x = DropBlocksRequest{}
-	mi := &file_pb_server_proto_msgTypes[17]
+	mi := &file_pb_server_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1477,7 @@ func (x *DropBlocksRequest) String() string {
 func (*DropBlocksRequest) ProtoMessage() {}
 
 func (x *DropBlocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[17]
+	mi := &file_pb_server_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1490,7 @@ func (x *DropBlocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropBlocksRequest.ProtoReflect.Descriptor instead.
 func (*DropBlocksRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{17}
+	return file_pb_server_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DropBlocksRequest) GetIds() []string {
@@ -1174,7 +1508,7 @@ type DropBlocksResponse struct {
 
 func (x *DropBlocksResponse) Reset() {
 	*x = DropBlocksResponse{}
-	mi := &file_pb_server_proto_msgTypes[18]
+	mi := &file_pb_server_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1520,7 @@ func (x *DropBlocksResponse) String() string {
 func (*DropBlocksResponse) ProtoMessage() {}
 
 func (x *DropBlocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[18]
+	mi := &file_pb_server_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1533,7 @@ func (x *DropBlocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropBlocksResponse.ProtoReflect.Descriptor instead.
 func (*DropBlocksResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{18}
+	return file_pb_server_proto_rawDescGZIP(), []int{22}
 }
 
 // FetchBlockRequest asks another server for a block.
@@ -1213,7 +1547,7 @@ type FetchBlockRequest struct {
 
 func (x *FetchBlockRequest) Reset() {
 	*x = FetchBlockRequest{}
-	mi := &file_pb_server_proto_msgTypes[19]
+	mi := &file_pb_server_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1559,7 @@ func (x *FetchBlockRequest) String() string {
 func (*FetchBlockRequest) ProtoMessage() {}
 
 func (x *FetchBlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[19]
+	mi := &file_pb_server_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1572,7 @@ func (x *FetchBlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchBlockRequest.ProtoReflect.Descriptor instead.
 func (*FetchBlockRequest) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{19}
+	return file_pb_server_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FetchBlockRequest) GetProtocolVersion() uint32 {
@@ -1264,7 +1598,7 @@ type FetchBlockResponse struct {
 
 func (x *FetchBlockResponse) Reset() {
 	*x = FetchBlockResponse{}
-	mi := &file_pb_server_proto_msgTypes[20]
+	mi := &file_pb_server_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1276,7 +1610,7 @@ func (x *FetchBlockResponse) String() string {
 func (*FetchBlockResponse) ProtoMessage() {}
 
 func (x *FetchBlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[20]
+	mi := &file_pb_server_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1289,7 +1623,7 @@ func (x *FetchBlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchBlockResponse.ProtoReflect.Descriptor instead.
 func (*FetchBlockResponse) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{20}
+	return file_pb_server_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FetchBlockResponse) GetData() []byte {
@@ -1315,7 +1649,7 @@ type ExchangeChunk struct {
 
 func (x *ExchangeChunk) Reset() {
 	*x = ExchangeChunk{}
-	mi := &file_pb_server_proto_msgTypes[21]
+	mi := &file_pb_server_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1661,7 @@ func (x *ExchangeChunk) String() string {
 func (*ExchangeChunk) ProtoMessage() {}
 
 func (x *ExchangeChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[21]
+	mi := &file_pb_server_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1674,7 @@ func (x *ExchangeChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeChunk.ProtoReflect.Descriptor instead.
 func (*ExchangeChunk) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{21}
+	return file_pb_server_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExchangeChunk) GetProtocolVersion() uint32 {
@@ -1394,7 +1728,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_pb_server_proto_msgTypes[22]
+	mi := &file_pb_server_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1740,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_server_proto_msgTypes[22]
+	mi := &file_pb_server_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1753,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_pb_server_proto_rawDescGZIP(), []int{22}
+	return file_pb_server_proto_rawDescGZIP(), []int{26}
 }
 
 var File_pb_server_proto protoreflect.FileDescriptor
@@ -1511,8 +1845,31 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x11StageBlockRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12-\n" +
 	"\x05block\x18\x02 \x01(\v2\x17.alluvium.v1.WriteBlockR\x05block\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"\x14\n" +
-	"\x12StageBlockResponse\"%\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"w\n" +
+	"\x12StageBlocksRequest\x12)\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x126\n" +
+	"\x06blocks\x18\x02 \x03(\v2\x1e.alluvium.v1.StageBlockRequestR\x06blocks\"\x14\n" +
+	"\x12StageBlockResponse\"\xa3\x02\n" +
+	"\fFeederStatus\x12\x19\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
+	"\x06server\x18\x02 \x01(\tR\x06server\x12 \n" +
+	"\vincarnation\x18\x03 \x01(\x06R\vincarnation\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\x04R\aversion\x121\n" +
+	"\x06health\x18\x05 \x01(\x0e2\x19.alluvium.v1.FeederHealthR\x06health\x12\x16\n" +
+	"\x06wanted\x18\x06 \x03(\rR\x06wanted\x12\x12\n" +
+	"\x04held\x18\a \x03(\rR\x04held\x12%\n" +
+	"\x0ereleased_index\x18\b \x01(\x04R\rreleasedIndex\x12\x1e\n" +
+	"\n" +
+	"backlogged\x18\t \x01(\bR\n" +
+	"backlogged\"s\n" +
+	"\x13FeederStatusRequest\x12)\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x121\n" +
+	"\x06status\x18\x02 \x01(\v2\x19.alluvium.v1.FeederStatusR\x06status\"\x8a\x01\n" +
+	"\x11ReadBucketRequest\x12)\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1a\n" +
+	"\bfragment\x18\x02 \x01(\fR\bfragment\x12\x16\n" +
+	"\x06bucket\x18\x03 \x01(\rR\x06bucket\x12\x16\n" +
+	"\x06commit\x18\x04 \x01(\x04R\x06commit\"%\n" +
 	"\x11DropBlocksRequest\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\"\x14\n" +
 	"\x12DropBlocksResponse\"N\n" +
@@ -1528,10 +1885,18 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x04from\x18\x04 \x01(\tR\x04from\x12\x14\n" +
 	"\x05batch\x18\x05 \x01(\fR\x05batch\x12\x12\n" +
 	"\x04last\x18\x06 \x01(\bR\x04last\"\x0f\n" +
-	"\rExchangeReply2\x8c\x06\n" +
+	"\rExchangeReply*H\n" +
+	"\fFeederHealth\x12\x0f\n" +
+	"\vFEEDER_IDLE\x10\x00\x12\x13\n" +
+	"\x0fFEEDER_IMPAIRED\x10\x01\x12\x12\n" +
+	"\x0eFEEDER_HEALTHY\x10\x022\xfb\a\n" +
 	"\x06Server\x12M\n" +
 	"\n" +
-	"StageBlock\x12\x1e.alluvium.v1.StageBlockRequest\x1a\x1f.alluvium.v1.StageBlockResponse\x12M\n" +
+	"StageBlock\x12\x1e.alluvium.v1.StageBlockRequest\x1a\x1f.alluvium.v1.StageBlockResponse\x12O\n" +
+	"\vStageBlocks\x12\x1f.alluvium.v1.StageBlocksRequest\x1a\x1f.alluvium.v1.StageBlockResponse\x12S\n" +
+	"\x14ExchangeFeederStatus\x12 .alluvium.v1.FeederStatusRequest\x1a\x19.alluvium.v1.FeederStatus\x12G\n" +
+	"\n" +
+	"ReadBucket\x12\x1e.alluvium.v1.ReadBucketRequest\x1a\x17.alluvium.v1.QueryChunk0\x01\x12M\n" +
 	"\n" +
 	"DropBlocks\x12\x1e.alluvium.v1.DropBlocksRequest\x1a\x1f.alluvium.v1.DropBlocksResponse\x12M\n" +
 	"\n" +
@@ -1556,66 +1921,81 @@ func file_pb_server_proto_rawDescGZIP() []byte {
 	return file_pb_server_proto_rawDescData
 }
 
-var file_pb_server_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_pb_server_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_pb_server_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_pb_server_proto_goTypes = []any{
-	(*QueryRequest)(nil),          // 0: alluvium.v1.QueryRequest
-	(*QueryChunk)(nil),            // 1: alluvium.v1.QueryChunk
-	(*QueryError)(nil),            // 2: alluvium.v1.QueryError
-	(*CancelRequest)(nil),         // 3: alluvium.v1.CancelRequest
-	(*CancelResponse)(nil),        // 4: alluvium.v1.CancelResponse
-	(*SystemTableRequest)(nil),    // 5: alluvium.v1.SystemTableRequest
-	(*SystemTableResponse)(nil),   // 6: alluvium.v1.SystemTableResponse
-	(*CheckStreamRequest)(nil),    // 7: alluvium.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil),   // 8: alluvium.v1.CheckStreamResponse
-	(*StreamOffsetsRequest)(nil),  // 9: alluvium.v1.StreamOffsetsRequest
-	(*PartitionWish)(nil),         // 10: alluvium.v1.PartitionWish
-	(*StreamOffsetsResponse)(nil), // 11: alluvium.v1.StreamOffsetsResponse
-	(*PartitionOffsets)(nil),      // 12: alluvium.v1.PartitionOffsets
-	(*CopySegmentRequest)(nil),    // 13: alluvium.v1.CopySegmentRequest
-	(*CopySegmentChunk)(nil),      // 14: alluvium.v1.CopySegmentChunk
-	(*StageBlockRequest)(nil),     // 15: alluvium.v1.StageBlockRequest
-	(*StageBlockResponse)(nil),    // 16: alluvium.v1.StageBlockResponse
-	(*DropBlocksRequest)(nil),     // 17: alluvium.v1.DropBlocksRequest
-	(*DropBlocksResponse)(nil),    // 18: alluvium.v1.DropBlocksResponse
-	(*FetchBlockRequest)(nil),     // 19: alluvium.v1.FetchBlockRequest
-	(*FetchBlockResponse)(nil),    // 20: alluvium.v1.FetchBlockResponse
-	(*ExchangeChunk)(nil),         // 21: alluvium.v1.ExchangeChunk
-	(*ExchangeReply)(nil),         // 22: alluvium.v1.ExchangeReply
-	(*WriteBlock)(nil),            // 23: alluvium.v1.WriteBlock
-	(*DeadRows)(nil),              // 24: alluvium.v1.DeadRows
+	(FeederHealth)(0),             // 0: alluvium.v1.FeederHealth
+	(*QueryRequest)(nil),          // 1: alluvium.v1.QueryRequest
+	(*QueryChunk)(nil),            // 2: alluvium.v1.QueryChunk
+	(*QueryError)(nil),            // 3: alluvium.v1.QueryError
+	(*CancelRequest)(nil),         // 4: alluvium.v1.CancelRequest
+	(*CancelResponse)(nil),        // 5: alluvium.v1.CancelResponse
+	(*SystemTableRequest)(nil),    // 6: alluvium.v1.SystemTableRequest
+	(*SystemTableResponse)(nil),   // 7: alluvium.v1.SystemTableResponse
+	(*CheckStreamRequest)(nil),    // 8: alluvium.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil),   // 9: alluvium.v1.CheckStreamResponse
+	(*StreamOffsetsRequest)(nil),  // 10: alluvium.v1.StreamOffsetsRequest
+	(*PartitionWish)(nil),         // 11: alluvium.v1.PartitionWish
+	(*StreamOffsetsResponse)(nil), // 12: alluvium.v1.StreamOffsetsResponse
+	(*PartitionOffsets)(nil),      // 13: alluvium.v1.PartitionOffsets
+	(*CopySegmentRequest)(nil),    // 14: alluvium.v1.CopySegmentRequest
+	(*CopySegmentChunk)(nil),      // 15: alluvium.v1.CopySegmentChunk
+	(*StageBlockRequest)(nil),     // 16: alluvium.v1.StageBlockRequest
+	(*StageBlocksRequest)(nil),    // 17: alluvium.v1.StageBlocksRequest
+	(*StageBlockResponse)(nil),    // 18: alluvium.v1.StageBlockResponse
+	(*FeederStatus)(nil),          // 19: alluvium.v1.FeederStatus
+	(*FeederStatusRequest)(nil),   // 20: alluvium.v1.FeederStatusRequest
+	(*ReadBucketRequest)(nil),     // 21: alluvium.v1.ReadBucketRequest
+	(*DropBlocksRequest)(nil),     // 22: alluvium.v1.DropBlocksRequest
+	(*DropBlocksResponse)(nil),    // 23: alluvium.v1.DropBlocksResponse
+	(*FetchBlockRequest)(nil),     // 24: alluvium.v1.FetchBlockRequest
+	(*FetchBlockResponse)(nil),    // 25: alluvium.v1.FetchBlockResponse
+	(*ExchangeChunk)(nil),         // 26: alluvium.v1.ExchangeChunk
+	(*ExchangeReply)(nil),         // 27: alluvium.v1.ExchangeReply
+	(*WriteBlock)(nil),            // 28: alluvium.v1.WriteBlock
+	(*DeadRows)(nil),              // 29: alluvium.v1.DeadRows
 }
 var file_pb_server_proto_depIdxs = []int32{
-	23, // 0: alluvium.v1.QueryRequest.private:type_name -> alluvium.v1.WriteBlock
-	24, // 1: alluvium.v1.QueryRequest.dead:type_name -> alluvium.v1.DeadRows
-	2,  // 2: alluvium.v1.QueryChunk.error:type_name -> alluvium.v1.QueryError
-	10, // 3: alluvium.v1.StreamOffsetsRequest.wishes:type_name -> alluvium.v1.PartitionWish
-	12, // 4: alluvium.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.v1.PartitionOffsets
-	23, // 5: alluvium.v1.StageBlockRequest.block:type_name -> alluvium.v1.WriteBlock
-	15, // 6: alluvium.v1.Server.StageBlock:input_type -> alluvium.v1.StageBlockRequest
-	17, // 7: alluvium.v1.Server.DropBlocks:input_type -> alluvium.v1.DropBlocksRequest
-	19, // 8: alluvium.v1.Server.FetchBlock:input_type -> alluvium.v1.FetchBlockRequest
-	9,  // 9: alluvium.v1.Server.StreamOffsets:input_type -> alluvium.v1.StreamOffsetsRequest
-	7,  // 10: alluvium.v1.Server.CheckStream:input_type -> alluvium.v1.CheckStreamRequest
-	0,  // 11: alluvium.v1.Server.Execute:input_type -> alluvium.v1.QueryRequest
-	21, // 12: alluvium.v1.Server.Exchange:input_type -> alluvium.v1.ExchangeChunk
-	3,  // 13: alluvium.v1.Server.Cancel:input_type -> alluvium.v1.CancelRequest
-	5,  // 14: alluvium.v1.Server.SystemTable:input_type -> alluvium.v1.SystemTableRequest
-	13, // 15: alluvium.v1.Server.CopySegment:input_type -> alluvium.v1.CopySegmentRequest
-	16, // 16: alluvium.v1.Server.StageBlock:output_type -> alluvium.v1.StageBlockResponse
-	18, // 17: alluvium.v1.Server.DropBlocks:output_type -> alluvium.v1.DropBlocksResponse
-	20, // 18: alluvium.v1.Server.FetchBlock:output_type -> alluvium.v1.FetchBlockResponse
-	11, // 19: alluvium.v1.Server.StreamOffsets:output_type -> alluvium.v1.StreamOffsetsResponse
-	8,  // 20: alluvium.v1.Server.CheckStream:output_type -> alluvium.v1.CheckStreamResponse
-	1,  // 21: alluvium.v1.Server.Execute:output_type -> alluvium.v1.QueryChunk
-	22, // 22: alluvium.v1.Server.Exchange:output_type -> alluvium.v1.ExchangeReply
-	4,  // 23: alluvium.v1.Server.Cancel:output_type -> alluvium.v1.CancelResponse
-	6,  // 24: alluvium.v1.Server.SystemTable:output_type -> alluvium.v1.SystemTableResponse
-	14, // 25: alluvium.v1.Server.CopySegment:output_type -> alluvium.v1.CopySegmentChunk
-	16, // [16:26] is the sub-list for method output_type
-	6,  // [6:16] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	28, // 0: alluvium.v1.QueryRequest.private:type_name -> alluvium.v1.WriteBlock
+	29, // 1: alluvium.v1.QueryRequest.dead:type_name -> alluvium.v1.DeadRows
+	3,  // 2: alluvium.v1.QueryChunk.error:type_name -> alluvium.v1.QueryError
+	11, // 3: alluvium.v1.StreamOffsetsRequest.wishes:type_name -> alluvium.v1.PartitionWish
+	13, // 4: alluvium.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.v1.PartitionOffsets
+	28, // 5: alluvium.v1.StageBlockRequest.block:type_name -> alluvium.v1.WriteBlock
+	16, // 6: alluvium.v1.StageBlocksRequest.blocks:type_name -> alluvium.v1.StageBlockRequest
+	0,  // 7: alluvium.v1.FeederStatus.health:type_name -> alluvium.v1.FeederHealth
+	19, // 8: alluvium.v1.FeederStatusRequest.status:type_name -> alluvium.v1.FeederStatus
+	16, // 9: alluvium.v1.Server.StageBlock:input_type -> alluvium.v1.StageBlockRequest
+	17, // 10: alluvium.v1.Server.StageBlocks:input_type -> alluvium.v1.StageBlocksRequest
+	20, // 11: alluvium.v1.Server.ExchangeFeederStatus:input_type -> alluvium.v1.FeederStatusRequest
+	21, // 12: alluvium.v1.Server.ReadBucket:input_type -> alluvium.v1.ReadBucketRequest
+	22, // 13: alluvium.v1.Server.DropBlocks:input_type -> alluvium.v1.DropBlocksRequest
+	24, // 14: alluvium.v1.Server.FetchBlock:input_type -> alluvium.v1.FetchBlockRequest
+	10, // 15: alluvium.v1.Server.StreamOffsets:input_type -> alluvium.v1.StreamOffsetsRequest
+	8,  // 16: alluvium.v1.Server.CheckStream:input_type -> alluvium.v1.CheckStreamRequest
+	1,  // 17: alluvium.v1.Server.Execute:input_type -> alluvium.v1.QueryRequest
+	26, // 18: alluvium.v1.Server.Exchange:input_type -> alluvium.v1.ExchangeChunk
+	4,  // 19: alluvium.v1.Server.Cancel:input_type -> alluvium.v1.CancelRequest
+	6,  // 20: alluvium.v1.Server.SystemTable:input_type -> alluvium.v1.SystemTableRequest
+	14, // 21: alluvium.v1.Server.CopySegment:input_type -> alluvium.v1.CopySegmentRequest
+	18, // 22: alluvium.v1.Server.StageBlock:output_type -> alluvium.v1.StageBlockResponse
+	18, // 23: alluvium.v1.Server.StageBlocks:output_type -> alluvium.v1.StageBlockResponse
+	19, // 24: alluvium.v1.Server.ExchangeFeederStatus:output_type -> alluvium.v1.FeederStatus
+	2,  // 25: alluvium.v1.Server.ReadBucket:output_type -> alluvium.v1.QueryChunk
+	23, // 26: alluvium.v1.Server.DropBlocks:output_type -> alluvium.v1.DropBlocksResponse
+	25, // 27: alluvium.v1.Server.FetchBlock:output_type -> alluvium.v1.FetchBlockResponse
+	12, // 28: alluvium.v1.Server.StreamOffsets:output_type -> alluvium.v1.StreamOffsetsResponse
+	9,  // 29: alluvium.v1.Server.CheckStream:output_type -> alluvium.v1.CheckStreamResponse
+	2,  // 30: alluvium.v1.Server.Execute:output_type -> alluvium.v1.QueryChunk
+	27, // 31: alluvium.v1.Server.Exchange:output_type -> alluvium.v1.ExchangeReply
+	5,  // 32: alluvium.v1.Server.Cancel:output_type -> alluvium.v1.CancelResponse
+	7,  // 33: alluvium.v1.Server.SystemTable:output_type -> alluvium.v1.SystemTableResponse
+	15, // 34: alluvium.v1.Server.CopySegment:output_type -> alluvium.v1.CopySegmentChunk
+	22, // [22:35] is the sub-list for method output_type
+	9,  // [9:22] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_pb_server_proto_init() }
@@ -1629,13 +2009,14 @@ func file_pb_server_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_server_proto_rawDesc), len(file_pb_server_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   23,
+			NumEnums:      1,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_pb_server_proto_goTypes,
 		DependencyIndexes: file_pb_server_proto_depIdxs,
+		EnumInfos:         file_pb_server_proto_enumTypes,
 		MessageInfos:      file_pb_server_proto_msgTypes,
 	}.Build()
 	File_pb_server_proto = out.File

@@ -19,16 +19,19 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Server_StageBlock_FullMethodName    = "/alluvium.v1.Server/StageBlock"
-	Server_DropBlocks_FullMethodName    = "/alluvium.v1.Server/DropBlocks"
-	Server_FetchBlock_FullMethodName    = "/alluvium.v1.Server/FetchBlock"
-	Server_StreamOffsets_FullMethodName = "/alluvium.v1.Server/StreamOffsets"
-	Server_CheckStream_FullMethodName   = "/alluvium.v1.Server/CheckStream"
-	Server_Execute_FullMethodName       = "/alluvium.v1.Server/Execute"
-	Server_Exchange_FullMethodName      = "/alluvium.v1.Server/Exchange"
-	Server_Cancel_FullMethodName        = "/alluvium.v1.Server/Cancel"
-	Server_SystemTable_FullMethodName   = "/alluvium.v1.Server/SystemTable"
-	Server_CopySegment_FullMethodName   = "/alluvium.v1.Server/CopySegment"
+	Server_StageBlock_FullMethodName           = "/alluvium.v1.Server/StageBlock"
+	Server_StageBlocks_FullMethodName          = "/alluvium.v1.Server/StageBlocks"
+	Server_ExchangeFeederStatus_FullMethodName = "/alluvium.v1.Server/ExchangeFeederStatus"
+	Server_ReadBucket_FullMethodName           = "/alluvium.v1.Server/ReadBucket"
+	Server_DropBlocks_FullMethodName           = "/alluvium.v1.Server/DropBlocks"
+	Server_FetchBlock_FullMethodName           = "/alluvium.v1.Server/FetchBlock"
+	Server_StreamOffsets_FullMethodName        = "/alluvium.v1.Server/StreamOffsets"
+	Server_CheckStream_FullMethodName          = "/alluvium.v1.Server/CheckStream"
+	Server_Execute_FullMethodName              = "/alluvium.v1.Server/Execute"
+	Server_Exchange_FullMethodName             = "/alluvium.v1.Server/Exchange"
+	Server_Cancel_FullMethodName               = "/alluvium.v1.Server/Cancel"
+	Server_SystemTable_FullMethodName          = "/alluvium.v1.Server/SystemTable"
+	Server_CopySegment_FullMethodName          = "/alluvium.v1.Server/CopySegment"
 )
 
 // ServerClient is the client API for Server service.
@@ -36,6 +39,9 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type ServerClient interface {
 	StageBlock(ctx context.Context, in *StageBlockRequest, opts ...grpc.CallOption) (*StageBlockResponse, error)
+	StageBlocks(ctx context.Context, in *StageBlocksRequest, opts ...grpc.CallOption) (*StageBlockResponse, error)
+	ExchangeFeederStatus(ctx context.Context, in *FeederStatusRequest, opts ...grpc.CallOption) (*FeederStatus, error)
+	ReadBucket(ctx context.Context, in *ReadBucketRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryChunk], error)
 	DropBlocks(ctx context.Context, in *DropBlocksRequest, opts ...grpc.CallOption) (*DropBlocksResponse, error)
 	FetchBlock(ctx context.Context, in *FetchBlockRequest, opts ...grpc.CallOption) (*FetchBlockResponse, error)
 	StreamOffsets(ctx context.Context, in *StreamOffsetsRequest, opts ...grpc.CallOption) (*StreamOffsetsResponse, error)
@@ -64,6 +70,45 @@ func (c *serverClient) StageBlock(ctx context.Context, in *StageBlockRequest, op
 	}
 	return out, nil
 }
+
+func (c *serverClient) StageBlocks(ctx context.Context, in *StageBlocksRequest, opts ...grpc.CallOption) (*StageBlockResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StageBlockResponse)
+	err := c.cc.Invoke(ctx, Server_StageBlocks_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *serverClient) ExchangeFeederStatus(ctx context.Context, in *FeederStatusRequest, opts ...grpc.CallOption) (*FeederStatus, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FeederStatus)
+	err := c.cc.Invoke(ctx, Server_ExchangeFeederStatus_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *serverClient) ReadBucket(ctx context.Context, in *ReadBucketRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryChunk], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Server_ServiceDesc.Streams[0], Server_ReadBucket_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ReadBucketRequest, QueryChunk]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Server_ReadBucketClient = grpc.ServerStreamingClient[QueryChunk]
 
 func (c *serverClient) DropBlocks(ctx context.Context, in *DropBlocksRequest, opts ...grpc.CallOption) (*DropBlocksResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -107,7 +152,7 @@ func (c *serverClient) CheckStream(ctx context.Context, in *CheckStreamRequest, 
 
 func (c *serverClient) Execute(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryChunk], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Server_ServiceDesc.Streams[0], Server_Execute_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Server_ServiceDesc.Streams[1], Server_Execute_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +171,7 @@ type Server_ExecuteClient = grpc.ServerStreamingClient[QueryChunk]
 
 func (c *serverClient) Exchange(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[ExchangeChunk, ExchangeReply], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Server_ServiceDesc.Streams[1], Server_Exchange_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Server_ServiceDesc.Streams[2], Server_Exchange_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +204,7 @@ func (c *serverClient) SystemTable(ctx context.Context, in *SystemTableRequest, 
 
 func (c *serverClient) CopySegment(ctx context.Context, in *CopySegmentRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CopySegmentChunk], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Server_ServiceDesc.Streams[2], Server_CopySegment_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Server_ServiceDesc.Streams[3], Server_CopySegment_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -181,6 +226,9 @@ type Server_CopySegmentClient = grpc.ServerStreamingClient[CopySegmentChunk]
 // for forward compatibility.
 type ServerServer interface {
 	StageBlock(context.Context, *StageBlockRequest) (*StageBlockResponse, error)
+	StageBlocks(context.Context, *StageBlocksRequest) (*StageBlockResponse, error)
+	ExchangeFeederStatus(context.Context, *FeederStatusRequest) (*FeederStatus, error)
+	ReadBucket(*ReadBucketRequest, grpc.ServerStreamingServer[QueryChunk]) error
 	DropBlocks(context.Context, *DropBlocksRequest) (*DropBlocksResponse, error)
 	FetchBlock(context.Context, *FetchBlockRequest) (*FetchBlockResponse, error)
 	StreamOffsets(context.Context, *StreamOffsetsRequest) (*StreamOffsetsResponse, error)
@@ -202,6 +250,15 @@ type UnimplementedServerServer struct{}
 
 func (UnimplementedServerServer) StageBlock(context.Context, *StageBlockRequest) (*StageBlockResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method StageBlock not implemented")
+}
+func (UnimplementedServerServer) StageBlocks(context.Context, *StageBlocksRequest) (*StageBlockResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StageBlocks not implemented")
+}
+func (UnimplementedServerServer) ExchangeFeederStatus(context.Context, *FeederStatusRequest) (*FeederStatus, error) {
+	return nil, status.Error(codes.Unimplemented, "method ExchangeFeederStatus not implemented")
+}
+func (UnimplementedServerServer) ReadBucket(*ReadBucketRequest, grpc.ServerStreamingServer[QueryChunk]) error {
+	return status.Error(codes.Unimplemented, "method ReadBucket not implemented")
 }
 func (UnimplementedServerServer) DropBlocks(context.Context, *DropBlocksRequest) (*DropBlocksResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DropBlocks not implemented")
@@ -268,6 +325,53 @@ func _Server_StageBlock_Handler(srv interface{}, ctx context.Context, dec func(i
 	}
 	return interceptor(ctx, in, info, handler)
 }
+
+func _Server_StageBlocks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StageBlocksRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ServerServer).StageBlocks(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Server_StageBlocks_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ServerServer).StageBlocks(ctx, req.(*StageBlocksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Server_ExchangeFeederStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FeederStatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ServerServer).ExchangeFeederStatus(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Server_ExchangeFeederStatus_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ServerServer).ExchangeFeederStatus(ctx, req.(*FeederStatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Server_ReadBucket_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ReadBucketRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ServerServer).ReadBucket(m, &grpc.GenericServerStream[ReadBucketRequest, QueryChunk]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Server_ReadBucketServer = grpc.ServerStreamingServer[QueryChunk]
 
 func _Server_DropBlocks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DropBlocksRequest)
@@ -418,6 +522,14 @@ var Server_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Server_StageBlock_Handler,
 		},
 		{
+			MethodName: "StageBlocks",
+			Handler:    _Server_StageBlocks_Handler,
+		},
+		{
+			MethodName: "ExchangeFeederStatus",
+			Handler:    _Server_ExchangeFeederStatus_Handler,
+		},
+		{
 			MethodName: "DropBlocks",
 			Handler:    _Server_DropBlocks_Handler,
 		},
@@ -443,6 +555,11 @@ var Server_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "ReadBucket",
+			Handler:       _Server_ReadBucket_Handler,
+			ServerStreams: true,
+		},
 		{
 			StreamName:    "Execute",
 			Handler:       _Server_Execute_Handler,

@@ -51,11 +51,14 @@ type Proposer struct {
 	// Peers caches gRPC connections. The owner closes it.
 	Peers      *ConnPool
 	closedTime closedTime
+	combiner   commitCombiner
 }
 
 // New returns a Proposer for cfg. It starts no goroutines.
 func New(cfg Config) *Proposer {
-	return &Proposer{Config: cfg, Peers: newConnPool(api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))}
+	p := &Proposer{Config: cfg, Peers: newConnPool(api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))}
+	p.combiner = commitCombiner{apply: p.applyCombined, tables: map[uint32]*feederSet{}}
+	return p
 }
 
 // Timeouts and the backoff range of calls to the leader.
@@ -164,6 +167,12 @@ func (p *Proposer) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 func (p *Proposer) ApplyAsLeader(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	if clusterstate.IsTimeBarrier(cmd) {
 		return p.closeTime(ctx, cmd.TimeMicros)
+	}
+	if c := cmd.GetCommitWrites(); c.GetCombine() != nil {
+		hint := c.Combine
+		if c.Combine = nil; isCombinable(c) {
+			return p.combiner.propose(cmd, hint)
+		}
 	}
 	start := time.Now()
 	if res := p.stampVersion(cmd); res != nil {

@@ -196,6 +196,8 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.SnapshotRecord.usage":             WithUsage,
 	"alluvium.v1.SnapshotRecord.usage_mark":        WithUsage,
 	"alluvium.v1.Commit.streamed":                  0,
+	"alluvium.v1.FedPartition.last_row_bucket":     0,
+	"alluvium.v1.CommitWrites.combine":             0,
 	"alluvium.v1.FedPartition.moves":               0,
 	"alluvium.v1.TableCommit.removal":              0,
 	"alluvium.v1.CommitMark.erased":                0,

@@ -1,0 +1,145 @@
+package proposer
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// maxCombineDelay limits the wait for other feeders, so that it stays well below their timeouts.
+const maxCombineDelay = 500 * time.Millisecond
+
+// commitCombiner merges the proposals that a table's feeders make in one commit interval, so that
+// the commit rate does not grow with the number of servers. Feeders align their intervals, so their
+// proposals arrive at about the same time. A round ends as soon as every recently active feeder has
+// proposed, or after half an interval.
+//
+// The combined command has no idempotency key. The log rejects a repeated proposal by its offsets.
+type commitCombiner struct {
+	apply func(*pb.Command) (*pb.ApplyResponse, error)
+
+	mu     sync.Mutex
+	tables map[uint32]*feederSet
+}
+
+// feederSet is the state of one table.
+type feederSet struct {
+	activeUntil map[string]time.Time // by feeder
+	round       *combineRound        // nil if no proposal is waiting
+}
+
+type combineRound struct {
+	proposals []*feederProposal
+	awaited   map[string]time.Time // the active feeders that have not proposed yet
+	complete  chan struct{}        // closed when awaited is empty
+	applied   chan struct{}        // closed when the proposals have their results
+}
+
+type feederProposal struct {
+	cmd *pb.Command
+	res *pb.ApplyResponse
+	err error
+}
+
+// isCombinable reports whether c only appends stream records. A message, a truncation and a read
+// set each apply to a whole commit.
+func isCombinable(c *pb.CommitWrites) bool {
+	if len(c.Tables) != 1 || c.Info == nil {
+		return false
+	}
+	w := c.Tables[0]
+	return len(w.Fed) > 0 && !w.Truncate && w.Rollback == 0 && c.Info.Message == "" && len(c.Info.Reads) == 0
+}
+
+// propose applies a combinable commit. The first caller of a round applies it for all of them.
+func (c *commitCombiner) propose(cmd *pb.Command, hint *pb.CombineHint) (*pb.ApplyResponse, error) {
+	p, interval := &feederProposal{cmd: cmd}, time.Duration(hint.IntervalMicros)*time.Microsecond
+	set, round, first := c.join(p, hint.Feeder, interval)
+	if first {
+		select {
+		case <-round.complete:
+		case <-time.After(min(interval/2, maxCombineDelay)):
+			c.mu.Lock()
+			if set.round == round {
+				set.round = nil
+			}
+			c.mu.Unlock()
+		}
+		c.applyRound(round.proposals)
+		close(round.applied)
+	}
+	<-round.applied
+	return p.res, p.err
+}
+
+// join adds a proposal to its table's round, which it starts if necessary.
+func (c *commitCombiner) join(p *feederProposal, feeder string, interval time.Duration) (set *feederSet, round *combineRound, first bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, table := time.Now(), p.cmd.GetCommitWrites().Tables[0].TableId
+	maps.DeleteFunc(c.tables, func(_ uint32, s *feederSet) bool {
+		maps.DeleteFunc(s.activeUntil, func(_ string, until time.Time) bool { return now.After(until) })
+		return len(s.activeUntil) == 0
+	})
+	if set = c.tables[table]; set == nil {
+		set = &feederSet{activeUntil: map[string]time.Time{}}
+		c.tables[table] = set
+	}
+	if first = set.round == nil; first {
+		set.round = &combineRound{awaited: maps.Clone(set.activeUntil), complete: make(chan struct{}), applied: make(chan struct{})}
+	}
+	set.activeUntil[feeder] = now.Add(interval * 3 / 2) // a feeder that misses a round is not awaited again
+	round = set.round
+	round.proposals = append(round.proposals, p)
+	if delete(round.awaited, feeder); len(round.awaited) == 0 {
+		set.round = nil
+		close(round.complete)
+	}
+	return set, round, first
+}
+
+// applyRound applies proposals as one commit. If the log rejects it, applyRound applies them
+// separately, so that a stale proposal does not fail the others.
+func (c *commitCombiner) applyRound(proposals []*feederProposal) {
+	if len(proposals) > 1 {
+		if res, err := c.apply(combine(proposals)); err != nil || res.Code == 0 {
+			for _, p := range proposals {
+				p.res, p.err = res, err
+			}
+			return
+		}
+	}
+	for _, p := range proposals {
+		p.res, p.err = c.apply(p.cmd)
+	}
+}
+
+// combine returns one command with the blocks and offsets of all proposals.
+func combine(proposals []*feederProposal) *pb.Command {
+	last := proposals[len(proposals)-1].cmd
+	all := &pb.TableWrites{TableId: last.GetCommitWrites().Tables[0].TableId}
+	var tokens []string
+	for _, p := range proposals {
+		c := p.cmd.GetCommitWrites()
+		all.Blocks, all.Fed = append(all.Blocks, c.Tables[0].Blocks...), append(all.Fed, c.Tables[0].Fed...)
+		tokens = append(tokens, c.Info.Token)
+	}
+	slices.Sort(tokens)
+	info := &pb.CommitInfo{Author: last.GetCommitWrites().Info.Author, Token: strings.Join(tokens, " ")}
+	return &pb.Command{
+		Proposer: last.Proposer, User: last.User, TimeMicros: last.TimeMicros,
+		Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{all}, Info: info}},
+	}
+}
+
+// applyCombined applies a command on behalf of several callers, so none of them may cancel it.
+func (p *Proposer) applyCombined(cmd *pb.Command) (*pb.ApplyResponse, error) {
+	ctx, cancel := context.WithTimeout(p.Ctx, ForwardTimeout)
+	defer cancel()
+	return p.ApplyAsLeader(ctx, cmd)
+}

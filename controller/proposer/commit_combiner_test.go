@@ -1,0 +1,77 @@
+package proposer
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+func streamCommit(token string) *pb.CommitWrites {
+	return &pb.CommitWrites{Info: &pb.CommitInfo{Token: token}, Tables: []*pb.TableWrites{{TableId: 1, Fed: []*pb.FedRange{{}}}}}
+}
+
+func TestCommitCombiner(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		const interval = 200 * time.Millisecond
+		log := make(chan string, 10)
+		c := commitCombiner{tables: map[uint32]*feederSet{}, apply: func(cmd *pb.Command) (*pb.ApplyResponse, error) {
+			token := cmd.GetCommitWrites().Info.Token
+			if strings.Contains(token, "!") {
+				return &pb.ApplyResponse{Code: http.StatusConflict}, nil
+			}
+			log <- fmt.Sprint(token, "@", time.Now().UnixMilli()%interval.Milliseconds())
+			return &pb.ApplyResponse{}, nil
+		}}
+		// The feeders of a round propose 10 ms apart. "!" marks a stale proposal.
+		round := func(feeders string, want ...string) {
+			t.Helper()
+			var proposing sync.WaitGroup
+			for i, token := range strings.Fields(feeders) {
+				proposing.Go(func() {
+					time.Sleep(time.Duration(i) * 10 * time.Millisecond)
+					cmd := &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: streamCommit(token)}}
+					res, err := c.propose(cmd, &pb.CombineHint{Feeder: token[:1], IntervalMicros: interval.Microseconds()})
+					if err != nil || (res.Code != 0) != strings.Contains(token, "!") {
+						t.Errorf("proposal %s: %v, %v", token, res, err)
+					}
+				})
+			}
+			time.Sleep(interval)
+			proposing.Wait()
+			var got []string
+			for len(log) > 0 {
+				got = append(got, <-log)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("round %q committed %q, want %q", feeders, got, want)
+			}
+		}
+		round("a b c", "a@0", "b c@110")
+		round("c a b", "a b c@20")
+		round("a b! c", "a@20", "c@20")
+		round("a b", "a b@100")
+		round("a b", "a b@10")
+	})
+}
+
+func TestCommitsThatAreNotCombined(t *testing.T) {
+	for name, change := range map[string]func(*pb.CommitWrites){
+		"marker":   func(c *pb.CommitWrites) { c.Info.Message = "end of day" },
+		"read set": func(c *pb.CommitWrites) { c.Info.Reads = []uint32{1} },
+		"truncate": func(c *pb.CommitWrites) { c.Tables[0].Truncate = true },
+		"SQL":      func(c *pb.CommitWrites) { c.Tables[0].Fed = nil },
+	} {
+		c := streamCommit("")
+		before := isCombinable(c)
+		if change(c); !before || isCombinable(c) {
+			t.Errorf("%s does not decide whether a commit is combined", name)
+		}
+	}
+}

@@ -57,13 +57,7 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 	for _, b := range r.Private {
 		f.Private = append(f.Private, plan.PrivateBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, Bucket: schema.Bucket(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
 	}
-	st, err := g.s.Execute(out.Context(), r.QueryId, f, func(b *column.Batch) error {
-		raw, err := batchcodec.Encode(b)
-		if err != nil {
-			return err
-		}
-		return out.Send(&pb.QueryChunk{Batch: raw})
-	})
+	st, err := g.s.Execute(out.Context(), r.QueryId, f, sendBatches(out))
 	raw, bad := json.Marshal(&st)
 	if bad != nil {
 		return status.Error(codes.Internal, bad.Error())
@@ -75,6 +69,16 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw}) // failed work is metered too
 	}
 	return out.Send(&pb.QueryChunk{Stats: raw})
+}
+
+func sendBatches(out grpc.ServerStreamingServer[pb.QueryChunk]) func(*column.Batch) error {
+	return func(b *column.Batch) error {
+		raw, err := batchcodec.Encode(b)
+		if err != nil {
+			return err
+		}
+		return out.Send(&pb.QueryChunk{Batch: raw})
+	}
 }
 
 func queryError(err error) *pb.QueryError {
@@ -145,6 +149,34 @@ func (g grpcServer) StageBlock(ctx context.Context, r *pb.StageBlockRequest) (*p
 		return nil, err
 	}
 	return &pb.StageBlockResponse{}, api.ToStatus(g.s.StageBlock(ctx, r.Block, r.Data))
+}
+
+// StageBlocks implements pb.ServerServer.
+func (g grpcServer) StageBlocks(_ context.Context, r *pb.StageBlocksRequest) (*pb.StageBlockResponse, error) {
+	if err := checkVersion(r.ProtocolVersion); err != nil {
+		return nil, err
+	}
+	return &pb.StageBlockResponse{}, api.ToStatus(g.s.writes.Stage(r.Blocks...))
+}
+
+// ExchangeFeederStatus implements pb.ServerServer.
+func (g grpcServer) ExchangeFeederStatus(_ context.Context, r *pb.FeederStatusRequest) (*pb.FeederStatus, error) {
+	if err := checkVersion(r.ProtocolVersion); err != nil {
+		return nil, err
+	}
+	return g.s.consumers.ExchangeFeederStatus(r.Status), nil
+}
+
+// ReadBucket implements pb.ServerServer.
+func (g grpcServer) ReadBucket(r *pb.ReadBucketRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
+	if err := checkVersion(r.ProtocolVersion); err != nil {
+		return err
+	}
+	f, err := fragcodec.Decode(r.Fragment)
+	if err != nil {
+		return status.Error(codes.InvalidArgument, err.Error())
+	}
+	return api.ToStatus(g.s.feeds.ReadBucket(out.Context(), f.Leaf, schema.Bucket(r.Bucket), r.Commit, sendBatches(out)))
 }
 
 // DropBlocks implements pb.ServerServer.

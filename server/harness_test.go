@@ -118,6 +118,8 @@ type link struct {
 	rejectServing atomic.Bool
 	// rejectRegistration makes Register fail.
 	rejectRegistration atomic.Bool
+	// rejectProposals makes Propose fail.
+	rejectProposals atomic.Bool
 	// lose is the number of EndSegment calls that are applied but return an error.
 	lose atomic.Int32
 	// frozen, if set, blocks EndSegment until it is closed.
@@ -133,6 +135,9 @@ type link struct {
 }
 
 func (l *link) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	if l.rejectProposals.Load() {
+		return nil, errLink
+	}
 	res, err := l.Controller.Propose(ctx, cmd)
 	if lost := l.loses.Load(); lost != nil && (*lost)() {
 		return nil, errLink

@@ -192,8 +192,8 @@ func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 func (s *Server) Cancel(queryID string) bool { return s.fragments.Cancel(queryID) }
 
 // StageBlock durably stores a block of rows ahead of its commit.
-func (s *Server) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error {
-	return s.writes.StageBlock(ctx, b, data)
+func (s *Server) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) error {
+	return s.writes.Stage(&pb.StageBlockRequest{Block: b, Data: data})
 }
 
 // StreamOffsets resolves positions in a table's stream for the controllers.

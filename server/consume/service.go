@@ -220,15 +220,15 @@ func (s *Service) StopConsumer(name string) {
 	}
 }
 
-// appendedWrites returns the end sequence number of a table's consuming write segment, or 0 if it
-// has none here.
-func (s *Service) appendedWrites(table uint32) (end uint64) {
-	for _, c := range s.All() {
-		if c.table.ID == table && schema.IsWritePartition(c.seg.Partition) {
-			end = max(end, c.nextSeq())
+// appendedWrites returns the next sequence number of each bucket that has a consumer here.
+func (s *Service) appendedWrites(table uint32) map[schema.Bucket]uint64 {
+	ends := map[schema.Bucket]uint64{}
+	for _, c := range s.consumersOf(table) {
+		if b := schema.BucketOfPartition(c.seg.Partition); schema.IsWritePartition(c.seg.Partition) {
+			ends[b] = max(ends[b], c.nextSeq())
 		}
 	}
-	return end
+	return ends
 }
 
 // CancelConsumers tells all consumers to stop, without waiting for them.
@@ -245,10 +245,18 @@ func (s *Service) ReopenStream(table uint32) {
 	}
 }
 
-// FeedUnreachable reports whether this server has lost contact with the stream that feeds a table.
-func (s *Service) FeedUnreachable(table uint32) bool {
+// CannotFeed reports whether another server should read a table's stream instead of this one.
+func (s *Service) CannotFeed(table uint32) bool {
 	rt := s.runtime(table)
-	return rt != nil && rt.feed.Unreachable()
+	return rt != nil && rt.feed.Unavailable()
+}
+
+// ExchangeFeederStatus records the status of another server's feeder and returns this server's.
+func (s *Service) ExchangeFeederStatus(peer *pb.FeederStatus) *pb.FeederStatus {
+	if rt := s.runtime(peer.GetTableId()); rt != nil {
+		return rt.feed.ExchangeStatus(peer)
+	}
+	return &pb.FeederStatus{Server: s.env.Instance.Id}
 }
 
 // FeedReports returns a report for each stream partition that this server feeds to a table.

@@ -62,9 +62,12 @@ func (s *Service) ConsumerRows() *column.Batch {
 		if why, since := rt.feed.StartError(); why != "" {
 			instance.AppendRow(b, rt.Def().Name, int64(-1), "", streams.ConsumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
 		}
-		seg := s.env.View.State().Tables[rt.Def().ID].Bucket(0).Segment() // BUCKETS: feed
+		segment := "" // with several buckets, a stream partition's rows go to all their segments
+		if rt.Def().Buckets() == 1 {
+			segment = tables[rt.Def().ID].Bucket(0).Segment().GetName()
+		}
 		for _, r := range rt.feed.Reports() {
-			instance.AppendRow(b, rt.Def().Name, int64(r.Partition), seg.GetName(), r.State, r.OffsetText, r.HighWatermarkText,
+			instance.AppendRow(b, rt.Def().Name, int64(r.Partition), segment, r.State, r.OffsetText, r.HighWatermarkText,
 				r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.HeardMicros)
 		}
 	}

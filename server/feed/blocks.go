@@ -1,10 +1,11 @@
 package feed
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -12,14 +13,15 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/server/blocks"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
 const (
-	// minBlockRows is the row count at which a partition reader encodes a batch as its own block.
+	// minBlockRows is the row count at which a partition reader encodes a bucket's rows as their own block.
 	minBlockRows = 8 << 10
 	// maxBlockBytes is the size above which a block is split, so that it fits in an RPC message.
 	maxBlockBytes = 16 << 20
@@ -27,6 +29,7 @@ const (
 
 // encodedBlock is a block of rows that has not been staged yet.
 type encodedBlock struct {
+	bucket    schema.Bucket
 	data      []byte
 	digest    []byte
 	rows      int
@@ -39,37 +42,58 @@ func newFeedID() string {
 	return "feed-" + hex.EncodeToString(id[:])
 }
 
+// bucketRows holds the rows of a part that belong to one bucket. Few rows stay unencoded, to be
+// coalesced with those of other parts.
+type bucketRows struct {
+	rows   rowblock.Runs
+	blocks []*encodedBlock
+}
+
 // encodeRows encodes rows as one or more blocks.
-func encodeRows(rows *column.Batch) ([]*encodedBlock, error) {
-	data, err := rowblock.Append(nil, rows)
+func encodeRows(rows rowblock.Runs) ([]*encodedBlock, error) {
+	n := rows.Len()
+	data, err := rowblock.AppendRuns(nil, n, rows)
 	if err != nil {
 		return nil, err
 	}
-	if len(data) <= maxBlockBytes || rows.N == 1 {
-		return []*encodedBlock{{data: data, digest: rowblock.Digest(rows), rows: rows.N}}, nil
+	if len(data) <= maxBlockBytes || n == 1 {
+		return []*encodedBlock{{data: data, digest: rowblock.DigestRuns(n, rows), rows: n}}, nil
 	}
-	first, err := encodeRows(rows.Slice(0, rows.N/2))
+	flat := flatten(rows, n)
+	first, err := encodeRows(rowblock.RunsOf(flat.Slice(0, n/2)))
 	if err != nil {
 		return nil, err
 	}
-	rest, err := encodeRows(rows.Slice(rows.N/2, rows.N))
+	rest, err := encodeRows(rowblock.RunsOf(flat.Slice(n/2, n)))
 	return append(first, rest...), err
 }
 
-// setRows copies n rows out of a decoder's buffers.
-func (p *feedPart) setRows(rows []column.Encoded, n int) (err error) {
-	p.n = n
-	if n >= minBlockRows {
-		data, err := rowblock.AppendRuns(nil, n, rows)
-		if err == nil && len(data) > maxBlockBytes {
-			p.blocks, err = encodeRows(flatten(rows, n))
-		} else {
-			p.blocks = []*encodedBlock{{data: data, digest: rowblock.DigestRuns(n, rows), rows: n}}
-		}
-		return err
+var splitters = sync.Pool{New: func() any { return new(rowblock.Splitter) }}
+
+// setRows copies n rows out of a decoder's buffers and divides them among the buckets of t.
+func (p *feedPart) setRows(t *schema.Table, rows rowblock.Runs, n int) (err error) {
+	if p.n = n; n == 0 {
+		return nil
 	}
-	if n > 0 {
-		p.rows = flatten(rows, n)
+	split := []rowblock.Runs{rows}
+	if t.Buckets() > 1 {
+		var key []int
+		for _, name := range t.BucketKey() {
+			key = append(key, t.Schema.Index(name))
+		}
+		s := splitters.Get().(*rowblock.Splitter)
+		split = s.Split(rows, key, t.Buckets())
+		splitters.Put(s)
+	} else if n < minBlockRows {
+		split[0] = rowblock.Concat(rows)
+	}
+	p.buckets = make([]bucketRows, len(split))
+	for b, rows := range split {
+		if rows.Len() < minBlockRows {
+			p.buckets[b].rows = rows
+		} else if p.buckets[b].blocks, err = encodeRows(rows); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -91,7 +115,7 @@ func flatten(rows []column.Encoded, n int) *column.Batch {
 // stage encodes parts as blocks, in row order, and stores them durably. If mayInline is true, small
 // blocks may be inlined in the commit instead.
 func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, mayInline bool) ([]*pb.WriteBlock, error) {
-	list, err := coalesce(f.table, parts)
+	list, err := f.encodeParts(parts)
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
@@ -104,12 +128,11 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 		last.data = append(last.data, tail...)
 	}
 	now, size := time.Now(), 0
-	out, files := make([]*pb.WriteBlock, len(list)), make([]blocks.Block, len(list))
+	out, files := make([]*pb.WriteBlock, len(list)), make([]*pb.StageBlockRequest, len(list))
 	for i, x := range list {
-		f.blockCount++
-		b := &pb.WriteBlock{Id: clusterstate.BlockID(f.id, uint64(f.blockCount), f.table.ID), TableId: f.table.ID, Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
+		b := &pb.WriteBlock{Id: clusterstate.BlockID(f.id, f.blockCount.Add(1), f.table.ID), TableId: f.table.ID, Bucket: uint32(x.bucket), Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
 			Crc: crc32c.Sum(x.data), SchemaVersion: f.table.Schema.Version, StagedMicros: now.UnixMicro(), Digest: x.digest, KeyHashes: x.keyHashes}
-		out[i], files[i] = b, blocks.Block{ID: b.Id, Staged: now, Data: x.data, Sum: b.Crc}
+		out[i], files[i] = b, &pb.StageBlockRequest{ProtocolVersion: api.ProtocolVersion, Block: b, Data: x.data}
 		size += len(x.data)
 	}
 	out[len(out)-1].RefusedBytes = uint32(len(tail))
@@ -119,47 +142,71 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 		}
 		return out, nil
 	}
-	if err := f.svc.writes.Blocks.Put(files...); err != nil {
-		return nil, err
-	}
-	others := f.replicate(out, files)
-	for _, b := range out {
-		b.Servers = append([]string{f.env.Instance.Id}, others...)
-	}
-	return out, nil
+	return out, f.store(files)
 }
 
-// coalesce returns the blocks of parts, merging consecutive small parts.
-func coalesce(t *schema.Table, parts []*feedPart) (out []*encodedBlock, err error) {
-	var few *column.Batch
+// encodeParts returns the blocks of parts, ordered by bucket and then by row.
+func (f *feeder) encodeParts(parts []*feedPart) ([]*encodedBlock, error) {
+	rows := 0
+	for _, p := range parts {
+		if rows += p.n; p.rows == nil {
+			continue
+		}
+		if err := p.setRows(f.table, rowblock.RunsOf(p.rows), p.n); err != nil {
+			return nil, err
+		}
+	}
+	hashKeys := f.table.Temporal() != nil && rows <= clusterstate.MaxCommitKeys
+	byBucket := make([][]*encodedBlock, f.table.Buckets())
+	var encoders safego.Group
+	encoders.SetLimit(resource.Cores())
+	for b := range f.table.Buckets() {
+		encoders.Start(func() (err error) {
+			byBucket[b], err = coalesce(f.table, parts, b, hashKeys)
+			for _, block := range byBucket[b] {
+				block.bucket = b
+			}
+			return err
+		})
+	}
+	err := encoders.Wait()
+	return slices.Concat(byBucket...), err
+}
+
+// coalesce returns one bucket's blocks of parts, merging consecutive unencoded rows.
+func coalesce(t *schema.Table, parts []*feedPart, bucket schema.Bucket, hashKeys bool) (out []*encodedBlock, err error) {
+	var pending []rowblock.Runs
 	flush := func() error {
-		if few == nil {
+		if len(pending) == 0 {
 			return nil
 		}
-		list, err := encodeRows(few)
-		if len(list) == 1 && t.Temporal() != nil {
-			list[0].keyHashes = rowblock.KeyHashes(rowblock.KeyColumns(t, few), clusterstate.MaxCommitKeys)
+		rows := pending[0]
+		if len(pending) > 1 {
+			rows = rowblock.Concat(pending...)
 		}
-		out, few = append(out, list...), nil
+		list, err := encodeRows(rows)
+		if len(list) == 1 && hashKeys {
+			list[0].keyHashes = rowblock.KeyHashes(rowblock.KeyColumns(t, flatten(rows, rows.Len())), clusterstate.MaxCommitKeys)
+		}
+		out, pending = append(out, list...), nil
 		return err
 	}
 	for _, p := range parts {
-		if len(p.blocks) > 0 {
+		if p.n == 0 {
+			continue
+		}
+		switch x := p.buckets[bucket]; {
+		case x.rows != nil:
+			pending = append(pending, x.rows)
+		case x.blocks != nil:
 			if err := flush(); err != nil {
 				return nil, err
 			}
-			out = append(out, p.blocks...)
-			continue
-		}
-		switch {
-		case p.rows == nil:
-		case few == nil:
-			few = p.rows
-		default:
-			few.Extend(p.rows)
+			out = append(out, x.blocks...)
 		}
 	}
-	return out, flush()
+	err = flush()
+	return out, err
 }
 
 // canInline reports whether the cluster state has capacity for more inline blocks of a table.
@@ -170,43 +217,6 @@ func (s *Service) canInline(table uint32) bool {
 		held += t.HeldBytes()
 	}
 	return tables[table].HeldBytes() < clusterstate.MaxInlineTableBytes && held < clusterstate.MaxInlineTotalBytes
-}
-
-// replicate copies blocks to other replicas and returns the servers that stored them. It skips
-// unavailable replicas, so that ingestion continues.
-func (f *feeder) replicate(list []*pb.WriteBlock, files []blocks.Block) (out []string) {
-	st := f.env.View.State()
-	seg := st.Tables[f.table.ID].Bucket(0).Segment() // BUCKETS: feed
-	for _, id := range seg.GetReplicas() {
-		in := st.Instances[id]
-		if len(out)+1 >= min(clusterstate.BlockCopies, f.table.Config.Replication) {
-			break
-		}
-		if id == f.env.Instance.Id || in == nil || in.GrpcAddr == "" {
-			continue
-		}
-		if err := f.copyTo(in, list, files); err != nil {
-			f.env.Log.Warn("could not replicate stream rows to another server", "table", f.table.Name, "server", id, "err", api.Plain(err))
-			continue
-		}
-		out = append(out, id)
-	}
-	return out
-}
-
-func (f *feeder) copyTo(in *pb.Instance, list []*pb.WriteBlock, files []blocks.Block) error {
-	client, err := f.svc.peers.Client(in.GrpcAddr)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(f.ctx, probeTimeout+time.Second)
-	defer cancel()
-	for i, b := range list {
-		if _, err := client.StageBlock(ctx, &pb.StageBlockRequest{ProtocolVersion: api.ProtocolVersion, Block: b, Data: files[i].Data}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // commitAuthor returns the author that is recorded for a stream's commits.

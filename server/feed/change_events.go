@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
@@ -121,8 +120,7 @@ func needsTotalOrder(c ingest.Change) string {
 }
 
 func (f *feeder) hasOnePartition() bool {
-	t := f.env.View.State().Tables[f.table.ID]
-	return t != nil && len(t.Partitions[clusterstate.WritePartition].GetFed()) == 1
+	return len(fedPartitions(f.state())) == 1
 }
 
 func (p *feedPart) appendRow(rows *column.Batch, row int) {

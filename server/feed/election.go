@@ -14,23 +14,28 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// isFeeder reports whether this server should feed the table, and whether the table is paused. A
-// server that cannot reach the stream defers to one that can.
+// isFeeder reports whether this server should feed the table, and whether the table is paused. An
+// impaired server defers to a healthy one. A paused table has one feeder, which reports its offsets.
 func (fd *Feed) isFeeder() (feeds, paused bool) {
-	s := fd.svc
-	st := s.env.View.State()
-	t := st.Tables[fd.Def().ID]
-	seg := t.Bucket(0).Segment() // BUCKETS: feed
-	if seg == nil || s.env.Draining.Load() || !slices.Contains(seg.Replicas, s.env.Instance.Id) {
+	t := fd.state()
+	if t == nil || fd.env.Draining.Load() {
 		return false, false
 	}
-	order := feedOrder(seg)
-	before := slices.Index(order, s.env.Instance.Id)
-	canFeed := func(id string) bool { return fd.Ctx.Err() != nil || s.PeerCanFeed(st.Instances[id], seg) }
-	if slices.ContainsFunc(order[:before], canFeed) || fd.Unreachable() && slices.ContainsFunc(order[before+1:], canFeed) {
-		return false, false
+	if paused = t.Pause() != nil; paused || !fd.sharesStream() {
+		return fd.isElected(t.Bucket(0).Segment()), paused
 	}
-	return true, t.Pause() != nil
+	return slices.Contains(fd.bucketHolders(), fd.env.Instance.Id) && !(fd.impaired() && fd.leases.hasHealthyPeer()), false
+}
+
+// isElected reports whether this server is the first replica of seg that can feed.
+func (fd *Feed) isElected(seg *pb.Segment) bool {
+	if !slices.Contains(seg.GetReplicas(), fd.env.Instance.Id) {
+		return false
+	}
+	order, instances := feedOrder(seg), fd.env.View.State().Instances
+	before := slices.Index(order, fd.env.Instance.Id)
+	canFeed := func(id string) bool { return fd.Ctx.Err() != nil || fd.svc.PeerCanFeed(instances[id], seg) }
+	return !slices.ContainsFunc(order[:before], canFeed) && !(fd.impaired() && slices.ContainsFunc(order[before+1:], canFeed))
 }
 
 // feedOrder returns a segment's replicas in order of priority as feeders: serving replicas first.

@@ -16,7 +16,7 @@ func TestNothingFollowsLostPart(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	at := &pb.FedPartition{OffsetText: "1"}
-	r := &partitionReader{f: &feeder{ctx: ctx, parts: make(chan *feedPart)}, at: at}
+	r := &partitionReader{ctx: ctx, f: &feeder{parts: make(chan *feedPart)}, at: at}
 	if err := r.send(&feedPart{from: at, to: &pb.FedPartition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
 		t.Errorf("error %v, at %v", err, r.at)
 	}

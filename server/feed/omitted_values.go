@@ -25,7 +25,7 @@ func (f *feeder) restoreOmitted(c *microBatch, info *pb.CommitInfo) error {
 	if !slices.ContainsFunc(c.parts, func(p *feedPart) bool { return len(p.omissions) > 0 }) {
 		return nil
 	}
-	st, err := f.env.View.WaitFor(f.ctx, func(st *clusterview.State) bool { return st.Index >= f.committedIndex })
+	st, err := f.env.View.WaitFor(f.ctx, func(st *clusterview.State) bool { return st.Index >= f.committedIndex.Load() })
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (f *feeder) restoreOmitted(c *microBatch, info *pb.CommitInfo) error {
 		keys, followsCommit := f.keysToRestore(c)
 		info.Base, info.Reads = st.Head(), []uint32{f.table.ID}
 		info.ReadKeys = []*pb.CommitKeys{{TableId: f.table.ID, Commit: st.Head(), Hashes: rowblock.KeyHashes(keys, clusterstate.MaxCommitKeys)}}
-		if r.current, err = f.storedVersions(st, st.Head(), keys); err == nil && followsCommit {
+		if r.current, err = f.storedVersions(st.Head(), keys); err == nil && followsCommit {
 			r.deleted, err = f.lastDeleted(st)
 		}
 		if err != nil {

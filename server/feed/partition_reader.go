@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/metrics"
@@ -24,6 +25,8 @@ import (
 // partitionReader reads one stream partition for a feeder.
 type partitionReader struct {
 	f           *feeder
+	ctx         context.Context
+	stop        context.CancelFunc
 	part        ingest.Partition
 	at          *pb.FedPartition // position after the last part sent
 	dec         *eventDecoder
@@ -32,7 +35,7 @@ type partitionReader struct {
 	report      *partitionStatus
 	reader      streams.Reader
 	switchTimer streams.SwitchTimer
-	ended       atomic.Bool // the partition has no more records
+	flushed     atomic.Bool // the reader has stopped, and its parts are committed or discarded
 	versions    versionTracker
 	unmatched   int // number of the decoder's unmatched fields already reported to FieldUsage
 }
@@ -40,10 +43,9 @@ type partitionReader struct {
 // feedPart holds the rows decoded from consecutive records of one partition.
 type feedPart struct {
 	from, to *pb.FedPartition
-	// A small part holds rows, to be coalesced with others. A large part holds encoded blocks.
-	rows     *column.Batch
-	blocks   []*encodedBlock
-	n        int // row count
+	rows     *column.Batch // change events, which are divided among buckets only before the commit
+	buckets  []bucketRows  // all other rows, by bucket
+	n        int           // row count
 	records  int
 	rejected writelog.RejectedRecords
 	gaps     []*pb.Gap
@@ -62,8 +64,11 @@ func (p *feedPart) size() (n int64) {
 	if p.rows != nil {
 		n += column.MemoryBytes(p.rows.Cols)
 	}
-	for _, b := range p.blocks {
-		n += int64(len(b.data))
+	for _, x := range p.buckets {
+		n += x.rows.MemoryBytes()
+		for _, b := range x.blocks {
+			n += int64(len(b.data))
+		}
 	}
 	return n
 }
@@ -77,10 +82,10 @@ func (f *feeder) newPartitionReader(p ingest.Partition, at *pb.FedPartition) (*p
 	return &partitionReader{f: f, part: p, at: at, dec: dec, marker: m, report: f.feed.status.partition(f.feed, p.ID, at)}, err
 }
 
-// run reads the partition to its end, or until the session ends.
+// run reads the partition to its end, or until the reader is stopped.
 func (r *partitionReader) run() {
 	var wait retry.Backoff
-	for r.f.ctx.Err() == nil {
+	for r.ctx.Err() == nil {
 		before := r.at
 		err := r.read()
 		if errors.Is(err, ingest.ErrEndOfPartition) {
@@ -88,18 +93,17 @@ func (r *partitionReader) run() {
 			done.Done = true
 			if r.send(&feedPart{from: r.at, to: done}) == nil {
 				r.report.set(streams.ConsumerEnded, nil)
-				r.ended.Store(true)
 			}
 			return
 		}
-		if r.f.ctx.Err() != nil || err == nil {
+		if r.ctx.Err() != nil || err == nil {
 			continue
 		}
 		if r.at != before {
 			wait.Reset()
 		}
 		r.f.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
-		retry.Sleep(r.f.ctx, wait.Next())
+		retry.Sleep(r.ctx, wait.Next())
 	}
 }
 
@@ -110,18 +114,18 @@ func (r *partitionReader) position(at ingest.Offset, mark string) *pb.FedPartiti
 
 func (r *partitionReader) read() error {
 	f := r.f
-	err := r.reader.Open(f.ctx, f.src, r.part.ID, ingest.Position{Stream: r.at.Stream, Offset: ingest.Offset(r.at.Offset), Mark: r.at.Mark})
+	err := r.reader.Open(r.ctx, f.src, r.part.ID, ingest.Position{Stream: r.at.Stream, Offset: ingest.Offset(r.at.Offset), Mark: r.at.Mark})
 	if err != nil {
 		return r.handleReadError(err)
 	}
 	defer r.reader.Close()
 	for {
-		ctx, cancel := context.WithTimeout(f.ctx, f.svc.ElectionInterval)
+		ctx, cancel := context.WithTimeout(r.ctx, f.svc.ElectionInterval)
 		b, idle, err := r.reader.Fetch(ctx)
 		cancel()
 		switch {
 		case err == nil:
-		case idle && f.ctx.Err() == nil:
+		case idle && r.ctx.Err() == nil:
 			heard, _ := r.reader.LastResponse()
 			r.report.idle(heard)
 			continue
@@ -132,9 +136,9 @@ func (r *partitionReader) read() error {
 		if err := r.processBatch(b); err != nil {
 			return err
 		}
-		r.limiter.Add(time.Now(), len(b.Records), f.table.Config.Stream.RowsPerSecond/float64(max(f.feed.status.count(), 1)))
+		r.limiter.Add(time.Now(), len(b.Records), f.table.Config.Stream.RowsPerSecond/float64(max(f.partitionCount.Load(), 1)))
 		if rest := time.Until(r.limiter.Next); rest > 0 && f.table.Config.Stream.RowsPerSecond > 0 {
-			retry.Sleep(f.ctx, rest)
+			retry.Sleep(r.ctx, rest)
 		}
 	}
 }
@@ -203,7 +207,7 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 		if r.f.capturesChanges() {
 			leading = r.splitChanges(p, b, from, flatten(rows, n))
 		} else {
-			err = p.setRows(rows, n)
+			err = p.setRows(r.f.table, rows, n)
 		}
 		r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
 		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // the consumer meters the rows when it appends them
@@ -238,22 +242,26 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 	return r.send(p)
 }
 
-// send passes a part to the feeder. It fails once the session has ended, and the reader must then
-// stop: a later part would claim this part's offsets.
+// send passes a part to the feeder. It fails once the reader is stopped, and the reader must then
+// exit: a later part would claim this part's offsets.
 func (r *partitionReader) send(p *feedPart) error {
+	if p.to.LastRowBucket = r.at.LastRowBucket; p.rows != nil {
+		key := rowblock.KeyColumns(r.f.table, p.rows).Slice(p.n-1, p.n)
+		p.to.LastRowBucket = uint32(rowblock.BucketsOf(key, r.f.table.Buckets())[0])
+	}
 	select {
 	case r.f.parts <- p:
 		r.at = p.to
 		return nil
-	case <-r.f.ctx.Done():
-		return r.f.ctx.Err()
+	case <-r.ctx.Done():
+		return r.ctx.Err()
 	}
 }
 
 // handleReadError handles a recreated stream or an out-of-range offset, and reports other errors.
 func (r *partitionReader) handleReadError(err error) error {
 	f := r.f
-	if f.ctx.Err() != nil || errors.Is(err, ingest.ErrEndOfPartition) {
+	if r.ctx.Err() != nil || errors.Is(err, ingest.ErrEndOfPartition) {
 		return err
 	}
 	var out *ingest.OutOfRangeError
@@ -271,7 +279,7 @@ func (r *partitionReader) handleReadError(err error) error {
 		why := fmt.Errorf(`%w: requested offset %s, but the stream has offsets %s to %s; set "alluvium.on.gap": "resume" in the table's streamConfigs to skip lost records`,
 			err, r.at.OffsetText, f.src.FormatOffset(out.Earliest), f.src.FormatOffset(out.Latest))
 		r.report.set(streams.ConsumerStoppedGap, why)
-		retry.Sleep(f.ctx, streams.GapRecheck)
+		retry.Sleep(r.ctx, streams.GapRecheck)
 		return why
 	case errors.Is(err, ingest.ErrUnknownPartition):
 		r.report.set(streams.ConsumerNoPartition, err)

@@ -1,23 +1,27 @@
 // Package feed ingests the stream of a table that SQL also writes to: a temporal table or a
-// writable upsert table. Such a table needs one order over all its rows. One replica, the feeder,
-// therefore reads every partition and commits micro-batches to the table's write partition, just as
-// a broker commits SQL writes.
+// writable upsert table. Such a table needs one order over the rows of each key. A feeder therefore
+// commits micro-batches of stream records to the table's buckets, just as a broker commits SQL
+// writes. A table with one bucket elects one feeder. Otherwise, every server that holds a bucket is
+// a feeder and leases a share of the stream's partitions.
 //
-// The election of the feeder is best effort, and two feeders at once are safe. Each commit names
+// Elections and leases are best effort, and two readers of a partition are safe. Each commit names
 // its offset ranges, and the Raft log accepts it only if they start where the previous commit
 // ended. A feeder whose commit is rejected restarts from the committed offsets.
 //
-// feeder.staging is held during block I/O, and feedStatus.mu only for bookkeeping. They are never
-// held together.
+// feedStatus.mu and leaseTable.mu are never held together or during I/O.
 package feed
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
@@ -31,6 +35,7 @@ import (
 type Service struct {
 	// These default to the constants of the same names. Tests lower them before the start.
 	MaxBufferedBytes                                 int64
+	MaxUnappendedRows                                uint64
 	ElectionInterval, FailoverAfter, RecheckInterval time.Duration
 
 	// Execute runs a fragment on this server. It must be set before the first feed starts.
@@ -48,30 +53,52 @@ type Service struct {
 // New returns a service whose feeders list partitions every discoveryInterval.
 func New(env *instance.Env, pool *peer.Pool, writes *writelog.Store, discoveryInterval time.Duration) *Service {
 	return &Service{
-		MaxBufferedBytes: maxBufferedBytes, ElectionInterval: electionInterval, FailoverAfter: failoverAfter, RecheckInterval: recheckInterval,
+		MaxBufferedBytes: maxBufferedBytes, MaxUnappendedRows: maxUnappendedRows,
+		ElectionInterval: electionInterval, FailoverAfter: failoverAfter, RecheckInterval: recheckInterval,
 		env: env, peers: pool, writes: writes, discoveryInterval: discoveryInterval,
 	}
+}
+
+// client returns a client of another server.
+func (s *Service) client(server string) (pb.ServerClient, error) {
+	addr := s.env.View.State().Instances[server].GetGrpcAddr()
+	if addr == "" {
+		return nil, errors.New("the server's address is unknown")
+	}
+	return s.peers.Client(addr)
 }
 
 // Feed is the feed of one table. It outlives feeder sessions and is safe for concurrent use.
 type Feed struct {
 	*streams.Table
-	env      *instance.Env
-	svc      *Service
-	events   ingest.Events
-	appended func(table uint32) uint64
-	status   feedStatus
+	env       *instance.Env
+	svc       *Service
+	events    ingest.Events
+	appended  func(table uint32) map[schema.Bucket]uint64
+	status    feedStatus
+	leases    *leaseTable
+	announced atomic.Uint64 // version of the status that the peers were last sent
 }
 
 // NewFeed returns a feed that is idle until Run. events receives the notifications of its source.
-// appended provides backpressure: it returns how far the local consumer of the write partition has
-// read, or 0 if there is none.
-func (s *Service) NewFeed(t *streams.Table, events ingest.Events, appended func(table uint32) uint64) *Feed {
-	return &Feed{Table: t, env: s.env, svc: s, events: events, appended: appended}
+// appended provides backpressure: it returns how far the local consumers have read their buckets.
+func (s *Service) NewFeed(t *streams.Table, events ingest.Events, appended func(table uint32) map[schema.Bucket]uint64) *Feed {
+	return &Feed{Table: t, env: s.env, svc: s, events: events, appended: appended, leases: newLeaseTable(t.Def().ID, s.env.Instance.Id, s.ElectionInterval)}
 }
 
-// Unreachable reports whether the stream has been unresponsive for long enough to fail over.
-func (fd *Feed) Unreachable() bool { return fd.status.unreachable(fd.svc.FailoverAfter) }
+// state returns the table in this server's view, or nil if it was dropped.
+func (fd *Feed) state() *clusterview.Table { return fd.env.View.State().Tables[fd.Def().ID] }
+
+// impaired reports whether reading or committing has failed for long enough to fail over.
+func (fd *Feed) impaired() bool {
+	timeout := fd.svc.FailoverAfter
+	return fd.status.unreachable(timeout) || fd.status.cannotCommit(timeout) || fd.env.View.Stale() > timeout
+}
+
+// Unavailable reports whether another server should be elected instead of this one.
+func (fd *Feed) Unavailable() bool {
+	return fd.impaired() || fd.env.Draining.Load() && fd.leases.status().Health == pb.FeederHealth_FEEDER_IDLE
+}
 
 // PendingErrors returns the rejected records that are not stored in any segment yet.
 func (fd *Feed) PendingErrors() []segment.RowError {

@@ -24,6 +24,8 @@ type feedStatus struct {
 	since     int64 // µs
 	// lost is when the stream stopped responding, or zero. tried is the time of the last recheck.
 	lost, tried time.Time
+	// The first and the last failed attempt to commit since the last successful one.
+	firstFailure, lastFailure time.Time
 }
 
 // partitionStatus is the reported status of one partition.
@@ -78,11 +80,37 @@ func (p *partitionStatus) set(state string, err error) {
 	p.setLocked(state, why)
 }
 
-// count returns the number of partitions.
-func (s *feedStatus) count() int {
+// retain drops the reports of the partitions that this server no longer reads.
+func (s *feedStatus) retain(fd *Feed, keep func(partition uint32) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.parts)
+	for id := range s.parts {
+		if !keep(id) {
+			fd.env.Metrics.DeletePartition(fd.Def().Name, id)
+			delete(s.parts, id)
+		}
+	}
+	if len(s.parts) == 0 { // a feeder without leases has not failed to start
+		s.lastError = ""
+	}
+}
+
+// recordCommitFailure records a failed attempt to stage or commit rows.
+func (s *feedStatus) recordCommitFailure(timeout time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.lastFailure) >= timeout {
+		s.firstFailure = time.Now()
+	}
+	s.lastFailure = time.Now()
+}
+
+// cannotCommit reports whether all attempts to commit have failed for a third of timeout. Failures
+// are forgotten after timeout, because a server that has yielded makes no further attempts.
+func (s *feedStatus) cannotCommit(timeout time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.lastFailure) < timeout && s.lastFailure.Sub(s.firstFailure) >= timeout/3
 }
 
 // recordContact records whether a request to the stream succeeded.
@@ -208,6 +236,7 @@ func (s *feedStatus) committed(f *feeder, c *microBatch) {
 	now, m := time.Now(), f.env.Metrics
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.lastFailure = time.Time{}
 	for _, part := range c.all {
 		p := s.parts[part.to.Partition]
 		if p == nil {

@@ -7,7 +7,6 @@
 package writelog
 
 import (
-	"context"
 	"net/http"
 	"path/filepath"
 	"time"
@@ -58,16 +57,27 @@ func (s *Store) Open() (err error) {
 	return err
 }
 
-// StageBlock durably stores a block of rows ahead of its commit. It fails if the checksum is wrong
-// or the server is draining.
-func (s *Store) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) error {
+// Stage durably stores blocks that another node has sent ahead of their commit. It fails if a
+// checksum is wrong or the server is draining.
+func (s *Store) Stage(list ...*pb.StageBlockRequest) error {
 	if s.env.Draining.Load() {
 		return api.Errorf(http.StatusServiceUnavailable, "server %s is shutting down and does not accept writes", s.env.Instance.Id)
 	}
-	if got := crc32c.Sum(data); got != b.GetCrc() {
-		return api.Errorf(http.StatusBadRequest, "block %s arrived with checksum %08x, expected %08x", b.GetId(), got, b.GetCrc())
+	for _, r := range list {
+		if got := crc32c.Sum(r.Data); got != r.Block.GetCrc() {
+			return api.Errorf(http.StatusBadRequest, "block %s arrived with checksum %08x, expected %08x", r.Block.GetId(), got, r.Block.GetCrc())
+		}
 	}
-	return s.Blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
+	return s.Put(list)
+}
+
+// Put durably stores blocks with one fsync, without the checks of Stage.
+func (s *Store) Put(list []*pb.StageBlockRequest) error {
+	files := make([]blocks.Block, len(list))
+	for i, r := range list {
+		files[i] = blocks.Block{ID: r.Block.GetId(), Staged: time.UnixMicro(r.Block.GetStagedMicros()), Data: r.Data, Sum: r.Block.GetCrc()}
+	}
+	return s.Blocks.Put(files...)
 }
 
 // RunSweepLoop deletes unneeded blocks until the server closes: those whose segments are durable,

@@ -1,0 +1,154 @@
+package feed
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// batcher groups the readers' parts into micro-batches, which close after a time or a row count. If
+// the stream has commit markers, each partition has its own micro-batches, which close at a marker.
+type batcher struct {
+	f      *feeder
+	limits schema.StreamCommits
+	open   map[uint32]*microBatch // by batchKey
+	ready  []*microBatch          // closed, in commit order
+}
+
+// commitLimits returns the table's commit limits with their defaults.
+func (f *feeder) commitLimits() schema.StreamCommits {
+	limits := f.table.Config.Stream.Commits
+	if limits.Marker == "" {
+		limits.Rows, limits.Time = cmp.Or(limits.Rows, schema.DefaultCommitRows), cmp.Or(limits.Time, schema.DefaultCommitTime)
+	}
+	return limits
+}
+
+// gather passes micro-batches to runCommits until the session ends.
+func (f *feeder) gather() error {
+	b := batcher{f: f, limits: f.commitLimits(), open: map[uint32]*microBatch{}}
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for {
+		next, wait := b.next()
+		timer.Reset(wait)
+		in, out := f.parts, f.batches
+		if next == nil {
+			out = nil
+		}
+		if len(b.ready) > 1 {
+			in = nil // backpressure: commits are slower than the stream
+		}
+		select {
+		case p := <-in:
+			if err := b.add(p); err != nil {
+				return err
+			}
+		case r := <-f.stopped:
+			b.flush(r)
+		case out <- next:
+			b.ready = slices.DeleteFunc(b.ready, func(c *microBatch) bool { return c == next })
+			maps.DeleteFunc(b.open, func(_ uint32, c *microBatch) bool { return c == next })
+		case <-timer.C:
+		case <-f.ctx.Done():
+			return nil
+		}
+	}
+}
+
+// next returns the micro-batch to commit next, or nil, and how long that result is valid.
+//
+// A micro-batch that is due keeps growing for one more interval while the previous commit is in
+// progress. Slow commits then become larger instead of stalling the readers.
+func (b *batcher) next() (next *microBatch, wait time.Duration) {
+	wait = time.Hour
+	for key, c := range b.open {
+		left := b.timeLeft(c)
+		if c.periodic = left <= 0; c.periodic {
+			next, left = c, left+b.limits.Time
+		}
+		if left <= 0 {
+			b.close(key)
+		} else {
+			wait = min(wait, left)
+		}
+	}
+	if len(b.ready) > 0 {
+		next = b.ready[0]
+	}
+	return next, wait
+}
+
+// timeLeft returns the time until a micro-batch is due.
+func (b *batcher) timeLeft(c *microBatch) time.Duration {
+	begun, interval := c.begun, b.limits.Time
+	switch {
+	case interval == 0:
+		return time.Hour
+	case len(c.stopped) > 0: // another server waits for a partition
+		interval = min(interval, schema.DefaultCommitTime)
+	case c.rows == 0 && !c.truncates():
+		interval = max(interval, emptyBatchDelay)
+	}
+	// Feeders align their intervals to the wall clock, so that their proposals reach the leader
+	// together. Add keeps the monotonic clock reading, which Truncate would drop.
+	if b.f.feed.sharesStream() && b.limits.Marker == "" {
+		begun = begun.Add(-time.Duration(begun.UnixNano()) % min(interval, b.limits.Time))
+	}
+	return time.Until(begun.Add(interval))
+}
+
+func (b *batcher) batchKey(partition uint32) uint32 {
+	if b.limits.Marker == "" {
+		return 0
+	}
+	return partition
+}
+
+func (b *batcher) close(key uint32) {
+	b.ready = append(b.ready, b.open[key])
+	delete(b.open, key)
+}
+
+func (b *batcher) add(p *feedPart) error {
+	key := b.batchKey(p.to.Partition)
+	if b.open[key] != nil && p.startsCommit {
+		b.close(key)
+	}
+	if b.open[key] == nil {
+		b.open[key] = &microBatch{}
+	}
+	c := b.open[key]
+	c.add(p)
+	full := c.bytes >= b.f.svc.MaxBufferedBytes/int64(len(b.open))
+	switch {
+	case p.ends, b.limits.Rows > 0 && c.rows >= b.limits.Rows,
+		p.to.Done,                     // the partition's children wait for this commit
+		full && b.f.capturesChanges(): // rows with omitted values cannot be spilled
+		c.message, c.periodic = p.message, false
+		b.close(key)
+	case full:
+		return b.f.spill(c)
+	}
+	return nil
+}
+
+// flush arranges for r.flushed to be set after the reader's last commit. Records that still wait for
+// their marker are discarded, and the next holder of the partition reads them again.
+func (b *batcher) flush(r *partitionReader) {
+	key := b.batchKey(r.part.ID)
+	if b.limits.Marker != "" {
+		delete(b.open, key)
+	}
+	c := b.open[key]
+	if c == nil {
+		if len(b.ready) == 0 {
+			b.ready = append(b.ready, &microBatch{})
+		}
+		c = b.ready[len(b.ready)-1]
+	}
+	c.stopped = append(c.stopped, r)
+}

@@ -1,0 +1,104 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/batchcodec"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
+)
+
+// remoteQueryTimeout limits a query on another server, whose view may be stuck.
+const remoteQueryTimeout = 30 * time.Second
+
+// query runs a leaf on a replica of a bucket, over at least the rows up to a commit. emit owns its
+// batch. It may see rows twice, if a replica fails.
+func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emit func(*column.Batch) error) error {
+	seg := f.state().Bucket(bucket).Segment()
+	if len(seg.GetReplicas()) == 0 {
+		return fmt.Errorf("bucket %d has no replicas", bucket)
+	}
+	replicas := feedOrder(seg)
+	if f.env.Serves(seg) {
+		replicas = f.svc.localFirst(seg)
+	}
+	if f.feed.leases.unreachable(replicas[0]) {
+		replicas = append(replicas[1:], replicas[0])
+	}
+	var err error
+	for _, id := range replicas {
+		if id == f.env.Instance.Id {
+			err = f.svc.ReadBucket(f.ctx, leaf, bucket, commit, emit)
+		} else {
+			err = f.queryPeer(id, leaf, bucket, commit, emit)
+		}
+		if err == nil {
+			return nil
+		}
+	}
+	f.feed.status.recordCommitFailure(f.svc.FailoverAfter)
+	return fmt.Errorf("could not read the values that change events omit: %w", err)
+}
+
+func (f *feeder) queryPeer(server string, leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emit func(*column.Batch) error) error {
+	client, err := f.svc.client(server)
+	if err != nil {
+		return err
+	}
+	fragment, err := fragcodec.Encode(&plan.Fragment{Leaf: leaf})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(f.ctx, remoteQueryTimeout)
+	defer cancel()
+	chunks, err := client.ReadBucket(ctx, &pb.ReadBucketRequest{ProtocolVersion: api.ProtocolVersion, Fragment: fragment, Bucket: uint32(bucket), Commit: commit})
+	for err == nil {
+		var chunk *pb.QueryChunk
+		if chunk, err = chunks.Recv(); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			break
+		}
+		var rows *column.Batch
+		if rows, err = batchcodec.Decode(chunk.Batch); err == nil {
+			err = emit(rows)
+		}
+	}
+	return fmt.Errorf("server %s: %w", server, api.Plain(err))
+}
+
+// ReadBucket runs a leaf over this server's replica of a temporal table's bucket, once the replica
+// has the rows up to a commit. emit owns its batch.
+func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Bucket, commit uint64, emit func(*column.Batch) error) error {
+	st, err := s.env.View.WaitFor(ctx, func(st *clusterview.State) bool { return st.Head() >= commit })
+	if err != nil {
+		return err
+	}
+	t := st.Tables[leaf.Table.ID]
+	bucket := t.Bucket(id)
+	if !slices.Contains(bucket.Segment().GetReplicas(), s.env.Instance.Id) { // the view then lacks segments
+		return fmt.Errorf("server %s is not a replica of bucket %d", s.env.Instance.Id, id)
+	}
+	fragment := &plan.Fragment{
+		Leaf: leaf, NowMicros: time.Now().UnixMicro(), Consuming: []string{bucket.Segment().Name},
+		Seen: []plan.SnapshotMark{{Partition: id.Partition(), Seq: bucket.NextSeq()}},
+	}
+	for _, seg := range t.Sorted() {
+		if clusterstate.Visible(seg) && schema.BucketOfPartition(seg.Partition) == id {
+			fragment.Segments = append(fragment.Segments, seg.Name)
+		}
+	}
+	_, err = s.Execute(ctx, newFeedID(), fragment, emit)
+	return err
+}

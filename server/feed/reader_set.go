@@ -1,0 +1,123 @@
+package feed
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/safego"
+)
+
+// readerSet runs a reader for each partition that this server has leased.
+type readerSet struct {
+	f       *feeder
+	listed  map[uint32]ingest.Partition // nil before the first listing
+	readers map[uint32]*partitionReader
+	running sync.WaitGroup
+}
+
+// runReaders starts and stops readers as partitions and leases change.
+func (f *feeder) runReaders() error {
+	s := readerSet{f: f, readers: map[uint32]*partitionReader{}}
+	defer s.running.Wait()
+	var recheck <-chan time.Time
+	for {
+		select {
+		case s.listed = <-f.listings:
+			s.removeFinished(true)
+		case <-f.feed.leases.changed:
+		case <-recheck:
+		case <-f.ctx.Done():
+			return nil
+		}
+		if s.listed == nil {
+			continue
+		}
+		// The readers exit only once the session is canceled, so an error must not just be returned.
+		f.abortOn(safego.Call(func() error {
+			pause, err := s.reconcile()
+			recheck = time.After(pause)
+			return err
+		}))
+	}
+}
+
+// removeFinished releases the partitions whose readers have stopped and whose records are committed.
+// A partition that has ended waits for a new listing, which tells whether the stream was recreated.
+func (s *readerSet) removeFinished(relisted bool) {
+	for id, r := range s.readers {
+		if r.flushed.Load() && (relisted || r.ctx.Err() != nil) {
+			r.stop()
+			delete(s.readers, id)
+			s.f.feed.leases.release(id, s.f.committedIndex.Load())
+		}
+	}
+}
+
+// reconcile acquires and releases leases, and returns when it should be called again.
+func (s *readerSet) reconcile() (time.Duration, error) {
+	f, fd := s.f, s.f.feed
+	if f.obsolete() {
+		return 0, errSessionObsolete
+	}
+	s.removeFinished(false)
+	health := pb.FeederHealth_FEEDER_HEALTHY
+	if fd.impaired() {
+		health = pb.FeederHealth_FEEDER_IMPAIRED
+	}
+	st := f.env.View.State()
+	positions := committedPositions(st.Tables[f.table.ID])
+	readable := s.readable(positions)
+	f.partitionCount.Store(int32(len(readable)))
+	fd.leases.want(readable, health)
+	fd.announce()
+	acquired, surplus, behind := fd.leases.decide(st.Index)
+	for _, id := range surplus {
+		s.readers[id].stop()
+	}
+	positions = committedPositions(f.state()) // announce may have waited for a peer that has failed
+	for _, id := range acquired {
+		if err := s.start(s.listed[id], positions[id]); err != nil {
+			return 0, err
+		}
+	}
+	fd.status.retain(fd, func(id uint32) bool { return s.readers[id] != nil || positions[id].GetDone() })
+	fd.announce()
+	if behind {
+		return pollInterval, nil
+	}
+	return f.svc.ElectionInterval / 4, nil
+}
+
+// readable returns the unfinished partitions whose parents are fully committed, by any server.
+func (s *readerSet) readable(positions map[uint32]*pb.FedPartition) []uint32 {
+	unfinished := func(id uint32) bool { return positions[id] != nil && !fullyCommitted(s.listed[id], positions[id]) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.listed)), func(id uint32) bool {
+		return !unfinished(id) || slices.ContainsFunc(s.listed[id].Parents, unfinished)
+	})
+}
+
+func (s *readerSet) start(p ingest.Partition, at *pb.FedPartition) error {
+	if at == nil { // the table was dropped
+		return errSessionObsolete
+	}
+	r, err := s.f.newPartitionReader(p, at)
+	if err != nil {
+		return err
+	}
+	r.ctx, r.stop = context.WithCancel(s.f.ctx)
+	s.readers[p.ID] = r
+	safego.Go(&s.running, func() error {
+		r.run()
+		select {
+		case s.f.stopped <- r:
+		case <-s.f.ctx.Done():
+		}
+		return nil
+	}, s.f.abortOn)
+	return nil
+}

@@ -1,0 +1,152 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// stageTimeout limits one request with up to maxBlockBytes of blocks.
+const stageTimeout = 3 * time.Second
+
+// store makes blocks durable on the replicas of their buckets, and sets their Servers. Unlike a
+// broker, a feeder accepts a single copy while the other replicas are unavailable. It waits while a
+// bucket has no available replica.
+func (f *feeder) store(list []*pb.StageBlockRequest) error {
+	wait := retry.Backoff{Max: f.svc.ElectionInterval}
+	for {
+		err := f.replicate(list)
+		list = slices.DeleteFunc(list, func(b *pb.StageBlockRequest) bool { return len(b.Block.Servers) > 0 })
+		if len(list) == 0 || f.ctx.Err() != nil {
+			return context.Cause(f.ctx)
+		}
+		f.feed.status.recordCommitFailure(f.svc.FailoverAfter)
+		f.feed.status.recordError(errors.Join(fmt.Errorf("no replica of bucket %d accepts rows", list[0].Block.Bucket), err))
+		retry.Sleep(f.ctx, wait.Next())
+	}
+}
+
+// replicate sends blocks to all their servers concurrently, and replaces a server that fails with
+// another replica. It returns the errors of the servers that failed.
+func (f *feeder) replicate(list []*pb.StageBlockRequest) (failures error) {
+	failed := map[string]bool{}
+	for f.ctx.Err() == nil {
+		byServer := map[string][]*pb.StageBlockRequest{}
+		for _, b := range list {
+			for _, id := range f.missingCopies(b.Block, failed) {
+				byServer[id] = append(byServer[id], b)
+			}
+		}
+		if len(byServer) == 0 {
+			break
+		}
+		var sending sync.WaitGroup
+		results := map[string]*error{}
+		for id, blocks := range byServer {
+			result := new(error)
+			results[id] = result
+			safego.Go(&sending, func() error { return f.storeOn(id, blocks) }, func(err error) { *result = err })
+		}
+		sending.Wait()
+		for id, result := range results {
+			if err := *result; err != nil {
+				f.env.Log.Warn("could not store stream rows on a replica", "table", f.table.Name, "server", id, "err", api.Plain(err))
+				failed[id], failures = true, errors.Join(failures, fmt.Errorf("server %s: %w", id, api.Plain(err)))
+				continue
+			}
+			for _, b := range byServer[id] {
+				b.Block.Servers = append(b.Block.Servers, id)
+			}
+		}
+	}
+	return failures
+}
+
+// missingCopies returns the replicas to which a block should still be sent.
+func (f *feeder) missingCopies(b *pb.WriteBlock, failed map[string]bool) (out []string) {
+	seg := f.state().Bucket(schema.Bucket(b.Bucket)).Segment()
+	if seg == nil {
+		return nil
+	}
+	// The copy on a replica that is being moved away does not last.
+	need := min(clusterstate.BlockCopies, max(f.table.Config.Replication, 1)) + len(seg.Leaving) - len(b.Servers)
+	var unreachable []string
+	for _, id := range f.svc.localFirst(seg) {
+		switch {
+		case failed[id] || slices.Contains(b.Servers, id) || len(out) >= need:
+		case f.feed.leases.unreachable(id):
+			unreachable = append(unreachable, id)
+		default:
+			out = append(out, id)
+		}
+	}
+	if len(out)+len(b.Servers) == 0 { // only the first copy is worth a likely timeout
+		return unreachable
+	}
+	return out
+}
+
+// localFirst is feedOrder with this server first, if it is a replica.
+func (s *Service) localFirst(seg *pb.Segment) []string {
+	order := feedOrder(seg)
+	if i := slices.Index(order, s.env.Instance.Id); i > 0 {
+		return slices.Concat(order[i:i+1], order[:i], order[i+1:])
+	}
+	return order
+}
+
+func (f *feeder) storeOn(server string, list []*pb.StageBlockRequest) error {
+	if server == f.env.Instance.Id {
+		return f.svc.writes.Put(list)
+	}
+	client, err := f.svc.client(server)
+	for len(list) > 0 && err == nil {
+		n, size := 1, len(list[0].Data)
+		for ; n < len(list) && size+len(list[n].Data) <= maxBlockBytes; n++ {
+			size += len(list[n].Data)
+		}
+		err, list = sendBlocks(f.ctx, client, list[:n]), list[n:]
+	}
+	return err
+}
+
+func sendBlocks(ctx context.Context, client pb.ServerClient, list []*pb.StageBlockRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, stageTimeout)
+	defer cancel()
+	_, err := client.StageBlocks(ctx, &pb.StageBlocksRequest{ProtocolVersion: api.ProtocolVersion, Blocks: list})
+	if status.Code(err) != codes.Unimplemented {
+		return err
+	}
+	for _, b := range list { // a server of the previous release
+		if _, err := client.StageBlock(ctx, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkStaged fails if a block's bucket has left all servers that have the block, because those
+// servers may be shut down for good.
+func (f *feeder) checkStaged(list []*pb.WriteBlock) error {
+	t := f.state()
+	for _, b := range list {
+		replicas := t.Bucket(schema.Bucket(b.Bucket)).Segment().GetReplicas()
+		if len(b.Data) == 0 && !slices.ContainsFunc(b.Servers, func(id string) bool { return slices.Contains(replicas, id) }) {
+			return fmt.Errorf("bucket %d moved before its rows were committed", b.Bucket)
+		}
+	}
+	return nil
+}

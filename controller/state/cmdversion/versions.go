@@ -494,10 +494,15 @@ func (e *NewerError) Error() string {
 		e.Index, release, e.Needs, Newest)
 }
 
-// Check returns a *NewerError if cmd requires a newer release.
+// Check returns a *NewerError if cmd, or any part of a batch, requires a newer release.
 func Check(index uint64, cmd *pb.Command) error {
-	if cmd.Version > Newest || cmd.Body == nil && len(cmd.ProtoReflect().GetUnknown()) > 0 {
+	if isNewer(cmd) {
 		return &NewerError{Index: index, Needs: cmd.Version, Release: cmd.Release}
 	}
 	return nil
+}
+
+func isNewer(cmd *pb.Command) bool {
+	unknownKind := cmd.Body == nil && len(cmd.ProtoReflect().GetUnknown()) > 0
+	return cmd.Version > Newest || unknownKind || slices.ContainsFunc(cmd.GetBatch().GetCommands(), isNewer)
 }

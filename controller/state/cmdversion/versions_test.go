@@ -127,6 +127,12 @@ func TestUnknownCommand(t *testing.T) {
 	if err := Check(1, cmd); err == nil {
 		t.Error("a command of an unknown kind is applied")
 	}
+	for _, part := range []*pb.Command{cmd, {Version: Newest + 1}} {
+		batch := &pb.Batch{Commands: []*pb.Command{{Version: 1}, part}}
+		if err := Check(1, &pb.Command{Version: 1, Body: &pb.Command_Batch{Batch: batch}}); err == nil {
+			t.Errorf("a batch with the part %v is applied", part)
+		}
+	}
 	if err := Check(1, &pb.Command{Version: 1}); err != nil {
 		t.Errorf("a command without a body: %v", err)
 	}

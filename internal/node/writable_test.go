@@ -112,6 +112,13 @@ func (f *facts) write() string {
 func TestWritableUpsertTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
+	for _, buckets := range []int{1, 7} {
+		t.Run(fmt.Sprint("buckets=", buckets), func(t *testing.T) { testWritableUpsertTable(t, buckets) })
+	}
+}
+
+func testWritableUpsertTable(t *testing.T, buckets int) {
+	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "facts", "sums"))
 	if err != nil {
 		t.Fatal(err)
@@ -120,6 +127,7 @@ func TestWritableUpsertTable(t *testing.T) {
 	c := newBatchCluster(t)
 	conn := c.connect()
 	with := fmt.Sprintf("stream = kafka, stream.brokers = '%s', stream.start = smallest, stream.writable = true, stream.commit_time = '20ms'", kafka.ListenAddrs()[0])
+	with += fmt.Sprint(", buckets = ", buckets)
 	script(t, conn, "CREATE TABLE facts (k int PRIMARY KEY, n bigint, at bigint, gone boolean) WITH ("+with+", stream.topic = facts, mode = upsert, compare_by = at, deleted_by = gone)")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()[0]), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {

@@ -182,12 +182,12 @@ func (s *saver) keys(x *Index, from uint64) (next uint64, more bool, buf []byte,
 		if w == 0 {
 			continue
 		}
-		if row := rowOf(w); row >= s.end {
+		if row := x.keys.base + rowOf(w); row >= s.end {
 			row, was := x.dead.versionBefore(row, s.end)
 			if !was {
 				continue
 			}
-			w = word(row, uint16(w>>48))
+			w = word(row-x.keys.base, uint16(w>>48))
 		}
 		buf = numbers(buf, of.hashAt(i), w)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/safego"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -207,7 +208,7 @@ func (s *shard) fill(keys []byte) bool {
 
 // directory builds the key map from the shards, which must cover the whole hash space.
 func (s *restorer) directory() error {
-	m := &keyMap{arena: s.x.keys.arena, splitSlots: maxSlots}
+	m := &keyMap{arena: s.x.keys.arena, splitSlots: maxSlots, base: schema.BucketOfSeq(s.x.begin).FirstSeq()}
 	for _, one := range s.shards {
 		m.depth = max(m.depth, one.depth)
 		m.n += one.n

@@ -15,6 +15,9 @@ type keyMap struct {
 	depth      uint
 	n          int
 	splitSlots int // slot count at which a shard splits
+	// base is the first sequence number of the partition's bucket. Shards store row numbers relative
+	// to it, because a slot has no room for the bucket.
+	base uint64
 	// touched keeps the compiler from eliminating the loads in prefetch.
 	touched uint64
 }
@@ -42,20 +45,21 @@ type slotRef struct {
 	shard *shard
 	at    int
 	found bool
+	base  uint64
 }
 
 func (m *keyMap) find(h hash) slotRef {
 	s := m.dir[m.index(h.a)]
 	at, found := s.find(h)
-	return slotRef{s, at, found}
+	return slotRef{s, at, found, m.base}
 }
 
 // row returns the row of a key that was found.
-func (p slotRef) row() uint64 { return rowOf(p.shard.wordAt(p.at)) }
+func (p slotRef) row() uint64 { return p.base + rowOf(p.shard.wordAt(p.at)) }
 
 // put maps h to row. p must be the result of find(h).
 func (m *keyMap) put(p slotRef, h hash, row uint64) error {
-	if row > maxRow {
+	if row -= m.base; row > maxRow {
 		return fmt.Errorf("row number %d exceeds the range of the primary key index", row)
 	}
 	for !p.found {
@@ -144,8 +148,9 @@ func (m *keyMap) replace(i int, drop func(row uint64) bool, slots int) error {
 	}
 }
 
-// deleteFunc removes the keys for whose rows drop returns true.
-func (m *keyMap) deleteFunc(drop func(row uint64) bool) error {
+// deleteFunc removes the keys for whose rows match returns true.
+func (m *keyMap) deleteFunc(match func(row uint64) bool) error {
+	drop := func(stored uint64) bool { return match(m.base + stored) }
 	for i := 0; i < len(m.dir); i += 1 << (m.depth - m.dir[i].depth) {
 		if err := m.replace(i, drop, capacityFor(m.dir[i].countRetained(drop))); err != nil {
 			return err

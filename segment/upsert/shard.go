@@ -32,7 +32,7 @@ const (
 	maxSlots = 1 << 18
 	// offHeapBytes is the minimum size of an off-heap shard.
 	offHeapBytes = 64 << 10
-	// maxRow bounds row numbers: 48 bits are years of a million rows a second.
+	// maxRow bounds row numbers relative to keyMap.base: 48 bits are years of a million rows a second.
 	maxRow = 1<<48 - 2
 )
 

@@ -24,6 +24,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -63,6 +64,7 @@ type Index struct {
 // previously indexed rows. arena allocates the key map, and nil means no limit.
 func New(rule Rule, first uint64, find Find, arena *vfs.Arena) *Index {
 	x := &Index{rule: rule, find: find, truncateKey: rule.truncateKey(), next: first, keys: newKeyMap(arena), masks: map[string]*cachedMask{}, watermark: newWatermark()}
+	x.keys.base = schema.BucketOfSeq(first).FirstSeq()
 	x.Begin(first)
 	return x
 }

@@ -164,11 +164,12 @@ func (k *Partition) dropCheckpoint() {
 // checkpointDue reports whether a checkpoint should be written at row end.
 func (k *Partition) checkpointDue(end uint64) bool {
 	file := k.Checkpoint()
-	if file.pending && k.Index().Next() < file.End || end <= file.tried || end < file.End+CheckpointRows {
+	from := max(file.End, k.id.firstSeq())
+	if file.pending && k.Index().Next() < file.End || end <= file.tried || end < from+CheckpointRows {
 		return false
 	}
 	x := k.Index()
-	return x.Next() >= end && end-file.End >= uint64(x.Stats().Keys/checkpointKeyRatio)
+	return x.Next() >= end && end-from >= uint64(x.Stats().Keys/checkpointKeyRatio)
 }
 
 // writeCheckpoint saves the index as of row end, which is a segment boundary.

@@ -24,6 +24,9 @@ import (
 
 type partitionID struct{ table, partition uint32 }
 
+// firstSeq returns the sequence number of the first row that the partition ever had.
+func (id partitionID) firstSeq() uint64 { return schema.BucketOfPartition(id.partition).FirstSeq() }
+
 // Partition maintains the primary-key index of one partition. It is safe for concurrent use.
 type Partition struct {
 	env   *instance.Env

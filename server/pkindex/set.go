@@ -100,9 +100,9 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	defer s.mu.Unlock()
 	k := s.m[id]
 	if k == nil {
-		k = &Partition{env: s.env, owner: s, id: id, def: t}
+		k = &Partition{env: s.env, owner: s, id: id, def: t, begin: id.firstSeq()}
 		k.purged.Store(purgedIndex(s.env.View.State().Tables[t.ID], partition))
-		k.x = upsert.New(*rule, 0, k.find, k.owner.segments.Memory.Arena)
+		k.x = upsert.New(*rule, k.begin, k.find, k.owner.segments.Memory.Arena)
 		if s.m == nil {
 			s.m = map[partitionID]*Partition{}
 		}

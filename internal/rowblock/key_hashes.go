@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
@@ -49,7 +50,14 @@ func appendHashInput(dst []byte, v column.Value) []byte {
 	case schema.KindBytes:
 		return appendBytesInput(dst, v.B)
 	case schema.KindDecimal:
-		return append(dst, strings.Trim(v.D.String(), "0.-")...)
+		digits := v.D.String()
+		if strings.Contains(digits, ".") {
+			digits = strings.TrimSuffix(strings.TrimRight(digits, "0"), ".")
+		}
+		return append(append(dst, digits...), 0)
+	case schema.KindInterval: // A month equals 30 days. Equal lengths overflow equally.
+		days := int64(v.Iv.Months)*30 + int64(v.Iv.Days)
+		return binary.LittleEndian.AppendUint64(dst, uint64(days*(24*time.Hour).Microseconds()+v.Iv.Micros))
 	case schema.KindFloat32, schema.KindFloat64:
 		if v.F != 0 && !math.IsNaN(v.F) {
 			return binary.LittleEndian.AppendUint64(dst, math.Float64bits(v.F))

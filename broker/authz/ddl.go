@@ -111,7 +111,7 @@ func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
 // may change them.
 var ownersOptions = map[string]bool{
 	"tableName": true, "tableType": true, "segmentsConfig": true, "tableIndexConfig": true, "fieldConfigList": true, "metadata": true,
-	"upsertConfig": true, "dedupConfig": true, "temporalConfig": true, "isDimTable": true, "routing": true, "uniqueKey": true,
+	"upsertConfig": true, "dedupConfig": true, "temporalConfig": true, "isDimTable": true, "routing": true, "uniqueKey": true, "buckets": true,
 }
 
 // checkConfig requires OPERATE, or KEYS for encryption, to change options that reach outside the

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -27,6 +28,9 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	}
 	found := map[string]string{}
 	def.takeSegments(found)
+	if delete(def.config, "buckets"); t.Buckets() > 1 {
+		found["buckets"] = strconv.Itoa(int(t.Buckets()))
+	}
 	def.takeTenants(found)
 	def.takeLists(found)
 	def.takeTiers(found)

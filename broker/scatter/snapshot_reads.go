@@ -266,14 +266,16 @@ func (c *snapshotCache) put(key string, p *cachedSnapshot) {
 	c.m[key] = p
 }
 
-// tooOld returns the error for an expired snapshot, which names the oldest readable one.
+// tooOld returns the error for an expired snapshot, which names the oldest readable one if it is known.
 func tooOld(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
 	h := st.Tables[t.ID].History()
-	oldest := snapshot.New(st.ClusterID, oldestOf(st.Tables[t.ID], h, at))
 	since := time.UnixMicro(h.FromMicros).UTC().Format("2006-01-02 15:04:05.000Z07:00")
-	return sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: versions of table %q before %s are no longer retained", t.Name, since).
-		WithDetail("The oldest readable snapshot of the table is %s", oldest).
+	err := sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: versions of table %q before %s are no longer retained", t.Name, since).
 		WithHint("Query the current data. To retain future snapshots longer, raise the table option snapshot_retention.")
+	if t.Buckets() > 1 { // The history has only the total row count, not the end of each bucket.
+		return err
+	}
+	return err.WithDetail("The oldest readable snapshot of the table is %s", snapshot.New(st.ClusterID, oldestOf(st.Tables[t.ID], h, at)))
 }
 
 // oldestOf returns the oldest retained snapshot of a table. Each stream partition ends at the start

@@ -3,7 +3,6 @@ package txn
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -82,12 +81,22 @@ func (tx *Txn) serializableReads() []*pb.TableRead {
 		if snap := tx.Snapshot.Snapshot(); snap != nil {
 			for _, t := range snap.Tables {
 				reads = append(reads, &pb.TableRead{
-					TableId: t.ID, Name: tx.Snapshot.Name(t.ID), Index: t.Index, Written: t.EndsByPartition()[clusterstate.WritePartition], Commit: tx.snapshotHead,
+					TableId: t.ID, Name: tx.Snapshot.Name(t.ID), Index: t.Index, Written: writtenRows(t.Ends), Commit: tx.snapshotHead,
 				})
 			}
 		}
 	}
 	return reads
+}
+
+// writtenRows returns the number of rows in all buckets of a table's snapshot.
+func writtenRows(ends []snapshot.End) (rows uint64) {
+	for _, e := range ends {
+		if schema.IsWritePartition(e.Partition) {
+			rows += e.Seq - schema.BucketOfPartition(e.Partition).FirstSeq()
+		}
+	}
+	return rows
 }
 
 // ReadsSnapshot reports whether queries may see something older than the latest data.

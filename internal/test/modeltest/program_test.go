@@ -24,6 +24,7 @@ type definition struct {
 	partitions int
 	// flushRows seals a stream's segments at this size, unless it is 0.
 	flushRows       int
+	buckets         int
 	hasTimeColumn   bool
 	compareByNumber bool
 	// jsonTypesOnly restricts the columns to types that stream records and files can contain.
@@ -137,6 +138,9 @@ func newDefinition(number uint64) definition {
 		d.partitions, d.flushRows = pick(s, "partitions", 1, 1, 2), pick(s, "flush", 0, 0, 0, 25)
 	} else if d.model == appendModel {
 		d.jsonTypesOnly = s.chance("files", 40)
+	}
+	if !d.hasStream() {
+		d.buckets = pick(s, "buckets", 1, 1, 2, 5)
 	}
 	d.hasTimeColumn = d.model == hybridModel || d.model != temporalModel && s.chance("time", 80)
 	d.compareByNumber = d.supersedes() && s.chance("compare", 50)

@@ -172,6 +172,9 @@ func (r *runner) createTable(columns []column) error {
 	if r.hasTimeColumn {
 		options = append(options, "time_column = ts")
 	}
+	if r.buckets > 1 {
+		options = append(options, fmt.Sprint("buckets = ", r.buckets))
+	}
 	if r.compareByNumber {
 		options = append(options, "compare_by = n")
 	}

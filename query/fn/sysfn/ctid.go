@@ -9,17 +9,19 @@ import (
 // partition and sequence number as an ID of idBits bits, whose low offsetBits form the offset. The
 // leading bits select the layout:
 //
-//	00 seq            a row written by SQL
-//	01 seq            an uncommitted row of the current transaction
+//	00 seq            a row written by SQL to bucket 0
+//	01 0 seq          an uncommitted row of the current transaction
+//	01 bucket seq     a row written by SQL to another bucket
 //	1 partition seq   a row from a stream
 //
-// The tids of a table written by SQL therefore ascend in row order.
+// The tids of a bucket therefore ascend in row order.
 const (
 	idBits        = 47
 	offsetBits    = 15
 	ownBits       = idBits - 2
 	partitionBits = 8
 	streamBits    = idBits - 1 - partitionBits
+	bucketRows    = 1 << ownBits / schema.MaxBuckets
 )
 
 // RowIDName names the function that computes a row's tid from its partition and sequence number.
@@ -29,13 +31,16 @@ const RowIDName = "ctid"
 func rowID(partition, seq int64) (int64, bool) {
 	var id int64
 	ok := seq >= 0
-	switch {
+	switch bucket := schema.BucketOfPartition(uint32(partition)); {
+	case bucket > 0:
+		seq -= int64(bucket.FirstSeq())
+		id, ok = 1<<ownBits|int64(bucket)*bucketRows|seq, seq >= 0 && seq < bucketRows
 	case partition != schema.WritePartition:
 		id = 1<<(idBits-1) | partition<<streamBits | seq
 		ok = ok && partition >= 0 && partition < 1<<partitionBits && seq < 1<<streamBits
 	case seq >= schema.PrivateSeq:
 		seq -= schema.PrivateSeq
-		id, ok = 1<<ownBits|seq, seq < 1<<ownBits
+		id, ok = 1<<ownBits|seq, seq < bucketRows
 	default:
 		id, ok = seq, ok && seq < 1<<ownBits
 	}
@@ -57,7 +62,11 @@ func RowOf(tid int64) (partition, seq int64, ok bool) {
 		id &^= 1 << (idBits - 1)
 		return id >> streamBits, id & (1<<streamBits - 1), true
 	case id>>ownBits == 1:
-		return schema.WritePartition, id&^(1<<ownBits) + schema.PrivateSeq, true
+		id &^= 1 << ownBits
+		if bucket := schema.Bucket(id / bucketRows); bucket > 0 {
+			return int64(bucket.Partition()), int64(bucket.FirstSeq()) + id%bucketRows, true
+		}
+		return schema.WritePartition, id + schema.PrivateSeq, true
 	}
 	return schema.WritePartition, id, true
 }

@@ -67,6 +67,9 @@ const WithLateRows = 8
 // WithDefinitions is the version in which the hash chain of temporal tables covers definitions.
 const WithDefinitions = 8
 
+// WithBuckets is the version that adds tables with several write partitions.
+const WithBuckets = 8
+
 // WithLocks is the version that adds locks and the validation of serializable transactions.
 const WithLocks = 8
 
@@ -329,6 +332,9 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.WriteBlock.key_hashes":      0,
 	"alluvium.v1.CommitInfo.read_keys":       0,
 	"alluvium.v1.SnapshotRecord.commit_keys": WithCommitKeys,
+
+	"alluvium.v1.Table.last_bucket": WithBuckets,
+	"alluvium.v1.WriteBlock.bucket": WithBuckets,
 
 	"alluvium.v1.SnapshotRecord.lock_lease": WithLocks,
 	"alluvium.v1.CommitWrites.lock_owner":   WithLocks,

@@ -367,10 +367,15 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 	if err := conn.QueryRow(t.Context(), ask).Scan(&got); err != nil || got != "1|a\tb\\c|2024-01-01|2024-02-01;1|2024-02-01|infinity;2|line\none|2024-01-01|infinity1it's a file3" {
 		t.Errorf("%q, %v", got, err)
 	}
-	if _, err := conn.Exec(t.Context(), "CREATE TABLE other (k int, v text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING"); err != nil {
+	if _, err := conn.Exec(t.Context(), `CREATE TABLE other (k int, twice int NOT NULL GENERATED ALWAYS AS (2 * k) STORED, v text, vf date, vt date,
+		s timestamptz GENERATED ALWAYS AS ROW START, e timestamptz GENERATED ALWAYS AS ROW END, PERIOD FOR SYSTEM_TIME (s, e),
+		KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING`); err != nil {
 		t.Fatal(err)
 	}
 	in.run(load("--lenient", "--table", "other"), 0, "committed 3 rows as commit 2, ")
+	if err := conn.QueryRow(t.Context(), "SELECT sum(twice)::text FROM other WHERE s < e").Scan(&got); err != nil || got != "8" {
+		t.Errorf("generated columns: %q, %v", got, err)
+	}
 	in.write("c.csv", []byte("k,v,vf,vt\n"))
 	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--sql", address, "--table", "px", filepath.Join(in.dir, "c.csv")), 0, "no rows")
 }

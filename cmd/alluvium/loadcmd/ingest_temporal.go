@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -38,7 +39,7 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	if token == "" { // tokens are unique across tables, so include the table ID
 		token = fmt.Sprintf("%s-%d", in.idempotencyKey(), in.table.ID)
 	}
-	unused, err := transform.Unused(ctx, in.inputs, in.table.Visible(), in.file)
+	unused, err := transform.Unused(ctx, in.inputs, withoutGenerated(in.table), in.file)
 	if err != nil {
 		return err
 	}
@@ -82,6 +83,14 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	return nil
 }
 
+// withoutGenerated returns t with only the columns that COPY accepts. The broker computes the others.
+func withoutGenerated(t *schema.Table) *schema.Table {
+	out, s := *t.Visible(), *t.Visible().Schema
+	s.Fields = slices.DeleteFunc(slices.Clone(s.Fields), func(f schema.Field) bool { return f.Identity == schema.GeneratedStored })
+	out.Schema = &s
+	return &out
+}
+
 // commitOf returns the number of the commit with the given token, or 0 if there is none.
 func commitOf(ctx context.Context, conn *pgconn.PgConn, token string) (int64, error) {
 	const query = "SELECT coalesce(max(commit), 0) FROM system.commits WHERE token = $1"
@@ -112,7 +121,7 @@ func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, 
 		return 0, err
 	}
 	var cols []string
-	for _, f := range in.table.Visible().Schema.Fields {
+	for _, f := range withoutGenerated(in.table).Schema.Fields {
 		cols = append(cols, sqlquote.Ident(f.Name))
 	}
 	rows, w := io.Pipe()
@@ -142,7 +151,7 @@ func (in *ingestion) writeRows(ctx context.Context, w io.Writer) error {
 	opt.Rejected, opt.Unused = in.rejected.Add, late.add
 	defer func() { in.unused = append(in.unused, late.found...) }()
 	for _, input := range in.inputs {
-		r, err := transform.OpenFile(ctx, input, in.table.Visible(), opt)
+		r, err := transform.OpenFile(ctx, input, withoutGenerated(in.table), opt)
 		if err != nil {
 			return err
 		}

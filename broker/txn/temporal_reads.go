@@ -80,6 +80,9 @@ func (r *TemporalRead) AddKeys(keys *column.Batch) {
 	}
 }
 
+// Keys returns the key columns that were added, or nil if the read covers the whole table.
+func (r *TemporalRead) Keys() *column.Batch { return r.keys }
+
 // AddWholeTable makes the read conflict with every later commit to the table.
 func (r *TemporalRead) AddWholeTable() { r.keys = nil }
 

@@ -92,10 +92,8 @@ func selectViolations(env *stmt.Env, b *sql.Builder, t *schema.Table, checks []s
 		}
 		cases = append(cases, sql.Not(holds), sql.Int(int64(i)))
 	}
-	latest := sql.TimePoint{Kind: state, Node: sql.String("infinity")}
-	times := sql.Times{System: &sql.TimeClause{From: latest, Current: true}, Valid: &sql.TimeClause{Kind: sql.TimeAll}}
 	violated, x := sql.Case(cases...), t.Temporal()
-	q = sql.Select{Columns: []*pg.Node{violated}, From: sql.From(b.WithTimes(env.TableRef(t, ""), times)), Where: []*pg.Node{sql.IsNotNull(violated)}}
+	q = sql.Select{Columns: []*pg.Node{violated}, From: fromState(env, b, t, "", state), Where: []*pg.Node{sql.IsNotNull(violated)}}
 	for _, name := range append(slices.Clone(x.Key), x.ValidFrom, x.ValidTo) {
 		q.Columns = append(q.Columns, sql.Column(name))
 	}
@@ -119,7 +117,23 @@ func findViolation(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []s
 		rows.GetSelectStmt().Op = pg.SetOperation_SETOP_EXCEPT
 	}
 	first := sql.Select{Columns: []*pg.Node{sql.Star()}, From: []*pg.Node{sql.Subquery(rows, "violations")}, Limit: sql.Int(1)}
-	parsed := syntax.Unguarded(b.Statement(first.Node()))
+	return scanUnguarded(env, r, b.Statement(first.Node()), func(found *column.Batch) error {
+		name := checks[found.Cols[0].Value(0).I].Name
+		return sqlerr.New(sqlerr.CheckViolation, "new row for relation %q violates check constraint %q", catalog.BaseName(t.Name), name).
+			WithDetail("The failing row is the remainder of a row whose period was split.").On(ErrorFields(t, "", name))
+	})
+}
+
+// fromState returns a FROM clause for all periods of t, with or without the pending writes.
+func fromState(env *stmt.Env, b *sql.Builder, t *schema.Table, alias string, state sql.PointKind) []*pg.Node {
+	latest := sql.TimePoint{Kind: state, Node: sql.String("infinity")}
+	times := sql.Times{System: &sql.TimeClause{From: latest, Current: true}, Valid: &sql.TimeClause{Kind: sql.TimeAll}}
+	return sql.From(b.WithTimes(env.TableRef(t, alias), times))
+}
+
+// scanUnguarded runs a query on the latest rows, regardless of privileges and row policies.
+func scanUnguarded(env *stmt.Env, r *stmt.Execution, query *sql.Statement, visit func(*column.Batch) error) error {
+	parsed := syntax.Unguarded(query)
 	q, err := env.PlanIn(r.Ctx, parsed, nil, true, env.Catalog())
 	if err != nil {
 		return err
@@ -127,9 +141,5 @@ func findViolation(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []s
 	outer := r.Runner
 	defer func() { r.Runner = outer }()
 	r.Runner = env.OpenRunnerAt(r, false, "", nil)
-	return env.ForEachBatch(r, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, func(found *column.Batch) error {
-		name := checks[found.Cols[0].Value(0).I].Name
-		return sqlerr.New(sqlerr.CheckViolation, "new row for relation %q violates check constraint %q", catalog.BaseName(t.Name), name).
-			WithDetail("The failing row is the remainder of a row whose period was split.").On(ErrorFields(t, "", name))
-	})
+	return env.ForEachBatch(r, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, visit)
 }

@@ -59,12 +59,12 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	return nil
 }
 
-// withSplitChecks calls apply, which hands the rows of k to the transaction, and then enforces the
-// CHECK constraints on the rows that were split. Even a PUT depends on stored rows in that case, so
-// it gets a base commit.
+// withSplitChecks calls apply, which hands the rows of k to the transaction, and then validates the
+// generated columns and CHECK constraints of the rows that were split. Even a PUT depends on stored
+// rows in that case, so it gets a base commit.
 func (k *tableWriter) withSplitChecks(r *stmt.Execution, apply func() error) error {
-	checks := constraint.SplitChecks(k.table)
-	if len(checks) == 0 {
+	checks, generated := constraint.SplitChecks(k.table), constraint.SplitColumns(k.table)
+	if len(checks)+len(generated) == 0 {
 		return apply()
 	}
 	if k.read == nil {
@@ -72,6 +72,9 @@ func (k *tableWriter) withSplitChecks(r *stmt.Execution, apply func() error) err
 	}
 	return k.env.Txn.Atomically(r.Ctx, func() error {
 		if err := apply(); err != nil {
+			return err
+		}
+		if err := constraint.CheckSplitColumns(k.env, r, k.table, generated, k.read.Keys()); err != nil || len(checks) == 0 {
 			return err
 		}
 		return constraint.CheckSplitRows(k.env, r, k.table, checks)

@@ -1,0 +1,96 @@
+package constraint
+
+import (
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// maxFilterKeys is the number of written rows up to which CheckSplitColumns reads only their keys.
+const maxFilterKeys = 1000
+
+// SplitColumns returns the generated fields of t that can become invalid when a period is shortened.
+func SplitColumns(t *schema.Table) (fields []int) {
+	for i := range t.Schema.Fields {
+		f := &t.Schema.Fields[i]
+		if storedexpr.ComputedOnRead(t.Temporal(), f) && !t.Temporal().IsSystemTime(f.Name) && !isPeriodLength(t.Temporal(), f) {
+			fields = append(fields, i)
+		}
+	}
+	return fields
+}
+
+// isPeriodLength reports whether f is the common end - start, in a type that fits every period.
+func isPeriodLength(x *schema.Temporal, f *schema.Field) bool {
+	return (f.Type == schema.Int32 || f.Type == schema.Int64 || f.Type == schema.Interval) && comparesColumns(f.Computed) &&
+		storedexpr.ReferencesColumn(x.ValidFrom, f.Computed) && storedexpr.ReferencesColumn(x.ValidTo, f.Computed)
+}
+
+// CheckSplitColumns fails like an INSERT if the transaction's writes leave a row of t for which one of
+// the fields cannot be generated. keys has the key columns of the written rows, or is nil if they
+// are unknown. Committed rows are ignored, because a stream or an earlier release may have split them.
+func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields []int, keys *column.Batch) error {
+	rules, err := RulesOf(r.Ctx, env, t)
+	if err != nil || keys != nil && keys.N == 0 {
+		return err
+	}
+	for _, field := range fields {
+		x := rules.Generated[field]
+		var b sql.Builder
+		q := sql.Select{From: fromState(env, &b, t, "pending", sql.PointPending), Where: keyFilter(t, keys)}
+		for _, input := range x.Fields {
+			q.Columns = append(q.Columns, sql.Column(t.Schema.Fields[input].Name))
+		}
+		if !storedexpr.ReferencesColumn(t.Temporal().ValidFrom, t.Schema.Fields[field].Computed) { // An open period keeps the stored value.
+			q.Where = append(q.Where, sql.Op(sql.Column(t.Temporal().ValidTo), "<", sql.String("infinity")))
+		}
+		var invalid error
+		generate := func(inputs *column.Batch) error {
+			rows := &column.Batch{N: inputs.N, Cols: make([]*column.Vector, len(t.Schema.Fields))}
+			for i, input := range x.Fields {
+				rows.Cols[input] = inputs.Cols[i]
+			}
+			invalid = (&Rules{Generated: map[int]*RowExpr{field: x}}).Generate(r.FnCtx, t, rows)
+			return invalid
+		}
+		// Most tables have no invalid rows, which a scan without a join can show.
+		if err = scanUnguarded(env, r, b.Statement(q.Node()), generate); invalid != nil {
+			committed := sql.Select{Columns: []*pg.Node{sql.True()}, From: fromState(env, &b, t, "committed", sql.PointTime), Where: keyFilter(t, keys)}
+			for _, name := range append(slices.Clone(t.Temporal().Key), t.Temporal().ValidFrom, t.Temporal().ValidTo) {
+				committed.Where = append(committed.Where, sql.Equal(sql.Column("committed", name), sql.Column("pending", name)))
+			}
+			q.Where = append(q.Where, sql.Not(committed.Exists()))
+			err = scanUnguarded(env, r, b.Statement(q.Node()), generate)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keyFilter returns conditions that select at least the rows of t with the given keys.
+func keyFilter(t *schema.Table, keys *column.Batch) (conditions []*pg.Node) {
+	if keys == nil || keys.N > maxFilterKeys {
+		return nil
+	}
+	format := &fn.Context{} // Session settings could round the values.
+	for c, name := range t.Temporal().Key {
+		list := &pg.List{}
+		for i := range keys.N {
+			list.Items = append(list.Items, sql.String(textio.FormatValue(format, keys.Cols[c].Value(i))))
+		}
+		in := sql.Equal(sql.Column(name), &pg.Node{Node: &pg.Node_List{List: list}})
+		in.GetAExpr().Kind = pg.A_Expr_Kind_AEXPR_IN
+		conditions = append(conditions, in)
+	}
+	return conditions
+}

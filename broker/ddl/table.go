@@ -53,6 +53,8 @@ type Table struct {
 	exists      bool // false during CREATE TABLE
 	// changed names the columns that are new, or whose values or operators changed with their type.
 	changed []string
+	// unpadded names the new columns of type bpchar without a length, which are stored as varchar.
+	unpadded []string
 	// streamOptions maps the keys of streamConfigs that options have set to the options' names.
 	streamOptions map[string]string
 }
@@ -380,6 +382,7 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 			return typ, nil
 		}
 		t.notice("column " + column + " is stored as varchar: values are not padded with spaces")
+		t.unpadded = append(t.unpadded, column)
 		typ.ID = schema.TypeVarchar
 	case schema.TypeName, schema.TypeUnknown, schema.TypeInternalChar, schema.TypeRegclass, schema.TypeRegtype:
 		typ = schema.Type{ID: schema.TypeText, List: typ.List}

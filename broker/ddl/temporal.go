@@ -69,6 +69,10 @@ func (t *Table) makeTemporal() error {
 		if err != nil {
 			return err
 		}
+		if slices.Contains(t.unpadded, found) {
+			return sqlerr.Unsupported("bpchar without a length in the key of a temporal table").
+				WithDetail("Column %q would be stored as varchar, in which trailing spaces are significant.", found).WithHint("Use char(n) or text.")
+		}
 		key = append(key, found)
 	}
 	config["keyColumns"] = key

@@ -91,7 +91,14 @@ func (az *Checker) CheckOwner(id uint32, raw string) error {
 }
 
 func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
-	if err := az.CheckOwner(c.TableId, c.Name); err != nil {
+	id, before := c.TableId, json.RawMessage(nil)
+	if k := az.catalog().ByTableID(id); k != nil && k.Table != nil { // The tables of a hybrid table share their owner.
+		id, before = k.ID, k.Table.Config.Raw
+		if k.Offline != nil && k.Offline.ID == c.TableId {
+			before = k.Offline.Config.Raw
+		}
+	}
+	if err := az.CheckOwner(id, c.Name); err != nil {
 		return err
 	}
 	if c.Name != "" {
@@ -99,10 +106,6 @@ func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
 	}
 	if len(c.ConfigJson) == 0 {
 		return nil
-	}
-	var before json.RawMessage
-	if k := az.catalog().ByID(c.TableId); k != nil && k.Table != nil {
-		before = k.Table.Config.Raw
 	}
 	return az.checkConfig(before, c.ConfigJson)
 }

@@ -56,6 +56,7 @@ type PrivilegeReader interface {
 type DefinitionReader interface {
 	Find(ctx context.Context, path []string, schemaName, name string) (*ResolvedRelation, error)
 	ByID(id uint32) *ResolvedRelation
+	ByTableID(id uint32) *ResolvedRelation
 	Columns(k *ResolvedRelation) *schema.Table
 	Objects() []*pb.SQLObject
 	Object(id uint32) *pb.SQLObject

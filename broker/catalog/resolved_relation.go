@@ -45,6 +45,14 @@ func (c *Catalog) ByID(id uint32) *ResolvedRelation {
 	return nil
 }
 
+// ByTableID is like ByID, but also accepts the ID of the newer table of a hybrid table.
+func (c *Catalog) ByTableID(id uint32) *ResolvedRelation {
+	if e := c.snapshot().referred(id); e != nil && id != 0 {
+		return e.resolved()
+	}
+	return nil
+}
+
 // Columns returns the columns of any user relation in the form of a table definition.
 func (c *Catalog) Columns(k *ResolvedRelation) *schema.Table {
 	if k.Table != nil {

@@ -266,7 +266,7 @@ func (t *Table) remove(i int) {
 	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)
 	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return storedexpr.ReferencesColumn(name, k.Expression) })
 	t.dropKeysOn(name)
-	t.removeFromConfig(name)
+	t.RemoveFromIndexes(name)
 	upsert, _ := t.config["upsertConfig"].(map[string]any)
 	strategies, _ := upsert["partialUpsertStrategies"].(map[string]any)
 	delete(strategies, name)

@@ -244,8 +244,8 @@ func (t *Table) DropIndex(x *Index, name string, others []*Index) {
 	}
 }
 
-// removeFromConfig removes a column from all index settings.
-func (t *Table) removeFromConfig(column string) {
+// RemoveFromIndexes removes a column from all index settings.
+func (t *Table) RemoveFromIndexes(column string) {
 	ix := t.section("tableIndexConfig")
 	for key, part := range ix {
 		switch part := part.(type) {

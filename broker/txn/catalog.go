@@ -30,9 +30,9 @@ func (tx *Txn) Catalog() catalog.Reader {
 	return tx.local.catalog
 }
 
-// PreviewDDL returns the catalog as it would be after a command, without executing the command.
-func (tx *Txn) PreviewDDL(ctx context.Context, cmd *pb.Command) (catalog.Reader, error) {
-	res, err := tx.Definer.Define(ctx, &pb.DefineRequest{User: tx.User, Check: true, Before: tx.Writes.definitions(), Commands: []*pb.Command{cmd}})
+// PreviewDDL returns the catalog as it would be after commands, without executing them.
+func (tx *Txn) PreviewDDL(ctx context.Context, cmds ...*pb.Command) (catalog.Reader, error) {
+	res, err := tx.Definer.Define(ctx, &pb.DefineRequest{User: tx.User, Check: true, Before: tx.Writes.definitions(), Commands: cmds})
 	if err != nil {
 		return nil, DDLError(err, sqlerr.SerializationFailure)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/security/redact"
@@ -35,6 +36,8 @@ type ChangeOptions struct {
 	// Other is the new definition of the other table of a hybrid pair. If it is nil, only renames
 	// apply to that table's config.
 	Other *Definition
+	// state includes the earlier commands of the same transaction. If it is nil, there are none.
+	state *state.State
 	// name is the new table name, which the documents already use, or "".
 	name string
 	// Description describes the change in the version history.

@@ -192,6 +192,7 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 // conflict as a serialization failure, which clients retry. A change that fails this validation
 // would fail again, so it is reported as unsupported instead.
 func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definition, l ChangeOptions) (*pb.Command, error) {
+	l.state = d.st
 	cmd, err := d.mgr.PlanChange(ctx, tab, def, l)
 	if errors.Is(err, api.ErrConflict) {
 		return nil, api.Errorf(api.ErrUnsupported.Code, "%v", err)

@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -71,7 +72,7 @@ func tenantOf(name string) string {
 // planOtherTable extends cmd so that the other table of a hybrid pair gets the same schema and a
 // matching config.
 func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab *pb.Table, d *Definition, l ChangeOptions) error {
-	other := mgr.Cluster.State().OtherHalf(tab)
+	other := cmp.Or(l.state, mgr.Cluster.State()).OtherHalf(tab)
 	if other == nil {
 		return nil
 	}

@@ -146,3 +146,39 @@ func TestHybridTable(t *testing.T) {
 	c.do("POST", "/tables/twin/resumeConsumption", nil, nil)
 	c.eventually("SELECT sum(n)::bigint FROM twin", 600)
 }
+
+// Indexes apply to both tables of a hybrid table, whichever was created first.
+func TestHybridTableIndexes(t *testing.T) {
+	t.Parallel()
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "sales"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	c := &batchCluster{Node: guarded(t, nil), t: t}
+	admin, broker := c.connect(), kafka.ListenAddrs()[0]
+	scripted(t, admin, "CREATE ROLE analyst")
+	for _, order := range [][2]string{
+		{"", fmt.Sprintf(salesStream, broker)},
+		{", stream = kafka, stream.topic = sales, stream.brokers = '" + broker + "'", `{"tableName":"sales","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts"}}`},
+	} {
+		scripted(t, admin, "CREATE TABLE sales (city text, shop text, ts timestamp) WITH (time_column = ts"+order[0]+")")
+		c.do("POST", "/tables", []byte(order[1]), nil)
+		c.eventually("SELECT count(*) FROM sales_OFFLINE a, sales_REALTIME b", 0)
+		f := func(sql string, want int) {
+			t.Helper()
+			scripted(t, admin, sql)
+			if _, configs := c.try("GET", "/tables/sales", nil); strings.Count(string(configs), `"city"`) != want {
+				t.Errorf("%s: want %d indexes on city in %s", sql, want, configs)
+			}
+		}
+		f("ALTER TABLE sales_OFFLINE SET (retention = '1 day') -- 0A000", 0)
+		f("GRANT CREATE ON SCHEMA public TO analyst; ALTER TABLE sales OWNER TO analyst", 0)
+		f("SET ROLE analyst", 0)
+		f("CREATE INDEX by_city ON sales (city)", 2)
+		f("DROP INDEX by_city", 0)
+		f("BEGIN; CREATE INDEX ON sales (city, shop); ALTER TABLE sales ADD n int; COMMIT", 2)
+		f("ALTER TABLE sales DROP shop", 0)
+		scripted(t, admin, "RESET ROLE; DROP TABLE sales")
+	}
+}

@@ -53,7 +53,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", a.Relation.Relname).WithHint("Use CREATE OR REPLACE VIEW to change a view.")
 	}
 	var t *ddl.Table
-	var lost []*pb.Command
+	var lost, offline []*pb.Command
 	cmd, err := object.EditCommand(env, r, k, func(next *ddl.Table) error {
 		t = next
 		for _, n := range a.Cmds {
@@ -70,6 +70,9 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 			return err
 		}
 		if err := resolveForeignKeys(ctx, env, t, k.Raw); err != nil {
+			return err
+		}
+		if offline, err = alterOffline(env, r, k, a, t.Schema); err != nil {
 			return err
 		}
 		return bindDefinition(ctx, env, t, k.Table)
@@ -99,7 +102,7 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 			return tag, err
 		}
 	}
-	cmds, err := withDependentDrops(ctx, env, r, k, a, cmd)
+	cmds, err := withDependentDrops(ctx, env, r, k, a, append(offline, cmd))
 	if err != nil {
 		return tag, err
 	}
@@ -279,9 +282,9 @@ func replaceColumns(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	return remapIndexes(ctx, env, r, k.ID, t)
 }
 
-// withDependentDrops returns cmd, preceded by commands that drop the views and policies which need
+// withDependentDrops returns cmds, preceded by commands that drop the views and policies which need
 // a dropped column. Without CASCADE, such a dependent is an error.
-func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt, cmd *pb.Command) ([]*pb.Command, error) {
+func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt, cmds []*pb.Command) ([]*pb.Command, error) {
 	column, yes := "", false
 	for _, n := range a.Cmds {
 		if c := n.GetAlterTableCmd(); c.Subtype == pg.AlterTableType_AT_DropColumn {
@@ -293,9 +296,9 @@ func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k
 	// error.
 	dependents := slices.DeleteFunc(env.Catalog().Dependents(k.ID), func(o *pb.SQLObject) bool { return o.Kind == access.KindPolicy })
 	if column == "" || len(dependents) == 0 || err != nil {
-		return append(policies, cmd), err
+		return append(policies, cmds...), err
 	}
-	then, err := env.Txn.PreviewDDL(ctx, cmd)
+	then, err := env.Txn.PreviewDDL(ctx, cmds...)
 	if err != nil {
 		return nil, err
 	}
@@ -306,5 +309,5 @@ func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k
 		}
 	}
 	drops, err := dropDependents(env, r, "column "+column+" of table "+k.Raw, broken, yes)
-	return append(append(policies, drops...), cmd), err
+	return slices.Concat(policies, drops, cmds), err
 }

@@ -126,7 +126,7 @@ func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	}
 	var index *ddl.Index
 	var t *ddl.Table
-	cmd, err := object.EditCommand(env, r, k, func(next *ddl.Table) error {
+	cmds, err := editHybrid(env, r, k, func(next *ddl.Table) error {
 		t = next
 		t.PathIndexes = env.Catalog().SupportsFormat(segment.FormatShredded)
 		if index, err = t.CreateIndex(x, name); err != nil {
@@ -141,10 +141,8 @@ func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 		return tag, err
 	}
 	apply := func() error {
-		if cmd != nil {
-			if err := object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmd); err != nil {
-				return err
-			}
+		if err := object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...); err != nil {
+			return err
 		}
 		return object.Create(ctx, env, r, catalog.KindIndex, at, index, []uint32{k.ID}, sqlerr.DuplicateObject)
 	}
@@ -222,7 +220,11 @@ func dropIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLO
 	if err := checkIndexUnreferenced(env, k, catalog.BaseName(o.Name)); err != nil {
 		return err
 	}
-	if err := object.EditTable(ctx, env, r, k, func(t *ddl.Table) error { t.DropIndex(&own, catalog.BaseName(o.Name), others); return nil }); err != nil {
+	cmds, err := editHybrid(env, r, k, func(t *ddl.Table) error { t.DropIndex(&own, catalog.BaseName(o.Name), others); return nil })
+	if err != nil {
+		return err
+	}
+	if err := object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...); err != nil {
 		return err
 	}
 	return object.Apply(ctx, env, r, ddl.DependentObjects, ddl.DropObject(o))

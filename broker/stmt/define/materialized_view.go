@@ -86,32 +86,20 @@ func createRollup(ctx context.Context, env *stmt.Env, r *stmt.Execution, at obje
 	}
 	var cmds []*pb.Command
 	if !v.def.Empty {
-		if cmds, err = editHybrid(env, r, v.def.Rollup, func(t *ddl.Table) error { return t.AddRollup(tree) }); err != nil {
+		if cmds, err = editRollups(env, r, v.def.Rollup, func(t *ddl.Table) error { return t.AddRollup(tree) }); err != nil {
 			return err
 		}
 	}
 	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, append(cmds, put)...)
 }
 
-// editHybrid returns the commands that change a table, or both tables of a hybrid table.
-func editHybrid(env *stmt.Env, r *stmt.Execution, table uint32, change func(*ddl.Table) error) (cmds []*pb.Command, err error) {
+// editRollups is editHybrid for the table that stores a view's pre-aggregated rows.
+func editRollups(env *stmt.Env, r *stmt.Execution, table uint32, change func(*ddl.Table) error) ([]*pb.Command, error) {
 	k := env.Catalog().ByID(table)
 	if k == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "the storage table of the materialized view does not exist")
 	}
-	for _, half := range []*schema.Table{k.Table, k.Offline} {
-		if half == nil {
-			continue
-		}
-		cmd, err := object.EditCommand(env, r, &catalog.ResolvedRelation{ID: half.ID, Raw: k.Raw, Table: half}, change)
-		if err != nil {
-			return nil, err
-		}
-		if cmd != nil {
-			cmds = append(cmds, cmd)
-		}
-	}
-	return cmds, nil
+	return editHybrid(env, r, k, change)
 }
 
 // createStored atomically creates a view and its storage table, and fills the table.
@@ -265,7 +253,7 @@ func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep 
 			} // otherwise the tree was already removed with a dropped column
 		}
 		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.ViewDefinition) bool { return d.Rollup == table })
-		some, err := editHybrid(env, r, table, func(t *ddl.Table) error {
+		some, err := editRollups(env, r, table, func(t *ddl.Table) error {
 			for _, tree := range trees {
 				change := t.DropRollup
 				if keep {

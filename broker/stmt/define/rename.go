@@ -177,7 +177,7 @@ func renameRelation(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	if err != nil {
 		return err
 	}
-	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, append(others, ddl.RenameTableCommand(k.ID, k.Table.Version, raw))...)
+	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, append(others, ddl.RenameTableCommand(k.Table.ID, k.Table.Version, raw))...)
 }
 
 func renameIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.RenameStmt) error {

@@ -46,7 +46,8 @@ func ReportNotices(r *stmt.Execution, t *ddl.Table) {
 }
 
 // EditCommand returns the command that applies change to a table, or nil if nothing changes. An
-// unchanged schema is omitted, because a new schema version starts new segments.
+// unchanged schema is omitted, because a new schema version starts new segments. For a hybrid table,
+// it changes the shared schema and the config of the REALTIME table.
 func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) (*pb.Command, error) {
 	t, err := ddl.Open(k.Table)
 	if err != nil {
@@ -61,7 +62,7 @@ func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, 
 	if err != nil {
 		return nil, err
 	}
-	c := &pb.ChangeTable{TableId: k.ID, ExpectedVersion: k.Table.Version, Renamed: t.Renamed, Change: "by SQL"}
+	c := &pb.ChangeTable{TableId: k.Table.ID, ExpectedVersion: k.Table.Version, Renamed: t.Renamed, Change: "by SQL"}
 	if c.SchemaJson, c.ConfigJson, err = t.Documents(); err != nil {
 		return nil, err
 	}

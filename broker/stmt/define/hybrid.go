@@ -1,0 +1,70 @@
+package define
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/stmt/object"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// editHybrid returns the commands that change a table, or the configs of both tables of a hybrid table.
+func editHybrid(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) ([]*pb.Command, error) {
+	cmd, err := object.EditCommand(env, r, k, change)
+	if err != nil {
+		return nil, err
+	}
+	cmds, err := editOffline(env, r, k, change)
+	if cmd != nil {
+		cmds = append(cmds, cmd)
+	}
+	return cmds, err
+}
+
+// editOffline returns the command, if any, that repeats a change in the OFFLINE table of a hybrid table.
+func editOffline(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) ([]*pb.Command, error) {
+	if k.Offline == nil {
+		return nil, nil
+	}
+	notices := len(r.Notices)
+	cmd, err := object.EditCommand(env, r, &catalog.ResolvedRelation{Table: k.Offline}, change)
+	r.Notices = r.Notices[:notices]
+	if cmd == nil {
+		return nil, err
+	}
+	return []*pb.Command{cmd}, nil
+}
+
+// alterOffline returns the commands that must precede ALTER TABLE of a hybrid table: they remove the
+// indexes of dropped columns from the OFFLINE table. next is the new schema.
+func alterOffline(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt, next *schema.Schema) ([]*pb.Command, error) {
+	setsOptions := slices.ContainsFunc(a.Cmds, func(n *pg.Node) bool {
+		kind := n.GetAlterTableCmd().Subtype
+		return kind == pg.AlterTableType_AT_SetRelOptions || kind == pg.AlterTableType_AT_ResetRelOptions
+	})
+	if k.Offline != nil && setsOptions {
+		if strings.EqualFold(a.Relation.Relname, catalog.BaseName(k.Raw)+"_"+string(schema.Offline)) {
+			return nil, sqlerr.Unsupported("changing the options of the OFFLINE table of a hybrid table").WithHint("Update its table config with the REST API.")
+		}
+		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the options apply only to the REALTIME table of this hybrid table")
+	}
+	return editOffline(env, r, k, func(t *ddl.Table) error {
+		for i := range t.Schema.Fields {
+			if name := t.Schema.Fields[i].Name; next.Index(name) < 0 {
+				t.RemoveFromIndexes(name)
+			}
+		}
+		current := t.Schema
+		t.Schema = next
+		dropOrphanedIndexes(env, k, t) // The caller drops their catalog objects.
+		t.Schema = current
+		return nil
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/bench"
+	"github.com/alluviumdb/alluvium/bench/burst"
 )
 
 // benchKfake serves the Kafka stand-in from its own process, so that its CPU time is not charged
@@ -58,22 +59,31 @@ func benchUpsert() *cobra.Command {
 }
 
 func benchBurst() *cobra.Command {
-	o := bench.BurstOptions{}
+	o, kafka := burst.Options{}, ""
 	cmd := &cobra.Command{
-		Use: "burst", Short: "Measure a burst of nested Kafka records into a temporal table", Args: cobra.NoArgs,
-		Long: `Measure throughput, report latency and freshness during a burst of nested Kafka records into a
+		Use: "burst", Short: "Measure a burst of nested records into a temporal table", Args: cobra.NoArgs,
+		Long: `Measure throughput, report latency and freshness during a burst of nested records into a
 temporal table.
 
 To use a real broker, run scripts/services/kafka.sh start DIR PORT and pass its address with --kafka.
-Clusters with several servers require root for cgroups.`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return bench.Burst(cmd.Context(), cmd.OutOrStdout(), o) },
+--cores requires root, for cgroups.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			run := burst.Run
+			if o.Rate > 0 {
+				run = burst.Autoscale
+			}
+			return bench.WithBurstEnv(cmd.Context(), kafka, func(env burst.Env) error { return run(cmd.Context(), cmd.OutOrStdout(), env, o) })
+		},
 	}
 	cmd.Flags().IntVar(&o.Records, "records", 1_000_000, "number of records, each with 10 rows")
 	cmd.Flags().IntVar(&o.Indices, "indices", 50_000, "number of indices, each with 10 keys and one record per day")
-	cmd.Flags().IntSliceVar(&o.Servers, "servers", []int{1}, "cluster sizes to measure, such as 1,2,4; size 1 runs a standalone process")
-	cmd.Flags().IntSliceVar(&o.Partitions, "partitions", []int{4}, "partition counts to measure, such as 4,16")
-	cmd.Flags().Float64Var(&o.Cores, "cores", 1, "CPU cores per server in clusters with several servers")
-	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
+	cmd.Flags().IntSliceVar(&o.Servers, "servers", []int{1}, "cluster sizes to measure, such as 1,2,4")
+	cmd.Flags().IntVar(&o.Partitions, "partitions", 4, "number of Kafka partitions or Kinesis shards")
+	cmd.Flags().IntVar(&o.Buckets, "buckets", 1, "number of buckets of the table")
+	cmd.Flags().Float64Var(&o.Cores, "cores", 0, "CPU cores per server (default: run a standalone process without a limit)")
+	cmd.Flags().StringVar(&o.Stream, "stream", "kafka", "stream to read: kafka or kinesis")
+	cmd.Flags().IntVar(&o.Rate, "autoscale-rate", 0, "instead of a backlog, send this many records per second while a schedule scales from 1 to --servers and back")
+	cmd.Flags().StringVar(&kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
 	return cmd
 }
 

@@ -18,21 +18,21 @@ export interface Fetched<T> {
 /** Maximum retry backoff in ms. */
 const maxPause = 30_000;
 /** Request timeout in ms, because a frozen controller never responds. */
-const patience = 20_000;
+const requestTimeout = 20_000;
 /** Entries without subscribers are evicted after this many ms. */
 const keep = 120_000;
 
 /** A cache entry. It polls while it has subscribers and the browser tab is visible. */
 export class Source<T> {
   state: Fetched<T>;
-  private shown = new Set<() => void>();
+  private subscribers = new Set<() => void>();
   private timer: ReturnType<typeof setTimeout> | undefined;
   private running: Promise<void> | undefined;
   private failures = 0;
 
   constructor(
-    private load: () => Promise<T>,
-    private forget: () => void = () => {},
+    public load: () => Promise<T>,
+    private evict: () => void = () => {},
   ) {
     this.state = { at: 0, every: 0, refresh: () => this.refresh() };
   }
@@ -40,15 +40,15 @@ export class Source<T> {
   /** Subscribes to changes and returns a function that unsubscribes. */
   join(changed: () => void, every: number): () => void {
     clearTimeout(this.timer);
-    this.shown.add(changed);
+    this.subscribers.add(changed);
     this.state = { ...this.state, every };
     if (Date.now() - this.state.at >= Math.min(every || keep, 1000)) void this.refresh();
     else this.plan();
     return () => {
-      this.shown.delete(changed);
-      if (this.shown.size > 0) return;
+      this.subscribers.delete(changed);
+      if (this.subscribers.size > 0) return;
       clearTimeout(this.timer);
-      this.timer = setTimeout(this.forget, keep);
+      this.timer = setTimeout(this.evict, keep);
     };
   }
 
@@ -77,13 +77,13 @@ export class Source<T> {
       this.failures++;
       this.state = { ...this.state, error: e as Error };
     }
-    for (const f of this.shown) f();
+    for (const f of this.subscribers) f();
   }
 
   /** Schedules the next fetch, with exponential backoff after failures. */
   private plan() {
     clearTimeout(this.timer);
-    if (this.shown.size === 0) return;
+    if (this.subscribers.size === 0) return;
     const pause = nextPause(this.state.every, this.failures);
     if (pause > 0) this.timer = setTimeout(() => (document.hidden ? this.plan() : void this.refresh()), pause);
   }
@@ -99,21 +99,20 @@ const sources = new Map<string, Source<unknown>>();
 
 /** Calls load immediately and then at intervals of `every` ms. The result is cached under `key`. */
 export function useData<T>(key: string, load: () => Promise<T>, every = 0): Fetched<T> {
-  const latest = useRef(load);
-  latest.current = load;
   const [, redraw] = useState(0);
   let source = sources.get(key) as Source<T> | undefined;
   if (!source) {
-    source = new Source<T>(() => latest.current(), () => sources.delete(key));
+    source = new Source<T>(load, () => sources.delete(key));
     sources.set(key, source as Source<unknown>);
   }
+  source.load = load; // only under this key: an entry for an earlier key keeps its own request
   useEffect(() => source.join(() => redraw((n) => n + 1), every), [source, every]);
   return source.state;
 }
 
 /** Fetches or polls a read operation: useCall("GET /v1/overview", {}, 5000). */
 export function useCall<K extends Operation>(op: K, params: Params<K>, every = 0): Fetched<Answer<K>> {
-  return useData(`${op} ${JSON.stringify(params)}`, () => call(op, params, { signal: AbortSignal.timeout(patience) }), every);
+  return useData(`${op} ${JSON.stringify(params)}`, () => call(op, params, { signal: AbortSignal.timeout(requestTimeout) }), every);
 }
 
 /** Operations with server-side pagination, sorting and filtering. */

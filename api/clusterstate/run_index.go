@@ -11,6 +11,16 @@ import (
 // state at every indexInterval-th commit, which takes about a byte per commit.
 const indexInterval = 64
 
+func buildIndex[C any](cursor C, advance func(*C) bool) []C {
+	index := []C{cursor}
+	for n := 1; advance(&cursor); n++ {
+		if n%indexInterval == 0 {
+			index = append(index, cursor)
+		}
+	}
+	return index
+}
+
 // TimeCursor is a position among the commits of a run.
 type TimeCursor struct {
 	PastCommit
@@ -35,15 +45,7 @@ func (c *TimeCursor) advance() bool {
 type TimeIndex []TimeCursor
 
 // IndexTimes builds the index of a run.
-func IndexTimes(r *pb.CommitRun) TimeIndex {
-	x := TimeIndex{newTimeCursor(r)}
-	for c, n := x[0], 1; c.advance(); n++ {
-		if n%indexInterval == 0 {
-			x = append(x, c)
-		}
-	}
-	return x
-}
+func IndexTimes(r *pb.CommitRun) TimeIndex { return buildIndex(newTimeCursor(r), (*TimeCursor).advance) }
 
 // Search returns the first commit that satisfies a monotonic predicate, or zero.
 func (x TimeIndex) Search(reached func(PastCommit) bool) PastCommit {
@@ -92,15 +94,7 @@ func (c *rowCursor) advance() bool {
 type RowIndex []rowCursor
 
 // IndexRows builds the index of a table's part of a run.
-func IndexRows(t *pb.TableRun) RowIndex {
-	x := RowIndex{newRowCursor(t)}
-	for c, n := x[0], 1; c.advance(); n++ {
-		if n%indexInterval == 0 {
-			x = append(x, c)
-		}
-	}
-	return x
-}
+func IndexRows(t *pb.TableRun) RowIndex { return buildIndex(newRowCursor(t), (*rowCursor).advance) }
 
 // From iterates over the commits, starting at the first that satisfies a monotonic predicate.
 func (x RowIndex) From(reached func(PastRows) bool) iter.Seq[PastRows] {

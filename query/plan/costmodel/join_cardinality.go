@@ -23,9 +23,9 @@ func (p *Cardinality) KeyDomain(i int) KeyDomain {
 	return KeyDomain{}
 }
 
-// KeysWithin estimates how many values of a unique key lie in the range of a foreign key, before
-// any filter. It returns 0 if that is unknown. A foreign key can reference any of those values, so a
-// filter on their table removes matches even if it leaves more values than the foreign key has.
+// KeysWithin estimates how many values of the unique key d are between the minimum and the maximum
+// of a foreign key, ignoring filters. It returns 0 if that is unknown. The foreign key may reference
+// any of these values, so they are the base for the selectivity of a filter on the referenced table.
 func (d KeyDomain) KeysWithin(foreign KeyDomain) float64 {
 	// Halving avoids an overflow of the differences.
 	overlap := min(d.hi, foreign.hi)/2 - max(d.lo, foreign.lo)/2

@@ -86,7 +86,9 @@ func (h *Table) Step(t testing.TB) {
 	} else {
 		h.write(t)
 	}
-	h.Versions = append(h.Versions, one[int64](t, h, "SELECT coalesce(max(commit), 0) FROM system.commits"))
+	// Other tables may have been written since. A transaction that changed nothing has no commit.
+	h.Versions = append(h.Versions, one[int64](t, h, fmt.Sprintf(
+		"SELECT coalesce(max(commit) FILTER (WHERE '%s %d' IN (token, message)), max(commit), 0) FROM system.commits", h.Name, h.done)))
 	if head := uint64(len(h.Commits)); h.rng.IntN(3) == 0 && h.Versions[head] > 0 {
 		p, name := point{head, h.rng.Int64N(Days)}, h.tag(len(h.tags))
 		h.execOnce(t, "SELECT count(*) > 0 FROM system.tags WHERE tag = '"+name+"'",

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"os"
@@ -111,18 +112,42 @@ func (c *cluster) receipt(query string) []byte {
 	return res.Rows[0][0]
 }
 
-// seal waits until all rows of a table are in sealed segments in the deep store.
-func (c *cluster) seal(table string) {
+func (c *cluster) expectPrefix(sql, want string) {
+	c.t.Helper()
+	if got, err := c.query(sql); !strings.HasPrefix(got, want) {
+		c.t.Errorf("%s: got %q (%v), want the prefix %q", sql, got, err, want)
+	}
+}
+
+// await repeats a query until it has a result.
+func (c *cluster) await(sql, want string) {
+	c.t.Helper()
 	testutil.Eventually(c.t, func() error {
-		req := must(http.NewRequest(http.MethodPost, c.node.URL("controller-addr")+"/tables/"+table+"/forceCommit", nil))
-		req.SetBasicAuth("admin", password)
-		must(http.DefaultClient.Do(req)).Body.Close()
-		left, err := c.query("SELECT (SELECT count(*) FROM " + table + " FOR SYSTEM_TIME EVENTS) - coalesce(sum(rows), 0) FROM system.segments WHERE state = 'DURABLE' AND table_name = '" + table + "_OFFLINE'")
-		if err == nil && left != "0" {
-			err = fmt.Errorf("%s rows are not sealed", left)
+		if got, err := c.query(sql); got != want {
+			return errors.Join(err, fmt.Errorf("%s: got %q, want %q", sql, got, want))
 		}
-		return err
+		return nil
 	})
+}
+
+// post sends a request to the controller.
+func (c *cluster) post(path, body string) {
+	c.t.Helper()
+	req := must(http.NewRequest(http.MethodPost, c.node.URL("controller-addr")+path, strings.NewReader(body)))
+	req.SetBasicAuth("admin", password)
+	req.Header.Set("Content-Type", "application/json")
+	res := must(http.DefaultClient.Do(req))
+	defer res.Body.Close()
+	if res.StatusCode >= http.StatusMultipleChoices {
+		c.t.Fatalf("%s: %s: %s", path, res.Status, must(io.ReadAll(res.Body)))
+	}
+}
+
+// seal waits until all rows of a table are in sealed segments in the deep store. Unlike a forced
+// commit, a backup never seals rows that are written later.
+func (c *cluster) seal(table string) {
+	c.t.Helper()
+	c.post("/v1/tables/"+table+"/backup", `{"name": "`+table+`"}`)
 }
 
 // stop shuts the node down, and returns the options for a copy of its deep store in another place.

@@ -187,6 +187,9 @@ func (f *forger) table() uint64 {
 	pick(f, []func(){
 		func() { t.Name += "x" },
 		func() { t.Temporal = false },
+		func() { t.LastBucket++ },
+		func() { configureBuckets(t, t.LastBucket+2) },
+		func() { t.LastBucket++; configureBuckets(t, t.LastBucket+1) },
 		func() { t.ColumnIds[0].Id, t.ColumnIds[1].Id = t.ColumnIds[1].Id, t.ColumnIds[0].Id },
 		func() { t.SchemaJson = bytes.Replace(t.SchemaJson, []byte("price"), []byte("cost"), 1) },
 		func() { t.ConfigJson = bytes.ReplaceAll(t.ConfigJson, []byte(`"id"`), []byte(`"price"`)) },
@@ -277,7 +280,8 @@ func (f *forger) rewriteSegment(seg *pb.Segment, edit func(rows *column.Batch, r
 	}
 	row := f.rng.IntN(rows.N)
 	commit, _ := f.commitOfRow(seg.TableId, uint64(rows.Cols[len(rows.Cols)-1].Value(row).I))
-	draft, path := filepath.Join(f.dir, "draft.seg"), filepath.Join(f.dir, "forged.seg")
+	name := fmt.Sprintf("forged-%d.seg", seg.Partition)
+	draft, path := filepath.Join(f.dir, "draft.seg"), filepath.Join(f.dir, name)
 	check(errors.Join(os.RemoveAll(draft), os.RemoveAll(path)))
 	last, cfg := len(fields.Fields)-1, build.Config{Table: &schema.Table{Schema: &fields, Config: &schema.TableConfig{}}, Meta: file.Metadata()}
 	fields.Fields[last] = schema.Field{ID: draftSeqID, Name: "seq", Type: schema.Int64}
@@ -287,7 +291,7 @@ func (f *forger) rewriteSegment(seg *pb.Segment, edit func(rows *column.Batch, r
 	fields.Fields = fields.Fields[:last]
 	res := must(build.Segment(f.t.Context(), vfs.OS, path, draftSegment{edited}, cfg))
 	data := must(os.ReadFile(path))
-	seg.Uri, seg.Crc, seg.Bytes, seg.RowSum = f.opt.Store.URI("forged.seg"), crc32c.Sum(data), uint64(len(data)), res.Metadata.RowSum
+	seg.Uri, seg.Crc, seg.Bytes, seg.RowSum = f.opt.Store.URI(name), crc32c.Sum(data), uint64(len(data)), res.Metadata.RowSum
 	return commit
 }
 
@@ -304,11 +308,12 @@ func (s draftSegment) Column(id uint32) (segment.Column, error) {
 }
 
 // writeHistory creates sealed, partly erased and unsealed rows, schema changes and all kinds of objects.
-func writeHistory(c *cluster) {
+func writeHistory(c *cluster, buckets int) {
 	put := func(table string, n int) string {
-		return fmt.Sprintf("PUT INTO %s (id, price, note, day) SELECT i, i * %d.5, nullif(i %% 3, 0), DATE '2024-01-01' + i * 20 %% 70 FROM generate_series(1, 6) i", table, n)
+		return fmt.Sprintf("PUT INTO %s (id, price, note, day) SELECT i, i * %d.5, nullif(i %% 3, 0), DATE '2024-01-01' + i * 20 %% 70 FROM generate_series(1, 18) i", table, n)
 	}
-	c.run("CREATE TABLE a (id int, price float8, note text" + versioned + "\nCREATE TABLE b (id int, price float8, note text" + versioned + " PARTITION BY (month(day))")
+	with := fmt.Sprintf(" WITH (buckets = %d)", buckets)
+	c.run("CREATE TABLE a (id int, price float8, note text" + versioned + with + "\nCREATE TABLE b (id int, price float8, note text" + versioned + " PARTITION BY (month(day))" + with)
 	for n := range 9 {
 		c.run(put("a", n) + "\n" + put("a", n+10) + ";" + put("b", n))
 		c.run(fmt.Sprintf(`CREATE OR REPLACE FUNCTION f%[1]d(x float8) RETURNS float8 LANGUAGE sql AS 'SELECT x + 1%[2]d'
@@ -320,7 +325,7 @@ func writeHistory(c *cluster) {
 		case 2:
 			c.run("ROLLBACK TABLE b TO TAG 't0'")
 		case 3:
-			c.run("ALTER TABLE a ALTER COLUMN extra TYPE bigint\nERASE FROM a WHERE id = 2")
+			c.run("ALTER TABLE a ALTER COLUMN extra TYPE bigint\nERASE FROM a WHERE id <= 4")
 		case 6:
 			c.seal("b")
 		}
@@ -330,14 +335,21 @@ func writeHistory(c *cluster) {
 // TestForgeries checks that verification names the commit of every random forgery.
 func TestForgeries(t *testing.T) {
 	t.Parallel()
+	for _, buckets := range []int{1, 3} {
+		t.Run(fmt.Sprint(buckets, " buckets"), func(t *testing.T) { testForgeries(t, buckets) })
+	}
+}
+
+func testForgeries(t *testing.T, buckets int) {
+	t.Parallel()
 	c := startCluster(t)
-	writeHistory(c)
+	writeHistory(c, buckets)
 	authentic := newForger(t, c.stop(), c.deep)
 	for archived := range 8 { // rewriting alone must not look like a forgery
 		f := authentic.attempt()
 		f.rewriteSegment(pick(f, f.sealedSegments()), func(rows *column.Batch, _ int) []*column.Batch { return []*column.Batch{rows} })
 		f.write(5 * archived)
-		if r, err := Run(t.Context(), f.opt); err != nil || !slices.Equal(r.Tables, []TableReport{{"a", 110, 10, 0}, {"b", 54, 0, 0}}) {
+		if r, err := Run(t.Context(), f.opt); err != nil || !slices.Equal(r.Tables, []TableReport{{"a", 320, 40, 0}, {"b", 162, 0, 0}}) {
 			t.Fatalf("authentic store: %+v, %v", r, err)
 		}
 	}
@@ -345,7 +357,7 @@ func TestForgeries(t *testing.T) {
 		(*forger).sealedRow, (*forger).sealedRow, (*forger).sealedRow, (*forger).unsealedRow, (*forger).commitField,
 		(*forger).commitField, (*forger).deleteCommit, (*forger).object, (*forger).object, (*forger).table,
 	}
-	for i := range testutil.Scale(50, 1000) {
+	for i := range testutil.Scale(30, 500) {
 		f := authentic.attempt()
 		want := kinds[i%len(kinds)](f)
 		f.write(f.rng.IntN(40))
@@ -354,6 +366,9 @@ func TestForgeries(t *testing.T) {
 		}
 	}
 	t.Run("removal", func(t *testing.T) { testRemovalRejectsForgeries(t, authentic) })
+	if buckets > 1 {
+		testBucketForgeries(t, authentic)
+	}
 }
 
 func namesCommit(err error, commit uint64) bool {
@@ -376,7 +391,7 @@ func testRemovalRejectsForgeries(t *testing.T, authentic *forger) {
 		var gone []*roaring.Bitmap
 		var end uint64
 		for _, seg := range f.sealedSegments() {
-			if seg.TableId == target.TableId {
+			if seg.TableId == target.TableId && seg.Partition == target.Partition {
 				file := f.open(seg)
 				t.Cleanup(func() { file.Release() })
 				segs, gone = append(segs, file), append(gone, roaring.Flip(roaring.New(), 1, seg.Rows))

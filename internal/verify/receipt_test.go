@@ -29,7 +29,7 @@ func TestReceipts(t *testing.T) {
 		c.run("CREATE TABLE " + name + " (id int" + versioned + "\nPUT INTO " + name + " VALUES (1, '2024-01-01'), (2, '2024-01-01')")
 	}
 	c.run(`
-		CREATE TABLE px (id int, price numeric, f float8, r real, ok bool, note text, tags text[], span interval, doc jsonb, at timestamptz` + versioned + `
+		CREATE TABLE px (id int, price numeric, f float8, r real, ok bool, note text, tags text[], span interval, doc jsonb, at timestamptz` + versioned + ` WITH (buckets = 4)
 		PUT INTO px SELECT i, i * 1.50, i / 7.0, i, i % 2 = 0, nullif(i % 3, 0) || 'é', ARRAY['a', NULL, ''], '1 mon -2 days 3 s', '{"a": [1]}', '2024-01-01 10:00Z', '2024-01-01' FROM generate_series(1, 5000) i`)
 	c.seal("px")
 	c.run(`
@@ -105,6 +105,7 @@ func testPythonVerifier(t *testing.T, opt Options, publicKey, receipt []byte) {
 		{"", "", fmt.Sprintf("verified %d commits and 5003 rows", report.Commits)},
 		{`"author":"admin"`, `"author":"other"`, "does not match the signed head"},
 		{`"7500"`, `"7501"`, "commit 4: the rows do not match"},
+		{`"firstSeq":70368744177664`, `"firstSeq":0`, "commit 4: the rows do not match"},
 		{`"name":"price"`, `"name":"cost"`, "the result does not match"},
 		{"Asia/Tokyo", "Asia/Seoul", "invalid signature"},
 	} {
@@ -132,7 +133,7 @@ func TestReceiptForStreamedTable(t *testing.T) {
 	defer out.Close()
 	check(out.ProduceSync(t.Context(), kgo.StringRecord("invalid"), kgo.StringRecord(`{"id": 0, "meta": {"note": "a"}, "day": "2024-01-01"}`)).FirstErr())
 	c := startCluster(t)
-	c.run("CREATE TABLE px (id int, note text" + versioned + " WITH (stream = kafka, stream.topic = 'px', stream.start = 'smallest', paths = 'note = $.meta.note', stream.brokers = '" + kafka.ListenAddrs()[0] + "')")
+	c.run("CREATE TABLE px (id int, note text" + versioned + " WITH (buckets = 2, stream = kafka, stream.topic = 'px', stream.start = 'smallest', paths = 'note = $.meta.note', stream.brokers = '" + kafka.ListenAddrs()[0] + "')")
 	testutil.Eventually(t, func() error {
 		if got, err := c.query("SELECT note FROM px"); got != "a" {
 			return errors.Join(err, fmt.Errorf("got %q", got))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -204,5 +205,43 @@ func TestStaleViewReportsNoLoss(t *testing.T) {
 func logErrorsTo(w io.Writer) func(*Server) {
 	return func(s *Server) {
 		s.env.Log = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelError}))
+	}
+}
+
+// TestLostWritesInBuckets checks that each bucket reports its own lost rows, and can abandon them.
+func TestLostWritesInBuckets(t *testing.T) { testutil.VirtualTime(t, testLostWritesInBuckets) }
+
+func testLostWritesInBuckets(t *testing.T) {
+	c := newController(t, 1)
+	c.fs = vfs.NewMem()
+	c.start()
+	w := &writeSteps{Controller: c.ctl, c: c}
+	conn := connectBroker(t, w)
+	exec := func(sql string) {
+		t.Helper()
+		if _, err := conn.Exec(t.Context(), sql); err != nil {
+			t.Fatal(err)
+		}
+	}
+	exec("CREATE TABLE spread (id int, v text, day date, KEY (id), VALID_TIME FORWARD (day)) WITH SYSTEM VERSIONING WITH (buckets = 3)")
+	exec("PUT INTO spread SELECT g, md5(g::text), '2024-01-01' FROM generate_series(1, 12000) g")
+	w.mu.Lock()
+	c.srv.Close()
+	c.fs = vfs.NewMem()
+	c.start()
+	w.mu.Unlock()
+	abandon, rows := regexp.MustCompile(`/segments/spread/\S+\?lost=true`), 0
+	eventually(t, "all buckets have abandoned their rows", func() bool {
+		err := conn.QueryRow(t.Context(), "SELECT count(*) FROM spread").Scan(&rows)
+		if path := abandon.FindString(fmt.Sprint(err)); path != "" {
+			c.status("DELETE", path, nil)
+		}
+		return err == nil
+	})
+	exec("PUT INTO spread SELECT g, '', '2024-01-01' FROM generate_series(1, 30) g")
+	lost := 0
+	err := conn.QueryRow(t.Context(), "SELECT (SELECT count(*) FROM spread), sum(rows_lost)::int FROM system.ingestion_gaps").Scan(&rows, &lost)
+	if err != nil || rows != 30 || lost != 12000 {
+		t.Errorf("got %d rows and %d lost rows, %v", rows, lost, err)
 	}
 }

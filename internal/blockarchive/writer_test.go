@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // fixture is a table whose blocks have ten rows each and their ID as data.
@@ -216,6 +217,27 @@ func TestDamagedPack(t *testing.T) {
 		r := &Reader{store: f.store, packs: f.w.packs[1]}
 		if _, err := r.Read(t.Context(), f.blocks[0]); !errors.Is(err, ErrNotArchived) {
 			t.Errorf("pack %q: got %v, want ErrNotArchived", damaged, err)
+		}
+	}
+}
+
+func TestMergingKeepsUpWithBuckets(t *testing.T) {
+	w := newFixture(t).w
+	var extents []extent
+	for b := range schema.Bucket(schema.MaxBuckets) {
+		for i := range uint64(mergeFanIn + 1) {
+			e := w.newExtent([]*pb.WriteBlock{{TableId: 1, FirstSeq: b.FirstSeq() + i, Rows: 1}})
+			e.stored = i < mergeFanIn
+			extents = append(extents, e)
+		}
+	}
+	merged := w.mergeSmallRuns(extents)
+	if before := schema.MaxBuckets * mergeFanIn; len(merged) > before {
+		t.Errorf("the number of packs grew from %d to %d", before, len(merged))
+	}
+	for _, e := range merged {
+		if schema.BucketOfSeq(e.pack.from) != schema.BucketOfSeq(e.pack.to) {
+			t.Errorf("pack %s spans buckets", e.pack.key())
 		}
 	}
 }

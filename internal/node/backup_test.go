@@ -94,7 +94,7 @@ func cloneUnderWrites(t *testing.T) {
 // changes.
 func cloneOfTemporal(t *testing.T) {
 	c := newS3Cluster(t)
-	c.exec(`CREATE TABLE rates (id int, rate bigint, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING`)
+	c.exec(`CREATE TABLE rates (id int, rate bigint, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING WITH (buckets = 5)`)
 	put := func(table string, id, rate int) {
 		c.exec(fmt.Sprintf(`PUT INTO %s (id, rate, vf) VALUES (%d, %d, '2024-01-01')`, table, id, rate))
 	}
@@ -136,12 +136,37 @@ SELECT string_agg(message, ', ' ORDER BY commit) FROM system.commits WHERE commi
 	c.is("SELECT sum(rate)::bigint FROM third", 320)
 }
 
+// Copies of a table with buckets have the rows, deletions and keys of every bucket.
+func cloneOfBuckets(t *testing.T) {
+	c := newS3Cluster(t)
+	c.s3.Put("in", "a.json", `{"id":1,"n":1}`)
+	const stream = "stream = s3, stream.path = 's3://in/', stream.poll = '50ms', stream.writable = true, deleted_by = gone"
+	for name, options := range map[string]string{"keyed": "buckets = 3", "upserted": "buckets = 3, mode = upsert, " + stream} {
+		c.exec("CREATE TABLE " + name + " (id int PRIMARY KEY, n bigint, gone boolean) WITH (" + options + ")")
+		for i := range 10 {
+			c.exec(fmt.Sprintf("INSERT INTO %s SELECT %d + g, 1 FROM generate_series(1, 10) g", name, 10*i))
+		}
+		c.exec("DELETE FROM " + name + " WHERE id % 2 = 0")
+		c.post("/v1/tables/"+name+"/backup", `{"name":"`+name+`"}`)
+		c.post("/v1/tables/"+name+"/clone", `{"name":"`+name+`2"}`)
+		c.exec("DROP TABLE " + name)
+		c.post("/v1/backups/"+name+"/restore", ``)
+		for _, table := range []string{name, name + "2"} {
+			c.eventually("SELECT sum(n)::bigint FROM "+table, 50)
+			c.exec("INSERT INTO " + table + " SELECT g, 100 FROM generate_series(1, 100) g ON CONFLICT (id) DO NOTHING")
+			c.is("SELECT sum(n)::bigint FROM "+table, 5050)
+		}
+		c.post("/v1/tables/"+name+"/purge", `{"where":"id > 50"}`)
+		c.eventually("SELECT sum(n)::bigint FROM "+name, 2525)
+	}
+}
+
 // A branch of a temporal table resumes at the source table's stream position.
 func branchOfTemporal(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Put("in", "a.json", `{"id":1,"n":1,"vf":"2024-01-01"}`)
 	c.exec(`CREATE TABLE t (id int, n bigint, vf date, KEY (id), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING
-		WITH (stream = s3, stream.path = 's3://in/', stream.poll = '50ms')`)
+		WITH (buckets = 3, stream = s3, stream.path = 's3://in/', stream.poll = '50ms')`)
 	c.eventually("SELECT count(*) FROM t", 1)
 	c.post("/v1/tables/t/branch", `{"name":"branch"}`)
 	c.s3.Put("in", "b.json", `{"id":1,"n":20,"vf":"2024-02-01"}`)

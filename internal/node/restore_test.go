@@ -46,6 +46,8 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 		"CREATE TABLE rates (k int, v int, vf date, KEY (k), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING",
 		"INSERT INTO rates VALUES (1, 1, '2024-01-01')",
 		"UPDATE rates SET v = 2",
+		"CREATE TABLE spread (k int, v int, vf date, KEY (k), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING WITH (buckets = 4)",
+		"INSERT INTO spread SELECT g, g, '2024-01-01' FROM generate_series(1, 40000) g",
 		"CREATE MATERIALIZED VIEW stored WITH (refresh = manual) AS SELECT sku FROM stock",
 		"CREATE TABLE altered (a int)",
 		"INSERT INTO altered VALUES (0)",
@@ -56,7 +58,7 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 
 	for round := 1; round <= 2; round++ {
 		lastCommit := time.Now()
-		run(t, conn, "INSERT INTO transfers (note) VALUES ('last')")
+		run(t, conn, "INSERT INTO transfers (note) VALUES ('last')", "UPDATE spread SET v = v + 1 WHERE k <= 100")
 		n.Close()
 		st := n.controller.State()
 		cfg.DataDir = t.TempDir()
@@ -74,6 +76,7 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 			"SELECT count(DISTINCT id) FROM transfers":     fmt.Sprint(1 + round),
 			"SELECT count(*), sum(quantity) FROM stock":    "2|7",
 			"SELECT max(v) FROM rates":                     "2",
+			"SELECT count(*), sum(v - k) FROM spread":      fmt.Sprint("40000|", 100*round),
 			"SELECT count(*) FROM stored":                  "2",
 			"SELECT count(*), sum(a), sum(b) FROM altered": "2|3|2",
 		} {

@@ -17,7 +17,8 @@ func TestS3(t *testing.T) {
 	for name, part := range map[string]func(*testing.T){
 		"encryption by table": encryptionByTable, "a prefix as a source": prefixAsSource,
 		"a clone under writes": cloneUnderWrites, "a branch of a prefix": branchOfPrefix,
-		"a clone of a temporal table": cloneOfTemporal, "a branch of a temporal table": branchOfTemporal, "COPY from a bucket that charges": copyAsPayer,
+		"a clone of a table with buckets": cloneOfBuckets,
+		"a clone of a temporal table":     cloneOfTemporal, "a branch of a temporal table": branchOfTemporal, "COPY from a bucket that charges": copyAsPayer,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

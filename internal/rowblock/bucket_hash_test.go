@@ -50,7 +50,7 @@ func TestBucketsOfEqualKeys(t *testing.T) {
 		got = append(got, want)
 	}
 	got = append(got, bucketOfKey(schema.MaxBuckets, value{Type: schema.Int64, I: 1}, value{Type: schema.Text, B: []byte("b")}))
-	if want := []schema.Bucket{0}; !slices.Equal(got, want) {
+	if want := []schema.Bucket{84, 17, 119, 119, 114, 18, 31, 39, 103}; !slices.Equal(got, want) {
 		t.Errorf("the hash function has changed: got %v, want %v", got, want)
 	}
 }

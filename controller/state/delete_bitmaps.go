@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -40,8 +41,12 @@ func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
 		if err != nil {
 			return err
 		}
-		if err := t.markDeletedIn(seg, d); err != nil {
+		rows, err := checkLive(seg, d)
+		if err != nil {
 			return err
+		}
+		if !rows.IsEmpty() {
+			t.addDead(seg, rows)
 		}
 	}
 	return nil
@@ -95,7 +100,7 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 				continue
 			}
 			rows, err := clusterstate.ParseDead(d.Rows)
-			seg := t.segmentAt(tab.Id, b.FirstSeq)
+			seg := segmentAt(t.PartitionSegments(tab.Id, schema.Bucket(b.Bucket).Partition()), b.FirstSeq)
 			if err != nil || seg == nil {
 				break // markDeleted rejects it
 			}
@@ -107,8 +112,8 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 }
 
 // segmentAt returns the segment that has a written row, or will have it.
-func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
-	for seg := range s.PartitionSegments(table, schema.BucketOfSeq(seq).Partition()) {
+func segmentAt(bucket iter.Seq[*pb.Segment], seq uint64) (found *pb.Segment) {
+	for seg := range bucket {
 		if seg.Load == 0 && clusterstate.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
 			found = seg
 		}
@@ -127,15 +132,6 @@ func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
 		}
 		t.addDead(seg, roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
 	}
-	return nil
-}
-
-func (t *tx) markDeletedIn(seg *pb.Segment, d *pb.DeadRows) error {
-	rows, err := checkLive(seg, d)
-	if err != nil || rows.IsEmpty() {
-		return err
-	}
-	t.addDead(seg, rows)
 	return nil
 }
 

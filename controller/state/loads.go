@@ -97,7 +97,7 @@ func openOrIntact(l *pb.Load) bool {
 // trimLoads deletes a table's oldest finished loads, except those that LoadedFiles needs.
 func (t *tx) trimLoads(tableID uint32) {
 	var finished []*pb.Load
-	visible := t.visibleLoads(tableID)
+	visible := visibleLoads(t.TableSegments(tableID))
 	for l := range t.TableLoads(tableID) {
 		if l.Status != pb.LoadStatus_LOAD_OPEN && l.Tidied && !(len(l.Files) > 0 && visible[l.Id]) {
 			finished = append(finished, l)
@@ -193,7 +193,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	if err := t.checkFiles(l); err != nil {
 		return nil, err
 	}
-	if err := t.checkSwapReady(l); err != nil {
+	if err := checkSwapReady(l, t.JobByNumber(l.Job)); err != nil {
 		return nil, err
 	}
 	if err := t.checkReservedSeqs(l); err != nil {

@@ -37,6 +37,6 @@ func (t *tx) serveSegments(c *pb.ServeSegments) (proto.Message, error) {
 }
 
 // pruneServing removes former replicas from seg.Serving.
-func (t *tx) pruneServing(seg *pb.Segment) {
+func pruneServing(seg *pb.Segment) {
 	seg.Serving = slices.DeleteFunc(slices.Clone(seg.Serving), func(id string) bool { return !slices.Contains(seg.Replicas, id) })
 }

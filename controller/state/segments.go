@@ -313,7 +313,7 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 		}
 		seg = clone(seg)
 		seg.Replicas, seg.Leaving = slices.Clone(a.Replicas), slices.Clone(a.Leaving)
-		t.pruneServing(seg)
+		pruneServing(seg)
 		seg.ShownRows = max(seg.ShownRows, a.ShownRows)
 		t.setSegment(seg)
 		t.prunePersisted(seg)

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
-	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 // ServerEntities yields what every server watches: all entities except blocks and segments, tables
@@ -42,11 +41,6 @@ func (s *State) clusterEntities(yield func(*pb.Change) bool) bool {
 		}
 	}
 	return entity.Each(s.Users(), yield, entity.User) && entity.Each(s.Instances(), yield, entity.Instance)
-}
-
-// storedEntities yields tableEntities, blocks and segments.
-func (s *State) storedEntities(yield func(*pb.Change) bool) bool {
-	return s.tableEntities(yield) && entity.Each(s.Blocks(), yield, entity.Block) && entity.Each(s.Segments(), yield, entity.Segment)
 }
 
 // tableEntities yields schemas, table metadata, jobs, SQL objects and commits.
@@ -83,7 +77,7 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	}}})
 	entity.Each(s.Users(), putEntity, entity.User)
 	entity.Each(s.Instances(), putEntity, entity.Instance)
-	s.storedEntities(putEntity)
+	_ = s.tableEntities(putEntity) && entity.Each(s.Blocks(), putEntity, entity.Block) && entity.Each(s.Segments(), putEntity, entity.Segment)
 	for k, v := range s.Settings() {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Setting{Setting: &pb.PutSetting{Key: k, Value: v}}})
 	}
@@ -258,6 +252,3 @@ func (s *State) buildIndexes() {
 		}
 	})
 }
-
-// Entities yields everything that an unfiltered watcher sees.
-func (s *State) Entities(yield func(*pb.Change) bool) { watchfilter.Interest{}.Entities(s, yield) }

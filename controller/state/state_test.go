@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/delivery"
 	"github.com/alluviumdb/alluvium/controller/state/recordio"
+	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
 // machine applies commands one after the other.
@@ -536,7 +537,7 @@ func TestDeterminism(t *testing.T) {
 			t.Fatalf("seed %d: different states", seed)
 		}
 		whole := map[string]string{}
-		for c := range a.Entities {
+		for c := range watchfilter.All(a) {
 			watch(whole, c)
 		}
 		if fmt.Sprint(whole) != fmt.Sprint(watched) {

@@ -246,11 +246,11 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 }
 
 // checkSwapReady fails unless the attempt's job is running and its output is staged.
-func (t *tx) checkSwapReady(l *pb.Load) error {
+func checkSwapReady(l *pb.Load, job *pb.Job) error {
 	if l.Mode != pb.LoadMode_LOAD_SWAP {
 		return nil
 	}
-	if job := t.JobByNumber(l.Job); job.GetStatus() != pb.JobStatus_JOB_RUNNING {
+	if job.GetStatus() != pb.JobStatus_JOB_RUNNING {
 		return apierr.Conflict("load %d belongs to a job that is not running (status %s)", l.Id, jobstate.JobStatusName(job.GetStatus()))
 	}
 	if !l.Built {

@@ -20,7 +20,7 @@ var layers = map[string][]string{
 	},
 	"cmd/alluvium": {"cli shell", "sqlcmd", "loadcmd", "*cmd", "."},
 	"controller": {
-		"apierr state/sortedmap state/logentry state/recordio state/cmdversion state/entity", "state/*", "state/watchfilter",
+		"apierr state/sortedmap state/logentry state/recordio state/cmdversion state/entity", "state/segindex", "state/*",
 		"state dashboard ui", "raft assign ledger", "balance archive", "scale tasks",
 		"jsondoc", "lookup settings", "proposer", "members authz proposer/proposertest", "proxy jobs",
 		"placement", "status", "tables", "recovery", "loads", "gc", "subtasks auditlog",

@@ -101,6 +101,11 @@ func (i Interest) Entities(s State, yield func(*pb.Change) bool) {
 		entity.Each(s.SegmentIndex().Of(i.Server), yield, entity.Segment) && entity.Each(i.others(s), yield, entity.Segment)
 }
 
+// All iterates over the snapshot of an unfiltered watcher.
+func All(s State) iter.Seq[*pb.Change] {
+	return func(yield func(*pb.Change) bool) { Interest{}.Entities(s, yield) }
+}
+
 // others iterates over the segments that a server watches but does not hold.
 func (i Interest) others(s State) func(yield func(*pb.Segment) bool) {
 	return func(yield func(*pb.Segment) bool) {

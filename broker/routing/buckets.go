@@ -51,7 +51,7 @@ func hashesKeys(t *clusterview.Table) bool {
 func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets BucketSet, avoid []string) (parts []Assignment, unserved []string) {
 	var current Assignment
 	x := r.listings.of(st, leaf.Table.ID, r.decoded())
-	x.matches(leaf, func(i int) {
+	x.matches(leaf, BucketSet{}, func(i int) {
 		if seg := x.segs[i].seg; buckets.Has(schema.BucketOfPartition(seg.Partition)) {
 			current.add(x.table, seg, seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING)
 		}

@@ -48,6 +48,8 @@ type Route struct {
 	// segments of the table.
 	Pruned, Total int
 	PrunedDocs    int64
+	// PrunedBuckets holds the buckets whose keys cannot match.
+	PrunedBuckets BucketSet
 	// Unserved names segments that no known server holds.
 	Unserved []string
 }
@@ -96,16 +98,18 @@ func (r *Router) Route(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
 	}
 	x := r.listings.of(st, id, r.decoded())
 	tables := r.tables.of(st, id, x, r.health())
-	if leaf.Filter == nil {
+	skip := x.key.prune(leaf)
+	if leaf.Filter == nil && skip.Empty() {
 		return r.leastLoaded(tables, nil).unpruned, nil
 	}
 	some := make([]int32, 0, min(len(x.segs), 64))
-	pruned, rows := x.matches(leaf, func(i int) { some = append(some, int32(i)) })
+	pruned, rows := x.matches(leaf, skip, func(i int) { some = append(some, int32(i)) })
 	w := r.leastLoaded(tables, some)
 	if pruned == 0 {
 		return w.unpruned, nil
 	}
 	out := w.route(x, some)
+	out.PrunedBuckets = skip
 	out.Index, out.Total, out.Pruned, out.PrunedDocs = st.Index, w.unpruned.Total, pruned+x.empty, rows
 	return out, nil
 }
@@ -159,7 +163,7 @@ func (r *Router) Rows(st *clusterview.State, leaf *plan.Leaf) (rows int64) {
 	if leaf.Filter == nil {
 		return x.rows
 	}
-	x.matches(leaf, func(i int) { rows += int64(x.segs[i].seg.Rows) })
+	x.matches(leaf, x.key.prune(leaf), func(i int) { rows += int64(x.segs[i].seg.Rows) })
 	return rows
 }
 

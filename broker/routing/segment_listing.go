@@ -19,6 +19,7 @@ import (
 // come first, sorted by partition and time, then those without, and consuming segments last.
 type listing struct {
 	table *clusterview.Table
+	key   *BucketKey // nil unless buckets can be pruned
 	segs  []listedSegment
 	// blocks covers the segments that have statistics.
 	blocks []*block
@@ -28,7 +29,7 @@ type listing struct {
 	columns columnStatistics
 }
 
-// listedSegment is a segment with its statistics. stats is nil, and the segment is never pruned, if
+// listedSegment is a segment with its statistics. stats is nil, and the segment is pruned only with its bucket, if
 // it is not yet committed or its statistics are unreadable.
 type listedSegment struct {
 	seg    *pb.Segment
@@ -94,7 +95,7 @@ func (l *listings) of(st *clusterview.State, id uint32, stats *statsCache) *list
 
 // newListing builds a table's listing, reusing the unchanged blocks of old.
 func newListing(t *clusterview.Table, stats *statsCache, old *listing) *listing {
-	x := &listing{table: t, segs: make([]listedSegment, 0, t.NumSegments())}
+	x := &listing{table: t, key: BucketKeyOf(t), segs: make([]listedSegment, 0, t.NumSegments())}
 	for _, seg := range t.Segments {
 		if !clusterstate.Visible(seg) {
 			continue
@@ -119,14 +120,14 @@ func newListing(t *clusterview.Table, stats *statsCache, old *listing) *listing 
 	return x
 }
 
-// matches calls f with the index of each segment that may match the leaf's filter. It returns the
-// number of pruned segments and their rows.
-func (x *listing) matches(leaf *plan.Leaf, f func(i int)) (pruned int, rows int64) {
+// matches calls f with the index of each segment that may match the leaf's filter and is not in a
+// bucket of skip. It returns the number of pruned segments and their rows.
+func (x *listing) matches(leaf *plan.Leaf, skip BucketSet, f func(i int)) (pruned int, rows int64) {
 	from := 0
 	for _, b := range x.blocks {
 		if pruning.CanMatch(leaf, b.ranges) {
 			for i := range b.segs {
-				if pruning.CanMatch(leaf, b.segs[i].ranges) {
+				if (skip.Empty() || !skip.Has(b.segs[i].bucket())) && pruning.CanMatch(leaf, b.segs[i].ranges) {
 					f(from + i)
 				} else {
 					pruned++
@@ -140,7 +141,12 @@ func (x *listing) matches(leaf *plan.Leaf, f func(i int)) (pruned int, rows int6
 		from += len(b.segs)
 	}
 	for i := from; i < len(x.segs); i++ {
-		f(i)
+		if skip.Has(x.segs[i].bucket()) {
+			pruned++
+			rows += int64(x.segs[i].seg.Rows)
+		} else {
+			f(i)
+		}
 	}
 	return pruned, rows
 }

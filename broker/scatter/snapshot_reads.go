@@ -179,6 +179,11 @@ func (r *runner) recordSnapshot(of *plan.Leaf, l *leafRun) {
 	if l.src.at != nil || l.positionsUnknown.Load() {
 		return
 	}
+	for b := range l.src.st.Tables[l.leaf.Table.ID].Buckets() { // no server reports a pruned bucket
+		if p := b.Partition(); p != nil {
+			l.reached(p.Id, b.NextSeq())
+		}
+	}
 	t := l.read(l.leaf.Table.ID, l.src.index)
 	if of.Offline != nil {
 		if b := r.pinned().Tables[of.Offline.ID].Boundary(); b != nil {

@@ -68,7 +68,7 @@ func (l *leafRun) withOwnBuckets(route *routing.Route) *routing.Route {
 	for _, name := range route.Unserved {
 		unserved.Add(schema.BucketOfPartition(l.src.st.Segment(l.leaf.Table.ID, name).GetPartition()))
 	}
-	out, rest := *route, written.Without(unserved)
+	out, rest := *route, written.Without(unserved).Without(route.PrunedBuckets)
 	out.Parts = slices.Clone(route.Parts)
 	for i := range out.Parts {
 		p := &out.Parts[i]

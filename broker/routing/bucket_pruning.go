@@ -1,0 +1,200 @@
+package routing
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// maxPruningKeys bounds the keys that are hashed for one predicate or join. More keys are likely to
+// select every bucket.
+const maxPruningKeys = 512
+
+// BucketKey describes how a table assigns rows to buckets.
+type BucketKey struct {
+	Buckets schema.Bucket
+	fields  []*schema.Field
+}
+
+// BucketKeyOf returns the key of t, or nil unless t is divided into several buckets by a key. t may
+// be nil.
+func BucketKeyOf(t *clusterview.Table) *BucketKey {
+	if !hashesKeys(t) || t.Def.Buckets() == 1 {
+		return nil
+	}
+	k := &BucketKey{Buckets: t.Def.Buckets()}
+	for _, name := range t.Def.BucketKey() {
+		k.fields = append(k.fields, &t.Def.Schema.Fields[t.Def.Schema.Index(name)])
+	}
+	return k
+}
+
+// hashAlike reports whether values of two types that are equal in SQL select the same bucket.
+func hashAlike(a, b schema.Type) bool {
+	return plan.SameOrder(a, b) || !a.List && !b.List && (a.IsInteger() && b.IsInteger() || a.ID == schema.TypeChar && b.ID == schema.TypeChar)
+}
+
+// is reports whether c, which may be nil, is column i of the key.
+func (k *BucketKey) is(i int, c *plan.LeafCol) bool {
+	return c != nil && c.ID == k.fields[i].ID && hashAlike(c.Type, k.fields[i].Type)
+}
+
+// Positions returns, for each column of the key, its position among n columns of a leaf. It returns nil
+// if one is missing or k is nil. col returns nil for anything but a table column.
+func (k *BucketKey) Positions(n int, col func(i int) *plan.LeafCol) (out []int) {
+	if k == nil {
+		return nil
+	}
+	for i := range k.fields {
+		at := 0
+		for at < n && !k.is(i, col(at)) {
+			at++
+		}
+		if at == n {
+			return nil
+		}
+		out = append(out, at)
+	}
+	return out
+}
+
+// columnOf returns the column that e is, possibly converted to another integer type, or nil.
+func columnOf(leaf *plan.Leaf, e plan.Expr) *plan.LeafCol {
+	if c, ok := e.(*plan.Cast); ok && c.Typ.IsInteger() && c.Arg.Type().IsInteger() {
+		e = c.Arg
+	}
+	if c, ok := e.(*plan.ColRef); ok {
+		return &leaf.Cols[c.Index]
+	}
+	return nil
+}
+
+// JoinPositions is Positions for the keys of a leaf's join. If the result is not nil, a build row can
+// affect only the rows of one bucket.
+func (k *BucketKey) JoinPositions(leaf *plan.Leaf, j *plan.LeafJoin) []int {
+	if j.NullAware { // NOT IN depends on all build rows
+		return nil
+	}
+	return k.Positions(len(j.Keys), func(i int) *plan.LeafCol { return columnOf(leaf, j.Keys[i]) })
+}
+
+// BuildBuckets returns the bucket that each row of j.Table can match, or nil unless the join is on the
+// key. k may be nil.
+func (k *BucketKey) BuildBuckets(leaf *plan.Leaf, j *plan.LeafJoin) []schema.Bucket {
+	rows, positions := j.Table.Rows(), k.JoinPositions(leaf, j)
+	if positions == nil {
+		return nil
+	}
+	keys := &column.Batch{N: rows.N}
+	for i, at := range positions {
+		v := rows.Cols[j.BuildKeys[at]]
+		if !hashAlike(k.fields[i].Type, v.Type) {
+			return nil
+		}
+		keys.Cols = append(keys.Cols, v)
+	}
+	return rowblock.BucketsOf(keys, k.Buckets)
+}
+
+// prune returns the buckets in which no row can pass the leaf's filter and joins. k may be nil.
+func (k *BucketKey) prune(leaf *plan.Leaf) (pruned BucketSet) {
+	if k == nil {
+		return pruned
+	}
+	pruned = k.excludedBy(leaf, leaf.Filter, make([][]column.Value, len(k.fields)))
+	for i := range leaf.Joins {
+		j := &leaf.Joins[i]
+		if j.Table == nil || j.Table.Rows().N > maxPruningKeys || j.Kind != plan.JoinInner && j.Kind != plan.JoinSemi {
+			continue
+		}
+		if buckets := k.BuildBuckets(leaf, j); buckets != nil {
+			pruned = pruned.Union(k.allExcept(buckets))
+		}
+	}
+	return pruned
+}
+
+func (k *BucketKey) allExcept(buckets []schema.Bucket) BucketSet {
+	var all, listed BucketSet
+	for b := range k.Buckets {
+		all.Add(b)
+	}
+	for _, b := range buckets {
+		listed.Add(b)
+	}
+	return all.Without(listed)
+}
+
+// excludedBy returns the buckets in which cond is never true. values holds the possible values of each
+// key column according to the enclosing predicates, or nil for any value.
+func (k *BucketKey) excludedBy(leaf *plan.Leaf, cond plan.Expr, values [][]column.Value) (out BucketSet) {
+	conds, values := plan.Conjuncts(cond), slices.Clone(values)
+	for _, c := range conds {
+		arg, list := equalityList(c)
+		for i, f := range k.fields {
+			if len(list) > 0 && k.is(i, columnOf(leaf, arg)) && hashAlike(f.Type, list[0].Type) && (values[i] == nil || len(list) < len(values[i])) {
+				values[i] = list
+			}
+		}
+	}
+	if keys := crossProduct(values); keys != nil {
+		out = k.allExcept(rowblock.BucketsOf(keys, k.Buckets))
+	}
+	for _, c := range conds {
+		if or, ok := c.(*plan.Or); ok {
+			byAll := k.allExcept(nil).Without(out)
+			for i := 0; i < len(or.Args) && !byAll.Empty(); i++ {
+				byAll = byAll.Intersect(k.excludedBy(leaf, or.Args[i], values))
+			}
+			out = out.Union(byAll)
+		}
+	}
+	return out
+}
+
+// equalityList splits "arg = constant" or "arg IN (constants)". list is nil for other predicates.
+func equalityList(cond plan.Expr) (arg plan.Expr, list []column.Value) {
+	switch c := cond.(type) {
+	case *plan.In:
+		if c.Negated || c.List.N > maxPruningKeys {
+			return nil, nil
+		}
+		for i := range c.List.N {
+			list = append(list, c.List.Value(i))
+		}
+		return c.Arg, list
+	case *plan.Call:
+		if c.Fn.Name != "=" || len(c.Args) != 2 {
+			return nil, nil
+		}
+		for i, e := range c.Args {
+			if k, ok := e.(*plan.Const); ok {
+				return c.Args[1-i], []column.Value{k.Value}
+			}
+		}
+	}
+	return nil, nil
+}
+
+// crossProduct returns all combinations of the columns' values, or nil if there are none or too many.
+func crossProduct(values [][]column.Value) *column.Batch {
+	out := &column.Batch{N: 1}
+	for _, list := range values {
+		if out.N *= len(list); out.N == 0 || out.N > maxPruningKeys {
+			return nil
+		}
+	}
+	repeat := 1
+	for _, list := range values {
+		v := column.New(list[0].Type, out.N)
+		for i := range out.N {
+			v.Append(list[i/repeat%len(list)])
+		}
+		out.Cols, repeat = append(out.Cols, v), repeat*len(list)
+	}
+	return out
+}

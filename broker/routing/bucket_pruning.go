@@ -38,6 +38,11 @@ func hashAlike(a, b schema.Type) bool {
 	return plan.SameOrder(a, b) || !a.List && !b.List && (a.IsInteger() && b.IsInteger() || a.ID == schema.TypeChar && b.ID == schema.TypeChar)
 }
 
+// Matches reports whether equal keys of two tables select the same bucket. Neither may be nil.
+func (k *BucketKey) Matches(o *BucketKey) bool {
+	return k.Buckets == o.Buckets && slices.EqualFunc(k.fields, o.fields, func(a, b *schema.Field) bool { return hashAlike(a.Type, b.Type) })
+}
+
 // is reports whether c, which may be nil, is column i of the key.
 func (k *BucketKey) is(i int, c *plan.LeafCol) bool {
 	return c != nil && c.ID == k.fields[i].ID && hashAlike(c.Type, k.fields[i].Type)

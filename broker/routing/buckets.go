@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -58,6 +59,36 @@ func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets Bu
 	})
 	parts, unserved, _ = r.Place(st, leaf.Table.ID, current, avoid) // no segment of st is gone from st
 	return parts, unserved
+}
+
+// Colocate returns the share of parts that is in the given buckets. It moves a bucket to instance if that
+// server has the whole bucket and is as healthy as the bucket's current server. parts must have been
+// routed in st, and must not read uncommitted blocks.
+func (r *Router) Colocate(st *clusterview.State, tableID uint32, parts []Assignment, buckets BucketSet, instance string) (out []Assignment) {
+	t, h := st.Tables[tableID], r.health()
+	var incomplete BucketSet
+	for _, s := range r.listings.of(st, tableID, r.decoded()).segs {
+		if !slices.Contains(clusterstate.Serving(s.seg), instance) {
+			incomplete.Add(s.bucket())
+		}
+	}
+	for _, p := range parts {
+		if p.Buckets.Intersect(buckets).Empty() {
+			continue
+		}
+		healthy := h.Of(st.Instances[instance]) >= h.Of(st.Instances[p.Instance])
+		for _, name := range p.Segments {
+			seg, on := t.Segment(name), p.Instance
+			b := schema.BucketOfPartition(seg.Partition)
+			if healthy && !incomplete.Has(b) {
+				on = instance
+			}
+			if buckets.Has(b) {
+				partOn(&out, on).add(t, seg, slices.Contains(p.Consuming, name))
+			}
+		}
+	}
+	return out
 }
 
 // byBucket is like byPartition for buckets, which have about the same size whether or not their rows

@@ -29,8 +29,8 @@ type listing struct {
 	columns columnStatistics
 }
 
-// listedSegment is a segment with its statistics. stats is nil, and the segment is pruned only with its bucket, if
-// it is not yet committed or its statistics are unreadable.
+// listedSegment is a segment with its statistics. stats is nil if the segment is not yet committed or
+// its statistics are unreadable. It can then be pruned only with its whole bucket.
 type listedSegment struct {
 	seg    *pb.Segment
 	stats  *segment.Stats

@@ -17,8 +17,23 @@ import (
 
 // encodedBuildSides caches each join's full build side for broadcast to servers.
 type encodedBuildSides struct {
-	mu  sync.Mutex
-	raw [][]byte
+	mu      sync.Mutex
+	raw     [][]byte
+	buckets map[int][]schema.Bucket // results of BucketKey.BuildBuckets, by join
+}
+
+// buildBuckets returns the bucket that each row of build side i can match, or nil for any bucket.
+func (l *leafRun) buildBuckets(i int) []schema.Bucket {
+	s := &l.sides
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.buckets == nil {
+		s.buckets = map[int][]schema.Bucket{}
+	}
+	if s.buckets[i] == nil {
+		s.buckets[i] = l.bucketKey().BuildBuckets(l.leaf, &l.leaf.Joins[i])
+	}
+	return s.buckets[i]
 }
 
 // whole returns the encoding of all rows of build side i.
@@ -68,6 +83,15 @@ func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, erro
 func (l *leafRun) encodeBuildSide(p *routing.Assignment, i int) ([]byte, error) {
 	t := l.leaf.Joins[i].Table
 	rows := t.Rows()
+	if !p.Buckets.Empty() && l.buildBuckets(i) != nil {
+		keep := []uint32{}
+		for row, b := range l.buildBuckets(i) {
+			if p.Buckets.Has(b) {
+				keep = append(keep, uint32(row))
+			}
+		}
+		return batchcodec.Encode(reduce.Take(rows, keep))
+	}
 	if keep, ok := filterBuildRows(t, l.spansOfKeys(p, &l.leaf.Joins[i])); ok {
 		return batchcodec.Encode(reduce.Take(rows, keep))
 	}

@@ -3,6 +3,7 @@ package scatter
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -22,7 +23,7 @@ func (r *runner) BuildsHashTables() bool {
 
 // ExchangesBuildSide implements rel.Leaves.
 func (r *runner) ExchangesBuildSide(leaf, build *plan.Leaf) bool {
-	if !r.BuildsHashTables() || r.opt.NoExchange || r.opt.AllowPartial || r.Rows(build) < minExchangeBuildRows {
+	if !r.BuildsHashTables() || r.opt.NoExchange || r.opt.AllowPartial || r.buildRows(build) < minExchangeBuildRows {
 		return false
 	}
 	tables := plan.TablesBelow(&plan.Join{Left: leaf, Right: build})
@@ -32,6 +33,20 @@ func (r *runner) ExchangesBuildSide(leaf, build *plan.Leaf) bool {
 		}
 	}
 	return true
+}
+
+// buildRows estimates the rows that a build side scans. Rows counts only sealed segments, which misses
+// much of a table that has a consuming segment in each bucket.
+func (r *runner) buildRows(build *plan.Leaf) int64 {
+	rows := r.Rows(build)
+	if t := r.pinned().Tables[build.Table.ID]; build.Filter == nil && routing.BucketKeyOf(t) != nil {
+		for b := range t.Buckets() {
+			if seg := b.Segment(); seg != nil {
+				rows += int64(b.NextSeq() - seg.FirstSeq)
+			}
+		}
+	}
+	return rows
 }
 
 // OnBuildSideStats implements rel.Leaves.

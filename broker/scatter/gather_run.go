@@ -57,13 +57,12 @@ type gatherRun struct {
 
 // stage is the part of a plan between exchanges.
 type stage struct {
-	root    plan.Node
-	to      *stage             // nil: the broker
-	by      *plan.Redistribute // how rows are distributed to the parent stage
-	senders []int              // sender count per port; fragment fills in ports that a stage feeds
-	at      []plan.Receiver
-	split   *plan.Split      // key ranges for range partitioning; nil for hash partitioning
-	stats   []stats.Operator // merged over all servers
+	root  plan.Node
+	to    *stage             // nil: the broker
+	by    *plan.Redistribute // how rows are distributed to the parent stage
+	at    []plan.Receiver
+	split *plan.Split      // key ranges for range partitioning; nil for hash partitioning
+	stats []stats.Operator // merged over all servers
 }
 
 // run executes the prepared stages and scans.
@@ -78,7 +77,14 @@ func (x *gatherRun) run(ctx *fn.Context) error {
 		}
 	}
 	for _, s := range x.stages {
-		s.split = x.split(s)
+		if !x.partitionByBucket(s) {
+			s.split = x.split(s)
+		}
+	}
+	for _, s := range x.scans { // a probe side precedes its build sides
+		if s.to != nil && s.to.stage == nil {
+			s.followProbeSide()
+		}
 	}
 	x.ctx, x.cancel = withCancel(ctx)
 	defer x.cancel()
@@ -98,7 +104,6 @@ func (x *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to 
 	s := &stage{root: root, to: to, by: by}
 	x.stages = append(x.stages, s)
 	for _, p := range plan.Ports(root) {
-		s.senders = append(s.senders, 0)
 		var err error
 		if leaf, ok := p.Input.(*plan.Leaf); ok {
 			err = x.leaf(ctx, g.Leaves[leaf], nil, &target{stage: s, by: p})
@@ -156,13 +161,8 @@ func (x *gatherRun) begin() {
 // launches lists the fragments of all stages and leaves.
 func (x *gatherRun) launches() (list []launch) {
 	for i, s := range x.stages {
-		f := x.fragment(s)
-		for _, at := range s.at {
-			list = append(list, launch{s.depth(), i == 0, func(began func()) {
-				own := *f
-				own.Stage = &plan.Stage{ID: at.Stage, Root: s.root, Senders: f.Stage.Senders}
-				x.compute(s, at.Instance, &own, began)
-			}})
+		for k, at := range s.at {
+			list = append(list, launch{s.depth(), i == 0, func(began func()) { x.compute(s, at.Instance, x.fragment(s, k), began) }})
 		}
 	}
 	for _, s := range x.scans {
@@ -214,16 +214,17 @@ func (x *gatherRun) compute(s *stage, instance string, f *plan.Fragment, ready f
 	}
 }
 
-// fragment returns the template that all servers of a stage share.
-func (x *gatherRun) fragment(s *stage) *plan.Fragment {
+// fragment returns the fragment of a stage for one of its receivers.
+func (x *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 	f := x.r.baseFragment(x.ctx, x.st)
-	senders := slices.Clone(s.senders)
-	for i, p := range plan.Ports(s.root) {
-		if _, ok := p.Input.(*plan.Leaf); !ok {
-			senders[i] = len(x.servers)
+	f.Stage = &plan.Stage{ID: s.at[receiver].Stage, Root: s.root}
+	for _, p := range plan.Ports(s.root) {
+		senders := len(x.servers)
+		if _, ok := p.Input.(*plan.Leaf); ok {
+			senders = x.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p })
 		}
+		f.Stage.Senders = append(f.Stage.Senders, senders)
 	}
-	f.Stage = &plan.Stage{Senders: senders}
 	if s.to != nil {
 		f.Send = s.to.send(s.by)
 	}

@@ -18,6 +18,8 @@ type scan struct {
 	parts []routing.Assignment
 	want  *plan.GroupPushdown // lets servers finalize groups; nil unless each part has all rows of its groups
 	to    *target             // nil: the broker
+	// receivers holds the index of each part's only receiver. If it is nil, parts send to all receivers.
+	receivers []int
 	// inputs lists, by port, the build sides that other servers send. id prefixes their receiver
 	// IDs.
 	inputs []plan.Input
@@ -61,7 +63,6 @@ func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.GroupPushdow
 			continue
 		}
 		reading = append(reading, s)
-		to.expect(len(s.parts))
 		for _, p := range s.parts {
 			x.servers = merge(x.servers, []string{p.Instance})
 		}
@@ -130,19 +131,6 @@ func (s *scan) depth() int {
 	return s.to.scans[0].depth() + 1
 }
 
-// expect increases the target's sender count.
-func (t *target) expect(senders int) {
-	switch {
-	case t == nil:
-	case t.stage != nil:
-		t.stage.senders[t.by.Port] += senders
-	default:
-		for _, s := range t.scans {
-			s.inputs[t.port].Senders += senders
-		}
-	}
-}
-
 // send returns the instructions for sending rows to the target.
 func (t *target) send() *plan.Send {
 	switch {
@@ -185,10 +173,13 @@ func (x *gatherRun) read(s *scan, part int, ready func()) {
 	f := s.run.fragment(x.ctx, x.st, p, s.want)
 	var shared int
 	f.Seen, shared = s.run.marks(x.st, p)
-	f.Send = s.to.send()
+	f.Send = s.send(part)
 	waits := len(s.inputs) > 0
 	if waits {
-		f.Inputs = &plan.Inputs{ID: s.inputsOf(part), Sides: s.inputs}
+		f.Inputs = &plan.Inputs{ID: s.inputsOf(part), Sides: slices.Clone(s.inputs)}
+		for port := range s.inputs {
+			f.Inputs.Sides[port].Senders = x.senders(part, func(t *target) bool { return t.port == port && slices.Contains(t.scans, s) })
+		}
 	}
 	x.mu.Lock()
 	x.scanning = append(x.scanning, p.Instance)
@@ -214,6 +205,9 @@ func (x *gatherRun) read(s *scan, part int, ready func()) {
 	a := reply{instance: p.Instance, stats: cost, marks: f.Seen, shared: shared}
 	if x.r.opt.Trace {
 		a.choice = s.run.choice(x.st, p, "")
+		if s.receivers != nil {
+			a.choice += "; buckets sent to " + f.Send.To[0].Instance
+		}
 	}
 	s.run.recordReply(&a)
 }

@@ -14,7 +14,7 @@ import (
 // Partition-wise aggregation: if a table is sorted or partitioned by a GROUP BY column, most groups
 // are confined to one server. That server finalizes them and applies HAVING and LIMIT, which saves
 // transfer and merging. Groups that span servers, for example at segment boundaries, are read by a
-// second leaf and merged as usual.
+// second leaf and merged as usual. If GROUP BY includes the whole bucket key, no group spans servers.
 
 // groupPartitioning describes how a leaf's groups are distributed over servers.
 type groupPartitioning struct {
@@ -34,28 +34,35 @@ const (
 // Finished implements leaf.Exchanger.
 func (r *runner) Finished(leaf *plan.Leaf) bool {
 	halves, err := r.splitHybrid(leaf)
-	switch {
-	case err != nil:
-		return false
-	case leaf.Temporal != nil:
-		return leaf.Table.Buckets() == 1
-	case len(halves) > 1:
+	if err != nil || len(halves) > 1 {
 		return false
 	}
 	src := tableSource{st: r.pinned(), router: r.s.router}
-	route, err := src.router.Route(src.st, halves[0])
+	route, err := src.router.Route(src.st, halves[0].ForPruning())
 	return err == nil && (len(route.Parts) == 1 || r.s.groupPartitioning(&src, halves[0], route.Parts) != nil)
 }
 
 // groupPartitioning returns nil if partition-wise aggregation does not apply to the route.
 func (l *leafRun) groupPartitioning(route *routing.Route) *groupPartitioning {
-	if l.want == nil || l.leaf.Temporal != nil || len(route.Parts) < 2 || len(route.Unserved) > 0 {
+	if l.want == nil || len(route.Parts) < 2 || len(route.Unserved) > 0 {
 		return nil
 	}
 	return l.r.s.groupPartitioning(&l.src, l.leaf, route.Parts)
 }
 
 func (s *Scatter) groupPartitioning(src *tableSource, leaf *plan.Leaf, parts []routing.Assignment) *groupPartitioning {
+	grouped := routing.BucketKeyOf(src.st.Tables[leaf.Table.ID]).Positions(len(leaf.GroupBy), func(i int) *plan.LeafCol {
+		if at := leaf.GroupColumn(i); at >= 0 {
+			return &leaf.Cols[at]
+		}
+		return nil
+	})
+	switch {
+	case grouped != nil && readsWholeBuckets(parts):
+		return &groupPartitioning{col: leaf.GroupColumn(grouped[0])}
+	case leaf.Temporal != nil: // segment bounds do not apply to computed periods
+		return nil
+	}
 	rows := int64(0)
 	for i := range parts {
 		if parts[i].Uncommitted || len(parts[i].Consuming) > 0 {

@@ -172,7 +172,10 @@ func scaleGroups(st *state.State, tables map[uint32]tableDemand, observed map[st
 		}
 		for _, consumer := range o.Heartbeat.GetConsumers() {
 			g := x.of(scale.Server, tables[consumer.TableId].serverTenant)
-			g.Consuming++
+			// Feeders run only on servers that hold a bucket, so their partitions add no parallelism.
+			if schema.IsWritePartition(consumer.Partition) || len(st.Partition(consumer.TableId, schema.WritePartition).GetFed()) == 0 {
+				g.Consuming++
+			}
 			// More servers do not reduce the lag of a partition that is paused or stopped.
 			if consumer.State == "CONSUMING" || consumer.State == "CATCHING_UP" {
 				g.Lag = max(g.Lag, time.Duration(consumer.LagMillis)*time.Millisecond)

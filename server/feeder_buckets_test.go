@@ -151,6 +151,7 @@ func testFeedersHandOverPartitions(f *sharedFeed) {
 	defer draining.Wait()
 	step(2*time.Second, handover, a, b)
 	draining.Wait()
+	c.tune = func(s *Server) { s.feeds.MaxUnappendedRows = 0 }
 	f.start(c)
 	step(3*time.Second, handover, a, b, c)
 
@@ -191,7 +192,7 @@ func TestImpairedFeederYields(t *testing.T) {
 		c.open = func() ingest.Source { return source }
 		c.tune = func(s *Server) { s.feeds.FailoverAfter, s.feeds.RecheckInterval = 3*time.Second, time.Second }
 		f.start(c)
-		for _, fault := range []*atomic.Bool{&source.away, &c.link.rejectProposals} {
+		for _, fault := range []*atomic.Bool{&source.away, &source.failFetches, &c.link.rejectProposals} {
 			f.awaitLeases(feedPartitions, f.servers...)
 			fault.Store(true)
 			f.produce(2*time.Second, time.Minute)
@@ -277,5 +278,21 @@ func TestOmittedValuesInRemoteBuckets(t *testing.T) {
 		awaitResult(t, f.conn, "SELECT count(*), count(*) FILTER (WHERE n = 2 AND body = 'body' || id - 100) FROM fed", fmt.Sprintln(keys, keys))
 		f.first.stream.Add(0, `{"op":"t","source":{"ts_ms":1}}`)
 		awaitResult(t, f.conn, "SELECT count(*) FROM fed", "0\n")
+	})
+}
+
+// Feeders wait for the only replica of a bucket. Each of them reports the records that it rejects.
+func TestFeedersWaitForUnreplicatedBucket(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := newSharedFeed(t, feedPartitions, "WITH SYSTEM VERSIONING WITH (replication = 1")
+		f.stop(f.servers[2])
+		for p := range uint32(feedPartitions) {
+			f.first.stream.Add(p, `{"id":"not a number"}`)
+			f.sent[p]++
+		}
+		f.produce(4*time.Second, time.Minute)
+		f.start(f.servers[2])
+		f.checkRows(feedPartitions * keysPerGroup)
+		awaitResult(t, f.conn, "SELECT count(*), count(DISTINCT partition) FROM system.ingestion_errors", "6 6\n")
 	})
 }

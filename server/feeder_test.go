@@ -310,7 +310,8 @@ func testOffsetsOfFedTable(t *testing.T) {
 // unreachableStream fails all requests while away is set.
 type unreachableStream struct {
 	*servertest.Stream
-	away atomic.Bool
+	away        atomic.Bool
+	failFetches atomic.Bool
 }
 
 var errAway = errors.New("no route to the stream")
@@ -333,7 +334,7 @@ type farReader struct {
 }
 
 func (r farReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
-	if r.s.away.Load() {
+	if r.s.away.Load() || r.s.failFetches.Load() {
 		return nil, errAway
 	}
 	return r.Reader.Fetch(ctx)

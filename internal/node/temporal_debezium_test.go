@@ -79,7 +79,7 @@ func TestDebeziumHistory(t *testing.T) {
 		return strings.Replace(sql, "WITH", "WITH SYSTEM VERSIONING WITH", 1)
 	}
 	const period = "since timestamptz, until timestamptz NOT NULL DEFAULT '9999-12-31', KEY (id), PERIOD FOR VALID_TIME (since, until)"
-	script(t, conn, create("notes", "PRIMARY KEY (id)", "notes", ""), create("split", "PRIMARY KEY (id)", "split", ""),
+	script(t, conn, create("notes", "PRIMARY KEY (id)", "notes", ", buckets = 3"), create("split", "PRIMARY KEY (id)", "split", ""),
 		create("timeline", period, "notes", ", paths = 'since = $.__source_ts_ms'"))
 	scripted(t, conn, create("own_period", period, "notes", "")+" -- 22023")
 

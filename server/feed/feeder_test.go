@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
@@ -31,5 +33,15 @@ func TestRejectedRecordsAreBounded(t *testing.T) {
 	}
 	if s.rejected.Count != 3500 || len(s.rejected.List) != mutable.MaxErrors {
 		t.Errorf("%d refused, %d kept", s.rejected.Count, len(s.rejected.List))
+	}
+}
+
+// Backpressure and rate limits must not look like an unresponsive stream.
+func TestBusyReaderIsNotSilent(t *testing.T) {
+	for _, busy := range []bool{false, true} {
+		s := feedStatus{parts: map[uint32]*partitionStatus{0: {busy: busy, report: pb.ConsumerReport{State: streams.ConsumerCatchingUp}}}}
+		if s.unreachable(time.Minute) == busy {
+			t.Errorf("busy and unreachable are both %t", busy)
+		}
 	}
 }

@@ -133,14 +133,26 @@ func (r *partitionReader) read() error {
 			return r.handleReadError(err)
 		}
 		r.switchTimer.Reset()
-		if err := r.processBatch(b); err != nil {
+		if err := r.processThrottled(b); err != nil {
 			return err
 		}
-		r.limiter.Add(time.Now(), len(b.Records), f.table.Config.Stream.RowsPerSecond/float64(max(f.partitionCount.Load(), 1)))
-		if rest := time.Until(r.limiter.Next); rest > 0 && f.table.Config.Stream.RowsPerSecond > 0 {
-			retry.Sleep(r.ctx, rest)
-		}
 	}
+}
+
+// processThrottled processes a batch, and then waits as long as the partition's share of the rate
+// limit requires.
+func (r *partitionReader) processThrottled(b *ingest.RawBatch) error {
+	r.report.setBusy(true)
+	defer r.report.setBusy(false)
+	if err := r.processBatch(b); err != nil {
+		return err
+	}
+	limit := r.f.table.Config.Stream.RowsPerSecond
+	r.limiter.Add(time.Now(), len(b.Records), limit/float64(max(r.f.partitionCount.Load(), 1)))
+	if rest := time.Until(r.limiter.Next); rest > 0 && limit > 0 {
+		retry.Sleep(r.ctx, rest)
+	}
+	return r.ctx.Err()
 }
 
 // decodeBytes limits the input that is decoded at once, because unnesting arrays can multiply its
@@ -232,7 +244,7 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 		r.report.set(streams.ConsumerRetrying, err)
 		return fmt.Errorf("partition %s at offset %s: %w", r.part.Name, r.at.OffsetText, err)
 	}
-	r.report.recordFetch(r.f, p, b)
+	r.f.recordFetch(p, b)
 	for _, part := range leading {
 		part.behind, part.lag, part.lagMillis = p.behind, p.lag, p.lagMillis
 		if err := r.send(part); err != nil {

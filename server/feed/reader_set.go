@@ -67,6 +67,10 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 	s.removeFinished(false)
 	health := pb.FeederHealth_FEEDER_HEALTHY
 	if fd.impaired() {
+		// Releasing the partitions one by one would drop the reports that show the impairment.
+		if fd.leases.hasHealthyPeer() {
+			return 0, errSessionObsolete
+		}
 		health = pb.FeederHealth_FEEDER_IMPAIRED
 	}
 	st := f.env.View.State()

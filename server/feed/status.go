@@ -34,6 +34,7 @@ type partitionStatus struct {
 	report pb.ConsumerReport
 	newest int64 // stream timestamp of the newest committed record, µs
 	asOf   time.Time
+	busy   bool // the reader is processing a batch or is throttled, so it expects no response
 	rate   streams.RateMeter
 }
 
@@ -140,7 +141,7 @@ func (s *feedStatus) allSilent(timeout time.Duration) bool {
 	for _, p := range s.parts {
 		switch {
 		case p.report.State != streams.ConsumerConsuming && p.report.State != streams.ConsumerCatchingUp && p.report.State != streams.ConsumerRetrying:
-		case time.Since(p.asOf) < timeout:
+		case p.busy || time.Since(p.asOf) < timeout:
 			return false
 		default:
 			read = true
@@ -220,15 +221,18 @@ func (p *partitionStatus) idle(heard time.Time) {
 }
 
 // recordFetch copies a batch's lag into part and counts its records.
-func (p *partitionStatus) recordFetch(f *feeder, part *feedPart, b *ingest.RawBatch) {
+func (f *feeder) recordFetch(part *feedPart, b *ingest.RawBatch) {
 	part.lag, part.lagMillis = b.Lag, b.LagMillis
 	if b.HighWatermark != "" {
 		part.high = f.src.FormatOffset(b.HighWatermark)
 	}
 	f.env.Metrics.Records.WithLabelValues(f.table.Name).Add(float64(part.records))
+}
+
+func (p *partitionStatus) setBusy(busy bool) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
-	p.asOf = time.Now()
+	p.busy, p.asOf = busy, time.Now()
 }
 
 // committed updates the reports and metrics after a commit.
@@ -319,7 +323,7 @@ func (fd *Feed) Reports() (out []*pb.ConsumerReport) {
 			r.HeardMicros = p.asOf.UnixMicro()
 		}
 		streams.AssumeCaughtUp(r)
-		if silent := time.Since(p.asOf); silent > streams.SilenceTimeout && (r.State == streams.ConsumerConsuming || r.State == streams.ConsumerCatchingUp) {
+		if silent := time.Since(p.asOf); !p.busy && silent > streams.SilenceTimeout && (r.State == streams.ConsumerConsuming || r.State == streams.ConsumerCatchingUp) {
 			r.State, r.Error = streams.ConsumerRetrying, "the stream has not responded for "+silent.Round(time.Second).String()
 			r.LagRecords, r.LagMillis = -1, -1
 		}

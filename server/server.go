@@ -23,7 +23,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/exec"
-	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
@@ -59,6 +58,7 @@ type Server struct {
 	segments  *segstore.Set
 	peers     *peer.Pool
 	keys      *pkindex.Set
+	temporals *visibility.TemporalCache
 	writes    *writelog.Store
 	feeds     *feed.Service
 	consumers *consume.Service
@@ -107,8 +107,10 @@ func New(cfg Config) (*Server, error) {
 
 	s.segments = segstore.NewSet()
 	s.segments.Memory.Limit.Store(cfg.MaxConsumingBytes)
+	arenaDir := ""
 	if cfg.FS == vfs.OS { // arena files bypass FS, so they would not be encrypted
-		s.segments.Memory.Arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: cfg.DataDir}
+		arenaDir = cfg.DataDir
+		s.segments.Memory.Arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: arenaDir}
 	}
 	s.peers = peer.NewPool(env, api.DialOptions(cfg.Secret, api.WithDialer(cfg.Dial)))
 	s.keys = pkindex.NewSet(env, s.segments, func(segs []segment.Segment, cause error) { s.sealed.QuarantineCorrupt(segs, cause) })
@@ -122,13 +124,14 @@ func New(cfg Config) (*Server, error) {
 		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes,
 		ScrubInterval: cfg.ScrubInterval, ScrubBytes: cfg.ScrubBytes,
 	})
-	engine, temporalCache := exec.New(cfg.engine(turns)), cache.New(cfg.temporalBytes())
+	engine := exec.New(cfg.engine(turns))
+	s.temporals = visibility.NewTemporalCache(env.Log, cfg.temporalBytes(), arenaDir)
 	s.fragments = executor.New(env, s.segments, s.peers, s.writes, s.consumers, s.sealed, executor.Config{
-		Engine: engine, Filters: visibility.NewFilters(env, s.segments, s.keys, temporalCache), Memory: cfg.Memory, Spill: cfg.Spill,
+		Engine: engine, Filters: visibility.NewFilters(env, s.segments, s.keys, s.temporals), Memory: cfg.Memory, Spill: cfg.Spill,
 	})
 	s.feeds.Execute = s.fragments.Execute
 	if cfg.Registerer != nil {
-		cfg.Registerer.MustRegister(newCacheMetrics(engine, temporalCache), pkindex.NewCollector(s.keys), streams.NewUsageCollector(cfg.StreamUsage))
+		cfg.Registerer.MustRegister(newCacheMetrics(engine, s.temporals), pkindex.NewCollector(s.keys), streams.NewUsageCollector(cfg.StreamUsage))
 		s.sealed.RegisterMetrics(cfg.Registerer)
 	}
 	env.Health.Set("controller", "not yet connected")
@@ -178,6 +181,7 @@ func (s *Server) Close() error {
 	s.consumers.Close()
 	s.segments.Close() // first, because segments pin the primary-key indexes
 	s.keys.Close()
+	s.temporals.Close()
 	s.cache.Close()
 	return s.writes.Close()
 }

@@ -43,10 +43,10 @@ func (r *resolver) winners(span Span) ([]column.Bitmap, error) {
 	won, seen, left, ahead := make([]column.Bitmap, len(r.sources)), column.NewBitmap(r.keys), r.keys, -1
 	wanted, rivals := touching(span), newestTracker{}
 	if slices.ContainsFunc(r.sources, (*source).reordered) {
-		if err := r.reserve(int64(r.keys) * candidateBytes); err != nil {
+		var err error
+		if rivals.best, err = temporary[candidate](r, r.keys); err != nil {
 			return nil, err
 		}
-		rivals.best = make([]candidate, r.keys)
 	}
 	for i, s := range r.sources {
 		for b := s.blocks() - 1; b >= 0 && left > 0; b-- {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
 )
 
 // Probes are the probe rows of an ASOF JOIN. Each looks up one key at one instant of valid time.
@@ -38,8 +39,9 @@ func (t *Table) LookUp(segs []segment.Segment, q *Query, probes *Probes) (out []
 	if t.cols.Forward() || q.isInstantScan() {
 		return nil, false, nil
 	}
-	r, err := t.resolver(segs, q)
-	if err != nil || r.mixed {
+	r := t.newResolver(q)
+	defer r.close()
+	if err := r.openAll(segs); err != nil || r.mixed {
 		return nil, false, err
 	}
 	l, err := r.lookup(probes)
@@ -119,10 +121,10 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 	for _, s := range r.sources {
 		l.tests += testsPerRow * int(s.docs)
 	}
-	if err := r.reserve(int64(probes.N)*probeBytes + 16*int64(r.keys) + r.mostReordered()*orderBytes); err != nil {
+	if err := r.reserveTemporary(int64(probes.N)*probeBytes + r.mostReordered()*orderBytes); err != nil {
 		return nil, err
 	}
-	keys, err := r.t.keys.find(probes.Key, probes.N)
+	keys, err := r.t.keys.Find(probes.Key, probes.N)
 	if err != nil {
 		return nil, err
 	}
@@ -130,10 +132,15 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 	if known == (Span{}) {
 		known = Always
 	}
-	l.groups, l.near = make([]probeGroup, r.keys), make([]uint64, r.keys)
+	if l.groups, err = temporary[probeGroup](r, r.keys); err != nil {
+		return nil, err
+	}
+	if l.near, err = temporary[uint64](r, r.keys); err != nil {
+		return nil, err
+	}
 	for i, k := range keys {
-		if k == noKey || int(k) >= r.keys || when.IsNull(i) || !known.overlaps(numberAt(when, i), numberAt(when, i)+1) {
-			keys[i] = noKey
+		if k == keydict.NoKey || int(k) >= r.keys || when.IsNull(i) || !known.overlaps(numberAt(when, i), numberAt(when, i)+1) {
+			keys[i] = keydict.NoKey
 			continue
 		}
 		at := numberAt(when, i)
@@ -149,7 +156,7 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 	}
 	l.probes, l.instants = make([]probe, l.wait), make([]int64, l.wait)
 	for i, k := range keys {
-		if k == noKey {
+		if k == keydict.NoKey {
 			continue
 		}
 		g, at := &l.groups[k], numberAt(when, i)

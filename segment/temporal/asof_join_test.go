@@ -79,6 +79,7 @@ func (h *history) checkLookUp(t *testing.T, r *rand.Rand, commit uint64) {
 // lookUp returns the match of each probe, or nil if LookUp declines the query.
 func (h *history) lookUp(t *testing.T, q *Query, looks *Probes, clip bool) []row {
 	t.Helper()
+	q.UnderPressure = alwaysSpill
 	segs, ok, err := h.table.LookUp(h.segs, q, looks)
 	if err != nil {
 		t.Fatal(err)

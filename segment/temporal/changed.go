@@ -15,8 +15,9 @@ func (t *Table) Changed(segs []segment.Segment, own uint64, a, b []Rows) ([]uint
 	if len(rows) == 0 {
 		return []uint32{}, nil, nil
 	}
-	r, err := t.resolver(segs, &Query{Seen: rows, Own: own})
-	if err != nil {
+	r := t.newResolver(&Query{Seen: rows, Own: own})
+	defer r.close()
+	if err := r.openAll(segs); err != nil {
 		return nil, nil, err
 	}
 	set, docs := column.NewBitmap(r.keys), make([][]uint32, len(r.sources))

@@ -22,6 +22,7 @@ type clipper struct {
 	// list holds the winners, newest source first. of maps a key to 1 + its index in list.
 	list []winner
 	of   []uint32
+	left []winner // buffer of beyond
 	// known runs from the earliest end to the latest start of any event. Clipping cannot occur
 	// outside it.
 	known Span
@@ -36,7 +37,7 @@ type clipper struct {
 // Most visible intervals are short, so clip scans exponentially growing windows around the instant.
 // When few winners extend beyond the window, it finishes them with index lookups.
 func (r *resolver) clip(at int64, won []column.Bitmap, a *result) error {
-	c := &clipper{r: r, at: at, of: make([]uint32, r.keys), known: Span{at, at}}
+	c := &clipper{r: r, at: at, known: Span{at, at}}
 	if err := c.open(won); err != nil {
 		return err
 	}
@@ -48,8 +49,7 @@ func (r *resolver) clip(at int64, won []column.Bitmap, a *result) error {
 		if err := c.within(span); err != nil {
 			return err
 		}
-		left := c.beyond(span)
-		if len(left) <= len(c.list)/clipLookupShare {
+		if left, few := c.beyond(span); few {
 			if err := c.lookUp(left); err != nil {
 				return err
 			}
@@ -78,7 +78,14 @@ func (c *clipper) open(won []column.Bitmap) error {
 	for _, w := range won {
 		n += w.Count()
 	}
-	c.list = make([]winner, 0, n)
+	all, err := temporary[winner](c.r, n+n/clipLookupShare)
+	if err != nil {
+		return err
+	}
+	c.list, c.left = all[:0:n], all[n:]
+	if c.of, err = temporary[uint32](c.r, c.r.keys); err != nil {
+		return err
+	}
 	for i, s := range c.r.sources {
 		for _, t := range s.times[:s.blocks()] {
 			c.known = Span{min(c.known.From, t.soon), max(c.known.To, t.last)}
@@ -200,15 +207,20 @@ func (c *clipper) end(i int) error {
 	return nil
 }
 
-// beyond returns the winners that events outside span could still clip.
-func (c *clipper) beyond(span Span) (out []winner) {
+// beyond returns the winners that events outside span could still clip, or false if they are too
+// many for index lookups.
+func (c *clipper) beyond(span Span) ([]winner, bool) {
+	out := c.left[:0]
 	before, behind := c.known.From <= span.From, c.known.To >= span.To
 	for _, h := range c.list {
 		if before && h.From < span.From || behind && h.To > span.To {
+			if len(out) == len(c.left) {
+				return nil, false
+			}
 			out = append(out, h)
 		}
 	}
-	return out
+	return out, true
 }
 
 // lookUp clips the given winners using the key index. They must be ordered by source.
@@ -219,6 +231,9 @@ func (c *clipper) lookUp(of []winner) error {
 		}
 		if len(of) == 0 {
 			return nil
+		}
+		if err := s.ix.preparePostings(); err != nil {
+			return err
 		}
 		c.docs = s.nearKeys(c.docs, of)
 		if err := c.end(i); err != nil {

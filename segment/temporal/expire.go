@@ -32,8 +32,9 @@ type RetainedRange struct {
 // Expired alone decides which rows of a temporal table can be garbage-collected. Removing them
 // preserves all query results in the retained ranges, and a second call finds nothing more.
 func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []RetainedRange, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
-	r, err := t.resolver(segs, &Query{Seen: []Rows{{To: 1 << 63}}, Valid: Always, Reserve: reserve})
-	if err != nil {
+	r := t.newResolver(&Query{Seen: []Rows{{To: 1 << 63}}, Valid: Always, Reserve: reserve})
+	defer r.close()
+	if err := r.openAll(segs); err != nil {
 		return nil, err
 	}
 	f := collector{r: r, kept: kept, expired: make([]*roaring.Bitmap, len(r.sources)), keys: make([]column.Bitmap, len(kept))}
@@ -47,7 +48,7 @@ func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []Reta
 			f.keys[i] = r.keysOf(kept[i].Of, at)
 		}
 	}
-	err = r.eachBatch(func(events []event) error {
+	err := r.eachBatch(func(events []event) error {
 		f.scanBatch(events)
 		return ctx.Err()
 	})

@@ -59,7 +59,10 @@ const fewLeft = 64
 // descending start time until most keys are resolved, and looks up the remaining stale keys in the
 // index.
 func (r *resolver) begunBefore(all *result, at int64) ([]column.Bitmap, error) {
-	best := make([]latest, r.keys)
+	best, err := temporary[latest](r, r.keys)
+	if err != nil {
+		return nil, err
+	}
 	for i := range best {
 		best[i] = latest{at: math.MinInt64, source: -1}
 	}
@@ -127,9 +130,10 @@ func (r *resolver) blocksBefore(at int64) (out []blockStart) {
 	return out
 }
 
-// undecided appends the keys that have no candidate or one that starts before last.
+// undecided appends the keys that have no candidate or one that starts before last. It stops once
+// they are too many for index lookups.
 func undecided(best []latest, dst []uint32, last int64) []uint32 {
-	for k := range best {
+	for k := 0; k < len(best) && len(dst) <= len(best)/fewLeft; k++ {
 		if best[k].source < 0 || best[k].at < last {
 			dst = append(dst, uint32(k))
 		}
@@ -158,8 +162,12 @@ func (r *resolver) lookUp(best []latest, keys []uint32, at int64, sets [][2]colu
 	}
 	var docs []uint32
 	for i, s := range r.sources {
+		lo, hi, err := s.ix.prepareKeys(keys)
+		if err != nil {
+			return err
+		}
 		docs = docs[:0]
-		for _, k := range keys {
+		for _, k := range keys[lo:hi] {
 			docs = s.ix.appendDocs(docs, k, s.docs)
 		}
 		docs = slices.DeleteFunc(docs, func(d uint32) bool { return !sets[i][0].Get(int(d)) && !sets[i][1].Get(int(d)) })

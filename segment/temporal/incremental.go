@@ -52,7 +52,8 @@ func difference(a, b []sourceKey) int {
 // advance derives a result from base by re-resolving only the keys whose input rows differ.
 func (r *resolver) advance(base *cacheEntry, of []sourceKey) (*result, error) {
 	keys, ok := r.changed(base, of)
-	if !ok {
+	// Probing every source for very many keys is slower than a scan.
+	if !ok || keys.Count()*len(r.sources) > max(r.rows(), batchEvents) {
 		return r.state()
 	}
 	list, walks := keys.Positions(0, nil), make([]walk, len(r.sources))
@@ -66,12 +67,24 @@ func (r *resolver) advance(base *cacheEntry, of []sourceKey) (*result, error) {
 		if err := r.reserve(int64(len(base.result.of[at].cuts)) * fragmentBytes); err != nil {
 			return nil, err
 		}
+		lo, hi, err := s.ix.prepareKeys(list)
+		if err != nil {
+			return nil, err
+		}
 		w.open(s, &base.result.of[at])
-		w.invalidate(keys, list, base.result.of[at].cuts)
+		w.invalidate(keys, list[lo:hi], base.result.of[at].cuts)
 	}
-	events, err := r.eventsOf(list, nil)
-	if err != nil {
+	if err := r.eachKeyRange(len(list), func(lo, hi int) error { return r.walkKeys(list[lo:hi], walks) }); err != nil {
 		return nil, err
+	}
+	return resultOf(walks), nil
+}
+
+// walkKeys resolves the sorted keys over all valid time and adds their events to walks.
+func (r *resolver) walkKeys(keys []uint32, walks []walk) error {
+	events, err := r.eventsOf(keys, nil)
+	if err != nil {
+		return err
 	}
 	events = sortEvents(events)
 	var c cover
@@ -79,13 +92,17 @@ func (r *resolver) advance(base *cacheEntry, of []sourceKey) (*result, error) {
 		if i == len(events)-1 || events[i+1].key != e.key {
 			c = cover{more: c.more[:0]} // reuse the previous key's buffer
 		}
-		walks[e.source].event(&c, e.doc, Span{e.from, e.to}, int64(e.op))
+		w := &walks[e.source]
+		if span, ok := w.extent(Span{e.from, e.to}); ok {
+			w.parts = c.take(span, w.parts[:0])
+			w.record(e.doc, span, int64(e.op))
+		}
 	}
-	return resultOf(walks), nil
+	return nil
 }
 
 // invalidate removes the given keys, and documents beyond the visible range, from the base result.
-// keys and list hold the same keys, and cuts are the base result's fragments.
+// list holds the keys that may occur in the source, and cuts are the base result's fragments.
 func (w *walk) invalidate(keys column.Bitmap, list []uint32, cuts []fragment) {
 	w.known = make([]fragment, 0, len(cuts))
 	for _, c := range cuts {
@@ -119,7 +136,7 @@ func trim(b column.Bitmap, n int) {
 func (r *resolver) changed(base *cacheEntry, of []sourceKey) (keys column.Bitmap, ok bool) {
 	keys, ok = column.NewBitmap(r.t.keys.Len()), true
 	add := func(p indexKey, lo, hi uint32) {
-		list := r.t.indexOf(p, true).between(lo, hi)
+		list := r.pin(p, true).between(lo, hi)
 		ok = ok && len(list) == int(hi-lo)
 		for _, k := range list {
 			keys.Set(int(k))

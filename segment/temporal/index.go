@@ -2,41 +2,44 @@ package temporal
 
 import (
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 
-	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
 // index maps each row of a segment to its key ID, at four bytes per row, and lazily builds the
 // inverse posting lists. It grows with a consuming segment. Existing entries never change, so
 // readers of a prefix are unaffected by appends.
 type index struct {
-	mu sync.RWMutex
-	// keys holds the key ID of each document.
-	keys []uint32
+	mu    sync.RWMutex
+	alloc *offheap.Allocator
+	// keys holds the key ID of each document, and least and greatest are the bounds of the IDs.
+	keys            offheap.Array[uint32]
+	least, greatest uint32
+	// retired holds earlier allocations of keys, which running queries may still read.
+	retired []offheap.Allocation
 	// byKey has the documents of each key.
 	byKey postings
 	// times holds the valid-time zone map of each block and is copy-on-write. It covers the first
 	// timed documents, which can exceed len(keys) after a failed extend.
 	times []*zoneMap
 	timed uint32
-	// dicts maps each key column's dictionary IDs to codes. It is valid for the segment identified
-	// by of.
-	dicts [][]uint32
-	of    *segment.Identity
+	// orders holds the memory of the zone maps' permutations, and spare is its unused part.
+	orders []offheap.Allocation
+	spare  []uint16
+	// encoder is valid for the segment identified by of.
+	encoder *keydict.Encoder
+	of      *segment.Identity
+	// overhead is the heap memory of times and encoder, in bytes.
+	overhead atomic.Int64
 }
 
-// extend indexes the first n documents. of is the segment's identity, or nil. Growth of the index
-// and of k is charged to reserve.
-func (x *index) extend(seg segment.Segment, of *segment.Identity, c *Columns, k *Keys, n uint32, reserve func(int64) error) error {
-	x.mu.RLock()
-	done := uint32(len(x.keys)) >= n
-	x.mu.RUnlock()
-	if done {
-		return nil
-	}
+// extend indexes the first n documents. Growth of the index and of k is charged to reserve.
+func (x *index) extend(seg segment.Segment, c *Columns, k *keydict.Keys, n uint32, reserve func(int64) error) error {
 	cols := make([]segment.Column, len(c.Key))
 	for i, id := range c.Key {
 		var err error
@@ -46,79 +49,39 @@ func (x *index) extend(seg segment.Segment, of *segment.Identity, c *Columns, k 
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if uint32(len(x.keys)) >= n {
+	if uint32(len(x.keys.Items)) >= n {
 		return nil // extended concurrently
 	}
-	if x.dicts == nil || of == nil || x.of != of {
-		x.dicts, x.of = make([][]uint32, len(cols)), of
+	defer x.updateOverhead()
+	if of := identityOf(seg); x.encoder == nil || of == nil || x.of != of {
+		x.encoder, x.of = k.NewEncoder(), of
 	}
-	if err := reserve(indexBytes * (int64(n) - int64(len(x.keys)))); err != nil {
+	if err := reserve(indexBytes * (int64(n) - int64(len(x.keys.Items)))); err != nil {
 		return err
 	}
-	if x.keys == nil {
-		x.keys = make([]uint32, 0, n)
+	if cap(x.keys.Items) < int(n) {
+		old, err := x.keys.Relocate(x.alloc, int(seg.NumDocs()))
+		if err != nil {
+			return err
+		}
+		x.retired = append(x.retired, old)
 	}
 	if err := x.addTimes(seg, c, n); err != nil {
 		return err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	codes, buf := make([][]uint32, len(cols)), &column.Vector{}
-	for from := uint32(len(x.keys)); from < n; from = uint32(len(x.keys)) {
-		rows, had := min(n-from, segment.BlockRows), k.size()
-		for i := range cols {
-			var err error
-			if codes[i], err = x.codes(codes[i][:0], cols[i], i, k.cols[i], from, int(rows), buf); err != nil {
-				return fmt.Errorf("segment %s: %w", seg.Metadata().Name, err)
-			}
-		}
-		k.number(codes)
-		x.keys = append(x.keys, codes[0]...)
-		if err := reserve(k.size() - had); err != nil {
-			return err
-		}
+	err := x.encoder.Encode(cols, uint32(len(x.keys.Items)), n, func(ids []uint32, grown int64) error {
+		x.keys.Items = append(x.keys.Items, ids...)
+		x.least, x.greatest = min(x.least, slices.Min(ids)), max(x.greatest, slices.Max(ids))
+		return reserve(grown)
+	})
+	if err != nil {
+		return fmt.Errorf("segment %s: %w", seg.Metadata().Name, err)
 	}
 	return nil
 }
 
 // indexBytes is the index size per row, including posting lists.
 const indexBytes = 8
-
-// codes appends the codes of a key column in some documents.
-func (x *index) codes(dst []uint32, col segment.Column, i int, c *codes, from uint32, n int, buf *column.Vector) ([]uint32, error) {
-	if col == nil { // added to the table later
-		null := column.NullValue(schema.Int32)
-		code := c.add(&null)
-		for range n {
-			dst = append(dst, code)
-		}
-		return dst, nil
-	}
-	d := col.Dictionary()
-	if d == nil || col.Nulls() != nil {
-		if err := col.Read(from, n, buf); err != nil {
-			return dst, err
-		}
-		return c.appendCodes(dst, buf.Flatten())
-	}
-	if known := len(x.dicts[i]); known < d.Len() {
-		err := d.Values().Each(known, d.Len(), func(_ int, v *column.Vector) (err error) {
-			x.dicts[i], err = c.appendCodes(x.dicts[i], v.Flatten())
-			return err
-		})
-		if err != nil {
-			return dst, err
-		}
-	}
-	at := len(dst)
-	dst = append(dst, make([]uint32, n)...)
-	ids, table := dst[at:], x.dicts[i]
-	col.ReadIDs(from, ids)
-	for j, id := range ids {
-		ids[j] = table[id]
-	}
-	return dst, nil
-}
 
 // first returns the keys of the first n documents.
 func (x *index) first(n uint32) []uint32 { return x.between(0, n) }
@@ -134,34 +97,94 @@ func (x *index) zoneMaps() []*zoneMap {
 func (x *index) between(lo, hi uint32) []uint32 {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	n := uint32(len(x.keys))
-	return x.keys[min(lo, n):min(hi, n)]
+	n := uint32(len(x.keys.Items))
+	return x.keys.Items[min(lo, n):min(hi, n)]
 }
 
-// appendDocs appends the documents below n that have the given key, in no particular order.
-func (x *index) appendDocs(dst []uint32, key, n uint32) []uint32 {
-	x.mu.RLock()
-	if x.byKey.ready(x.keys) {
-		defer x.mu.RUnlock()
-		return x.byKey.append(dst, x.keys, key, n)
-	}
-	x.mu.RUnlock()
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.byKey.update(x.keys)
-	return x.byKey.append(dst, x.keys, key, n)
-}
-
-func (x *index) bytes() int64 {
+// len returns the number of indexed documents.
+func (x *index) len() uint32 {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	n := cap(x.keys) + x.byKey.words()
-	for _, d := range x.dicts {
-		n += cap(d)
+	return uint32(len(x.keys.Items))
+}
+
+// prepareKeys returns the range of the sorted keys that may occur in the segment, and prepares
+// appendDocs for them.
+func (x *index) prepareKeys(keys []uint32) (lo, hi int, err error) {
+	x.mu.RLock()
+	lo, _ = slices.BinarySearch(keys, x.least)
+	hi, _ = slices.BinarySearch(keys, x.greatest+1)
+	x.mu.RUnlock()
+	if lo >= hi {
+		return 0, 0, nil
 	}
-	size := 4 * int64(n)
+	return lo, hi, x.preparePostings()
+}
+
+// preparePostings extends the posting lists to all indexed documents.
+func (x *index) preparePostings() error {
+	x.mu.RLock()
+	ready := x.byKey.ready(x.keys.Items)
+	x.mu.RUnlock()
+	if ready {
+		return nil
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.byKey.update(x.alloc, x.keys.Items)
+}
+
+// appendDocs appends the documents below n that have the given key, in no particular order. The
+// caller must first call prepareKeys or preparePostings.
+func (x *index) appendDocs(dst []uint32, key, n uint32) []uint32 {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return x.byKey.append(dst, x.keys.Items, key, n)
+}
+
+// dropEncoder frees the encoder, which only further documents would need.
+func (x *index) dropEncoder() {
+	x.mu.RLock()
+	dropped := x.encoder == nil
+	x.mu.RUnlock()
+	if dropped {
+		return
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.encoder = nil
+	x.updateOverhead()
+}
+
+func (x *index) updateOverhead() {
+	n := x.encoder.Bytes()
 	for _, t := range x.times {
-		size += 2*int64(cap(t.order)) + 32*int64(cap(t.parts))
+		n += offheap.BytesOf[zone](cap(t.parts))
 	}
-	return size
+	x.overhead.Store(n)
+}
+
+// orderChunkRows limits the permutations that are allocated ahead of their use.
+const orderChunkRows = 1 << 20
+
+// newOrder returns memory for the permutation of n documents. left, which is at least n, is the
+// number of documents that may still need one.
+func (x *index) newOrder(n, left int) ([]uint16, error) {
+	if len(x.spare) < n {
+		chunk, err := offheap.NewArray[uint16](x.alloc, min(left, orderChunkRows))
+		if err != nil {
+			return nil, err
+		}
+		x.spare, x.orders = chunk.Items, append(x.orders, chunk.Mem)
+	}
+	order := x.spare[:n:n]
+	x.spare = x.spare[n:]
+	return order, nil
+}
+
+// free releases the memory of an index that has no pins.
+func (x *index) free() {
+	x.keys.Free()
+	x.byKey.free()
+	offheap.FreeAll(x.orders)
 }

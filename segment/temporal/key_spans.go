@@ -1,53 +1,53 @@
 package temporal
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
 )
 
 // The state of a key during a span depends only on the events that overlap the span, and their
 // visible intervals depend only on the events that overlap them. This file uses that to avoid
 // reading the full history of a key.
 
-// relevantSpans returns the valid-time spans to read for each queried key, or nil to read all
-// events.
-func (r *resolver) relevantSpans() [][]Span {
+// relevantSpans returns the valid-time spans to read for each of Query.Keys[lo:hi], or nil to read
+// all events.
+func (r *resolver) relevantSpans(lo, hi int) [][]Span {
 	q := r.q
 	switch {
 	case r.t.cols.Forward() || q.System != nil && q.System.Changes && len(q.System.Epochs) > 1:
 		return nil
 	case q.Parts != nil:
-		return q.Parts
+		return q.Parts[lo:hi]
 	case q.Valid == Always || q.System != nil:
 		return nil
 	}
-	out, one := make([][]Span, len(q.Keys)), []Span{q.Valid}
+	out, one := make([][]Span, hi-lo), []Span{q.Valid}
 	for i := range out {
 		out[i] = one
 	}
 	return out
 }
 
-// queriedEvents reads the events needed to resolve Query.Keys.
-func (r *resolver) queriedEvents() ([]event, error) {
-	parts := r.relevantSpans()
-	events, err := r.eventsOf(r.q.Keys, parts)
+// queriedEvents reads the events needed to resolve Query.Keys[lo:hi].
+func (r *resolver) queriedEvents(lo, hi int) ([]event, error) {
+	keys, parts := r.q.Keys[lo:hi], r.relevantSpans(lo, hi)
+	events, err := r.eventsOf(keys, parts)
 	changes := r.q.System != nil && r.q.System.Changes // change queries do not need the full intervals
 	if err != nil || parts == nil || changes || r.q.Except == nil && !r.q.clips() {
 		return events, err
 	}
 	// Also read the events that can clip the ones just found.
-	wider := newKeySpans(r.q.Keys, len(events))
+	wider := newKeySpans(keys, len(events))
 	for i := range events {
 		e := &events[i]
 		if anyOverlaps(parts[wider.indexOf(e.key)], e.from, e.to) {
 			wider.add(e.key, Span{e.from, e.to})
 		}
 	}
-	return r.eventsOf(r.q.Keys, wider.list())
+	return r.eventsOf(keys, wider.list())
 }
 
 func anyOverlaps(parts []Span, from, to int64) bool {
@@ -182,53 +182,23 @@ const maxSpanRows = 100_000
 // the instants probed for each. It skips rows with a NULL or an unknown key. cols must have the
 // key's types, except for integer width, and at must have the valid-time type.
 func (t *Table) ProbeSpans(cols []*column.Vector, at *column.Vector, n int) ([]uint32, [][]Span, error) {
-	numbers, err := t.keys.find(cols, n)
+	numbers, err := t.keys.Find(cols, n)
 	if err != nil {
 		return nil, nil, err
 	}
 	set, when := column.NewBitmap(t.keys.Len()), at.Flatten()
 	for i, k := range numbers {
 		if when.IsNull(i) {
-			numbers[i] = noKey
-		} else if k != noKey {
+			numbers[i] = keydict.NoKey
+		} else if k != keydict.NoKey {
 			set.Set(int(k))
 		}
 	}
 	out := newKeySpans(set.Positions(0, []uint32{}), n)
 	for i, k := range numbers {
-		if k != noKey {
+		if k != keydict.NoKey {
 			out.add(k, At(numberAt(when, i)))
 		}
 	}
 	return out.keys, out.list(), nil
-}
-
-// noKey is the ID of an unknown key.
-const noKey = ^uint32(0)
-
-// find returns the key ID of each of n rows, or noKey.
-func (k *Keys) find(cols []*column.Vector, n int) ([]uint32, error) {
-	if len(cols) != len(k.cols) {
-		return nil, fmt.Errorf("key has %d columns, but the table's key has %d", len(cols), len(k.cols))
-	}
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	out, next := make([]uint32, n), []uint32(nil)
-	k.cols[0].findEach(cols[0].Flatten(), out)
-	for c, v := range cols[1:] {
-		if next == nil {
-			next = make([]uint32, n)
-		}
-		k.cols[c+1].findEach(v.Flatten(), next)
-		for i, code := range next {
-			if out[i] == noKey || code == noKey {
-				out[i] = noKey
-			} else if key, ok := k.pairs[c].words.find(uint64(out[i])<<32 | uint64(code)); ok {
-				out[i] = key
-			} else {
-				out[i] = noKey
-			}
-		}
-	}
-	return out, nil
 }

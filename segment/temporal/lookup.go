@@ -14,11 +14,8 @@ const lookUpCost = 4
 
 // worthLookingUp reports whether looking up keys keys is cheaper than scanning rows rows.
 func (r *resolver) worthLookingUp(keys, rows int) bool {
-	docs := 0
-	for _, s := range r.sources {
-		docs += int(s.docs)
-	}
-	return keys*(docs/max(r.keys, 1)+1)*lookUpCost < rows
+	// Each key is probed in every source, whether or not it has rows there.
+	return keys*max(r.rows()/max(r.keys, 1)+1, len(r.sources))*lookUpCost < rows
 }
 
 // ahead estimates the rows left to scan for w, starting at the given source and block.
@@ -56,6 +53,11 @@ func (r *resolver) lookUpNewest(span Span, seen column.Bitmap, won []column.Bitm
 		unmet[i] &^= seen[i]
 	}
 	keys := unmet.Positions(0, nil)
+	return r.eachKeyRange(len(keys), func(lo, hi int) error { return r.addNewest(keys[lo:hi], span, won) })
+}
+
+// addNewest adds to won the newest event in span of each of the sorted keys.
+func (r *resolver) addNewest(keys []uint32, span Span, won []column.Bitmap) error {
 	parts, one := make([][]Span, len(keys)), []Span{span}
 	for i := range parts {
 		parts[i] = one

@@ -72,8 +72,6 @@ type candidate struct {
 	doc uint32
 }
 
-const candidateBytes = 16
-
 // enter considers the selected documents of a block, skipping keys that newer sources resolved.
 func (c *newestTracker) enter(s *source, from uint32, sel, settled column.Bitmap) error {
 	c.docs = slices.DeleteFunc(sel.Positions(from, c.docs[:0]), func(d uint32) bool { return settled.Get(int(s.keys[d])) })

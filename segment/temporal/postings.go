@@ -4,6 +4,8 @@ import (
 	"math/bits"
 	"slices"
 	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
 // postings maps key IDs to the documents of a segment. Keys are bucketed by their low bits, and the
@@ -13,7 +15,7 @@ type postings struct {
 	// sorted holds a prefix of the documents grouped by bucket, with bucket b at starts[b]. Later
 	// documents form a linked list per bucket: last holds the heads and before the links, as
 	// document + 1 or 0.
-	sorted, starts, before, last []uint32
+	sorted, starts, before, last offheap.Array[uint32]
 	mask                         uint32
 	// greatest is the largest key. If it does not exceed mask, each bucket has only one key.
 	greatest uint32
@@ -23,30 +25,36 @@ type postings struct {
 
 // ready reports whether the postings cover all of keys and are not due for re-sorting.
 func (p *postings) ready(keys []uint32) bool {
-	return len(p.sorted)+len(p.before) == len(keys) && (len(p.before) == 0 || p.walked.Load() <= int64(len(keys)/4))
+	return len(p.sorted.Items)+len(p.before.Items) == len(keys) && (len(p.before.Items) == 0 || p.walked.Load() <= int64(len(keys)/4))
 }
 
 // update adds new documents to the linked lists, or re-sorts if the lists are long or heavily used.
-func (p *postings) update(keys []uint32) {
+// On failure the postings remain valid for the documents that they covered.
+func (p *postings) update(a *offheap.Allocator, keys []uint32) (err error) {
 	if p.ready(keys) {
-		return
+		return nil
 	}
-	known := len(p.sorted) + len(p.before)
+	known := len(p.sorted.Items) + len(p.before.Items)
 	for _, k := range keys[known:] {
 		p.greatest = max(p.greatest, k)
 	}
-	if known == len(keys) || len(keys) > 2*len(p.sorted) || p.maskFor(keys)/4 > p.mask {
-		p.sort(keys)
-		return
+	if known == len(keys) || len(keys) > 2*len(p.sorted.Items) || p.maskFor(keys)/4 > p.mask {
+		return p.sort(a, keys)
 	}
-	if p.last == nil {
-		p.last = make([]uint32, p.mask+1)
+	if p.last.Items == nil {
+		if p.last, err = offheap.NewArray[uint32](a, int(p.mask)+1); err != nil {
+			return err
+		}
+	}
+	if err := p.before.Grow(a, len(keys)-known); err != nil {
+		return err
 	}
 	for d := known; d < len(keys); d++ {
-		last := &p.last[keys[d]&p.mask]
-		p.before = append(p.before, *last)
+		last := &p.last.Items[keys[d]&p.mask]
+		p.before.Items = append(p.before.Items, *last)
 		*last = uint32(d) + 1
 	}
+	return nil
 }
 
 func (p *postings) maskFor(keys []uint32) uint32 {
@@ -54,9 +62,18 @@ func (p *postings) maskFor(keys []uint32) uint32 {
 }
 
 // sort rebuilds contiguous posting lists with a counting sort.
-func (p *postings) sort(keys []uint32) {
+func (p *postings) sort(a *offheap.Allocator, keys []uint32) error {
 	mask := p.maskFor(keys)
-	starts, sorted := make([]uint32, int(mask)+2), make([]uint32, len(keys))
+	offsets, err := offheap.NewArray[uint32](a, int(mask)+2)
+	if err != nil {
+		return err
+	}
+	docs, err := offheap.NewArray[uint32](a, len(keys))
+	if err != nil {
+		offsets.Free()
+		return err
+	}
+	starts, sorted := offsets.Items, docs.Items
 	for _, k := range keys {
 		starts[k&mask]++
 	}
@@ -69,8 +86,10 @@ func (p *postings) sort(keys []uint32) {
 		starts[k&mask]--
 		sorted[starts[k&mask]] = uint32(d)
 	}
-	p.sorted, p.starts, p.mask, p.before, p.last = sorted, starts, mask, nil, nil
+	p.free()
+	p.sorted, p.starts, p.mask = docs, offsets, mask
 	p.walked.Store(0)
+	return nil
 }
 
 // append appends the documents below n that have the given key, in no particular order.
@@ -78,17 +97,17 @@ func (p *postings) append(dst, keys []uint32, key, n uint32) []uint32 {
 	if key > p.greatest || len(keys) == 0 {
 		return dst
 	}
-	bucket, alone, base := key&p.mask, p.greatest <= p.mask, uint32(len(p.sorted))
-	if p.last != nil {
+	bucket, alone, base := key&p.mask, p.greatest <= p.mask, uint32(len(p.sorted.Items))
+	if p.last.Items != nil {
 		steps := int64(0)
-		for d := p.last[bucket]; d != 0; d = p.before[d-1-base] {
+		for d := p.last.Items[bucket]; d != 0; d = p.before.Items[d-1-base] {
 			if steps++; d <= n && (alone || keys[d-1] == key) {
 				dst = append(dst, d-1)
 			}
 		}
 		p.walked.Add(steps)
 	}
-	list := p.sorted[p.starts[bucket]:p.starts[bucket+1]]
+	list := p.sorted.Items[p.starts.Items[bucket]:p.starts.Items[bucket+1]]
 	if base > n {
 		end, _ := slices.BinarySearch(list, n)
 		list = list[:end]
@@ -104,5 +123,9 @@ func (p *postings) append(dst, keys []uint32, key, n uint32) []uint32 {
 	return dst
 }
 
-// words returns the memory usage in 4-byte words.
-func (p *postings) words() int { return cap(p.sorted) + cap(p.starts) + cap(p.before) + cap(p.last) }
+func (p *postings) free() {
+	p.sorted.Free()
+	p.starts.Free()
+	p.before.Free()
+	p.last.Free()
+}

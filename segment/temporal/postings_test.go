@@ -4,13 +4,15 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
 // TestPostings checks growing posting lists against a linear search, and that memory depends only
 // on the row count.
 func TestPostings(t *testing.T) {
 	for seed := range uint64(40) {
-		r, p := rand.New(rand.NewPCG(seed, 1)), &postings{}
+		r, p, a := rand.New(rand.NewPCG(seed, 1)), &postings{}, &offheap.Allocator{}
 		var keys []uint32
 		for range 30 {
 			among := []uint32{3, 100, 1 << 30}[r.IntN(1+int(seed%3))]
@@ -28,13 +30,15 @@ func TestPostings(t *testing.T) {
 						want = append(want, uint32(d))
 					}
 				}
-				p.update(keys)
+				if err := p.update(a, keys); err != nil {
+					t.Fatal(err)
+				}
 				if got := slices.Sorted(slices.Values(p.append(nil, keys, key, n))); !slices.Equal(got, want) {
 					t.Fatalf("seed %d: key %d has the documents %v of the first %d, want %v", seed, key, got, n, want)
 				}
 			}
-			if p.words() > 5*len(keys)+8 {
-				t.Fatalf("seed %d: %d words for %d rows", seed, p.words(), len(keys))
+			if words := int(a.HeapBytes() / 4); words > 5*len(keys)+8 {
+				t.Fatalf("seed %d: %d words for %d rows", seed, words, len(keys))
 			}
 		}
 	}

@@ -169,17 +169,16 @@ func (p *replay) emit(c cell, until uint64) {
 // batches.
 func (r *resolver) eachBatch(f func([]event) error) error {
 	if r.q.Keys != nil {
-		events, err := r.queriedEvents()
-		if err != nil {
-			return err
-		}
-		return f(sortEvents(events))
+		return r.eachKeyRange(len(r.q.Keys), func(lo, hi int) error {
+			events, err := r.queriedEvents(lo, hi)
+			if err != nil {
+				return err
+			}
+			return f(sortEvents(events))
+		})
 	}
-	docs := 0
-	for _, s := range r.sources {
-		docs += int(s.docs)
-	}
-	if err := r.reserve(2 * int64(min(docs, 2*batchEvents)) * eventBytes); err != nil {
+	docs := r.rows()
+	if err := r.reserveTemporary(2 * int64(min(docs, 2*batchEvents)) * eventBytes); err != nil {
 		return err
 	}
 	batches := uint64(docs/batchEvents + 1)
@@ -201,6 +200,22 @@ func (r *resolver) eachBatch(f func([]event) error) error {
 		if err := f(sortEvents(events)); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// keyBatchEvents is the expected number of events in a batch of index lookups.
+const keyBatchEvents = 1 << 18
+
+// eachKeyRange splits a list of n keys into ranges whose events fit in memory together, assuming
+// histories of average length. It releases the temporary reservations of f after each call.
+func (r *resolver) eachKeyRange(n int, f func(lo, hi int) error) error {
+	step, reserved := max(r.t.batch/(r.rows()/max(r.keys, 1)+1), 1), r.work.reserved
+	for lo := 0; lo < n; lo += step {
+		if err := f(lo, min(lo+step, n)); err != nil {
+			return err
+		}
+		r.releaseTo(reserved)
 	}
 	return nil
 }
@@ -249,7 +264,7 @@ func sortEvents(events []event) []event {
 func bySeq(a, b event) int { return cmp.Compare(a.seq, b.seq) }
 
 // eventsOf reads at least the events of keys[i] that overlap parts[i], or all of them if parts is
-// nil.
+// nil. keys must be sorted.
 func (r *resolver) eventsOf(keys []uint32, parts [][]Span) (events []event, err error) {
 	var list []uint32
 	var wanted func(key uint32, from, to int64) bool
@@ -259,16 +274,20 @@ func (r *resolver) eventsOf(keys []uint32, parts [][]Span) (events []event, err 
 	}
 	for i := len(r.sources) - 1; i >= 0; i-- { // the oldest first
 		s := r.sources[i]
+		lo, hi, err := s.ix.prepareKeys(keys)
+		if err != nil {
+			return nil, err
+		}
 		list = list[:0]
-		for j, k := range keys {
+		for j, k := range keys[lo:hi] {
 			if parts == nil {
 				list = s.ix.appendDocs(list, k, s.docs)
 			} else {
-				list = s.appendNear(list, k, parts[j])
+				list = s.appendNear(list, k, parts[lo+j])
 			}
 		}
 		list = ascending(list, s.docs)
-		if err := r.reserve(2 * int64(len(list)) * eventBytes); err != nil {
+		if err := r.reserveTemporary(2 * int64(len(list)) * eventBytes); err != nil {
 			return nil, err
 		}
 		if events, err = r.load(events, i, list, wanted); err != nil {

@@ -70,9 +70,9 @@ func identityOf(seg segment.Segment) *segment.Identity {
 	return nil
 }
 
-// open prepares seg for q. It returns nil if the segment has no relevant rows.
-func (t *Table) open(seg segment.Segment, q *Query) (*source, error) {
-	s := &source{seg: seg}
+// open prepares seg for the query. It returns nil if the segment has no relevant rows.
+func (r *resolver) open(seg segment.Segment) (*source, error) {
+	t, q, s := r.t, r.q, &source{seg: seg}
 	var visible *roaring.Bitmap
 	if m, ok := seg.(*segment.Masked); ok {
 		s.seg, s.masked, visible, s.mask = m.Segment, true, segment.VisibleDocs(m), m.Identity()
@@ -105,8 +105,7 @@ func (t *Table) open(seg segment.Segment, q *Query) (*source, error) {
 	}
 	s.id = identityOf(s.seg)
 	s.indexKey, s.cacheable = indexKeyOf(s.seg, s.id, s.seqs != nil, q.Own)
-	s.ix = t.indexOf(s.indexKey, s.cacheable)
-	if err := s.ix.extend(s.seg, s.id, &t.cols, t.keys, s.docs, q.reserve); err != nil {
+	if s.ix, err = r.index(s.seg, s.indexKey, s.cacheable, s.docs); err != nil {
 		return nil, err
 	}
 	s.keys, s.times = s.ix.first(s.docs), s.ix.zoneMaps()

@@ -16,10 +16,14 @@ import (
 // In a FORWARD table, an event is superseded only by a newer one with the same start time. The
 // result lists the effective Puts in whole and the effective Closes in closed.
 func (r *resolver) state() (*result, error) {
-	if err := r.reserve(int64(r.keys)*coverBytes + r.mostReordered()*orderBytes); err != nil {
+	if err := r.reserveTemporary(r.mostReordered() * orderBytes); err != nil {
 		return nil, err
 	}
-	covers, walks := make([]cover, r.keys), make([]walk, len(r.sources))
+	spans, err := temporary[Span](r, r.keys)
+	if err != nil {
+		return nil, err
+	}
+	covers, walks := &coverSet{r: r, keys: spans}, make([]walk, len(r.sources))
 	for i, s := range r.sources {
 		w := &walks[i]
 		w.open(s, nil)
@@ -33,8 +37,6 @@ func (r *resolver) state() (*result, error) {
 	}
 	return resultOf(walks), nil
 }
-
-const coverBytes = 40
 
 func byDoc(a, b fragment) int {
 	return cmp.Or(cmp.Compare(a.doc, b.doc), cmp.Compare(a.from, b.from), cmp.Compare(a.since, b.since))
@@ -109,7 +111,7 @@ const (
 
 // run scans the source in batches. Each batch is partitioned by key range, because visiting rows in
 // arrival order would miss the cache on every cover.
-func (w *walk) run(covers []cover) error {
+func (w *walk) run(covers *coverSet) error {
 	n := int(w.s.docs)
 	if w.s.reordered() { // documents are not in sequence order
 		order, _, err := w.s.newestFirst()
@@ -133,12 +135,12 @@ func (w *walk) run(covers []cover) error {
 }
 
 // scanBatch processes docs, a newest-first permutation of [first, first+len(docs)).
-func (w *walk) scanBatch(covers []cover, first int, docs []uint32) error {
+func (w *walk) scanBatch(covers *coverSet, first int, docs []uint32) error {
 	if err := w.read(uint32(first), len(docs)); err != nil {
 		return err
 	}
-	parts := min(len(covers)/nearKeys+1, maxParts)
-	per := uint32(len(covers)/parts + 1)
+	parts := min(len(covers.keys)/nearKeys+1, maxParts)
+	per := uint32(len(covers.keys)/parts + 1)
 	for len(w.byKey) < parts {
 		w.byKey = append(w.byKey, nil)
 	}
@@ -157,7 +159,7 @@ func (w *walk) scanBatch(covers []cover, first int, docs []uint32) error {
 		}
 	}
 	w.order(first, len(docs))
-	return nil
+	return covers.err
 }
 
 // order sorts the fragments of the current batch by document and prepends them to known. Each
@@ -205,7 +207,7 @@ func (w *walk) read(first uint32, n int) error {
 }
 
 // document processes doc, whose values are at index i of the batch buffers.
-func (w *walk) document(covers []cover, doc uint32, i int) {
+func (w *walk) document(covers *coverSet, doc uint32, i int) {
 	span, op := Span{From: w.from[i]}, int64(Put)
 	if w.s.to != nil {
 		span.To = w.to[i]
@@ -213,18 +215,22 @@ func (w *walk) document(covers []cover, doc uint32, i int) {
 	if w.s.op != nil {
 		op = w.ops[i]
 	}
-	w.event(&covers[w.s.keys[doc]], doc, span, op)
+	if span, ok := w.extent(span); ok {
+		w.parts = covers.take(w.s.keys[doc], span, w.parts[:0])
+		w.record(doc, span, op)
+	}
 }
 
-// event records the parts of an event that c does not cover, and adds the event to c.
-func (w *walk) event(c *cover, doc uint32, span Span, op int64) {
+// extent returns the span in which an event supersedes older ones, or false if it is empty.
+func (w *walk) extent(span Span) (Span, bool) {
 	if w.s.to == nil {
 		span.To = span.From + 1
 	}
-	if span.From >= span.To {
-		return // empty intervals are never written
-	}
-	w.parts = c.take(span, w.parts[:0])
+	return span, span.From < span.To // empty intervals are never written
+}
+
+// record adds an event to the result. w.parts holds the parts of span that no newer event covers.
+func (w *walk) record(doc uint32, span Span, op int64) {
 	switch {
 	case len(w.parts) == 0 || op == Delete:
 	case op == Close:

@@ -8,14 +8,18 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
 // Table resolves queries on one temporal table. It caches key IDs, per-segment indexes and recent
-// results. All of that is derived state, so the owner may drop a Table at any time. It is safe for
-// concurrent use.
+// results. All of that is derived state, so the owner may release a Table at any time. It is safe
+// for concurrent use.
 type Table struct {
 	cols  Columns
-	keys  *Keys
+	keys  *keydict.Keys
+	alloc *offheap.Allocator
+	batch int // keyBatchEvents; overridden in tests
 	share int // advanceShare; overridden in tests
 	few   int // fewLeft; overridden in tests
 
@@ -23,24 +27,52 @@ type Table struct {
 	indexes map[indexKey]*indexed
 	results []*cacheEntry // least recently used first
 	clock   uint64
+	refs    int
 }
 
-// indexed is the index of a segment and when it was last used.
-type indexed struct {
-	index
-	used uint64
+// NewTable returns a Table for a table whose rows have these columns. Its state is on the heap and
+// is charged to the queries that build it. It needs no Release.
+func NewTable(cols Columns) *Table { return NewTableIn(nil, cols) }
+
+// NewTableIn is like NewTable, but allocates large arrays from m, unless m is nil. The Table has
+// one reference. Callers must hold a reference while they use the Table or its Keys, but not while
+// they use the results.
+func NewTableIn(m *offheap.Memory, cols Columns) *Table {
+	a := &offheap.Allocator{Memory: m}
+	return &Table{
+		cols: cols, keys: keydict.New(a, len(cols.Key)), alloc: a, indexes: map[indexKey]*indexed{}, refs: 1,
+		batch: keyBatchEvents, share: advanceShare, few: fewLeft,
+	}
 }
 
-// NewTable returns a Table for a table whose rows have these columns.
-func NewTable(cols Columns) *Table {
-	return &Table{cols: cols, keys: NewKeys(len(cols.Key)), share: advanceShare, few: fewLeft, indexes: map[indexKey]*indexed{}}
+// Retain adds a reference. It returns false if the last reference has been released.
+func (t *Table) Retain() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.refs == 0 {
+		return false
+	}
+	t.refs++
+	return true
+}
+
+// Release drops a reference. The last one frees the Table's memory.
+func (t *Table) Release() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.refs--; t.refs == 0 {
+		t.evict(func(indexKey, *indexed) bool { return true })
+		t.keys.Free()
+	}
 }
 
 // Keys returns the key dictionary, which covers all segments indexed so far.
-func (t *Table) Keys() *Keys { return t.keys }
+func (t *Table) Keys() *keydict.Keys { return t.keys }
 
 // Index indexes segs and adds their keys to the key dictionary. It uses only q.Own and q.Reserve.
 func (t *Table) Index(segs []segment.Segment, q *Query) error {
+	r := t.newResolver(q)
+	defer r.close()
 	for _, seg := range segs {
 		if m, ok := seg.(*segment.Masked); ok {
 			seg = m.Segment
@@ -49,61 +81,43 @@ func (t *Table) Index(segs []segment.Segment, q *Query) error {
 		if err != nil {
 			return fmt.Errorf("segment %s: %w", seg.Metadata().Name, err)
 		}
-		id := identityOf(seg)
-		if err := t.indexOf(indexKeyOf(seg, id, seqs != nil, q.Own)).extend(seg, id, &t.cols, t.keys, seg.NumDocs(), q.reserve); err != nil {
+		p, cacheable := indexKeyOf(seg, identityOf(seg), seqs != nil, q.Own)
+		if _, err := r.index(seg, p, cacheable, seg.NumDocs()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// staleAfter is the number of index accesses after which an unused index can be evicted.
-const staleAfter = 10_000
-
-// indexOf returns the cached index for p, or a temporary index if known is false.
-func (t *Table) indexOf(p indexKey, known bool) *index {
-	if !known {
-		return &index{}
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.clock++
-	x := t.indexes[p]
-	if x == nil {
-		for old, o := range t.indexes {
-			if o.used+staleAfter < t.clock {
-				delete(t.indexes, old)
-			}
-		}
-		x = &indexed{}
-		t.indexes[p] = x
-	}
-	x.used = t.clock
-	return &x.index
-}
-
-// Bytes returns the memory that the Table holds.
+// Bytes returns the heap memory that the Table holds.
 func (t *Table) Bytes() int64 {
 	t.mu.Lock()
-	list := make([]*indexed, 0, len(t.indexes))
+	defer t.mu.Unlock()
+	n := t.alloc.HeapBytes()
 	for _, x := range t.indexes {
-		list = append(list, x)
+		n += x.overhead.Load()
 	}
-	n := int64(0)
 	for _, k := range t.results {
 		n += k.bytes
 	}
-	t.mu.Unlock()
-	for _, x := range list {
-		n += x.bytes()
-	}
-	return n + t.keys.bytes()
+	return n
+}
+
+// MappedBytes returns the bytes that the Table holds in its Memory.
+func (t *Table) MappedBytes() int64 { return t.alloc.MappedBytes() }
+
+// DropResults empties the result cache.
+func (t *Table) DropResults() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.results = nil
 }
 
 // resolver executes one query.
 type resolver struct {
 	t       *Table
 	q       *Query
+	work    *workspace
 	sources []*source // the newest first
 	// mixed is true if the sequence ranges of the sources overlap.
 	mixed bool
@@ -116,8 +130,9 @@ type resolver struct {
 // caller must retain while it uses the result. The result itself needs no release. Only the
 // valid-time columns and q.Extra differ from the underlying segments.
 func (t *Table) Resolve(segs []segment.Segment, q *Query) ([]segment.Segment, error) {
-	r, err := t.resolver(segs, q)
-	if err != nil || len(r.sources) == 0 {
+	r := t.newResolver(q)
+	defer r.close()
+	if err := r.openAll(segs); err != nil || len(r.sources) == 0 {
 		return nil, err
 	}
 	a, err := r.run()
@@ -130,18 +145,21 @@ func (t *Table) Resolve(segs []segment.Segment, q *Query) ([]segment.Segment, er
 	return r.outputSegments(a)
 }
 
-func (t *Table) resolver(segs []segment.Segment, q *Query) (*resolver, error) {
-	r := &resolver{t: t, q: q}
+// newResolver returns a resolver without sources. The caller must close it.
+func (t *Table) newResolver(q *Query) *resolver { return &resolver{t: t, q: q, work: &workspace{}} }
+
+// openAll opens the segments that have relevant rows as sources.
+func (r *resolver) openAll(segs []segment.Segment) error {
 	for _, seg := range segs {
-		s, err := t.open(seg, q)
+		s, err := r.open(seg)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if s == nil {
 			continue
 		}
 		if len(r.sources) > 0 && s.seg.Metadata().Partition != r.sources[0].seg.Metadata().Partition {
-			return nil, ErrPartitions
+			return ErrPartitions
 		}
 		r.sources = append(r.sources, s)
 	}
@@ -149,9 +167,9 @@ func (t *Table) resolver(segs []segment.Segment, q *Query) (*resolver, error) {
 	for i := 1; i < len(r.sources); i++ {
 		r.mixed = r.mixed || r.sources[i].hi >= r.sources[i-1].lo
 	}
-	r.keys = t.keys.Len()
+	r.keys = r.t.keys.Len()
 	r.sel, r.tmp = column.NewBitmap(segment.BlockRows), column.NewBitmap(segment.BlockRows)
-	return r, nil
+	return nil
 }
 
 // run picks a strategy and uses the result cache where possible.
@@ -201,4 +219,12 @@ func (r *resolver) reserve(bytes int64) error { return r.q.reserve(bytes) }
 // scratch returns bitmaps for n documents.
 func (r *resolver) scratch(n int) (sel, tmp column.Bitmap) {
 	return r.sel[:column.Words(n)], r.tmp[:column.Words(n)]
+}
+
+// rows returns the number of documents in the sources.
+func (r *resolver) rows() (n int) {
+	for _, s := range r.sources {
+		n += int(s.docs)
+	}
+	return n
 }

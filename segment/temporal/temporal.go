@@ -30,8 +30,6 @@ const (
 var (
 	// ErrPartitions is returned for rows of several partitions, which have no common order.
 	ErrPartitions = errors.New("rows of a bitemporal table span several partitions")
-	// ErrKeyType is returned for a key column of an unsupported type.
-	ErrKeyType = errors.New("a column of this type cannot be part of the key of a bitemporal table")
 )
 
 // Columns holds the IDs of a table's temporal columns.
@@ -94,15 +92,6 @@ func infinity(t schema.Type) int64 {
 		return math.MaxInt32
 	}
 	return math.MaxInt64
-}
-
-// KeyType reports whether columns of a type may be part of a key.
-func KeyType(t schema.Type) bool {
-	switch t.Kind() {
-	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat32, schema.KindFloat64, schema.KindDecimal, schema.KindBytes:
-		return true
-	}
-	return false
 }
 
 // Span is the half-open time interval [From, To).
@@ -169,9 +158,12 @@ type Query struct {
 	Extra []Extra
 	// Commits is needed for System and for Extra.
 	Commits Commits
-	// Reserve, if set, is called before memory is allocated. Reservations last until the query
-	// ends.
+	// Reserve, if set, is called before memory is allocated, and with a negative size to release
+	// working memory. The other reservations last until the query ends.
 	Reserve func(bytes int64) error
+	// UnderPressure, if set, reports whether per-key state of this size should spill to the Table's
+	// Memory instead of being reserved.
+	UnderPressure func(bytes int64) bool
 }
 
 // System is the range [From, To) of commits.

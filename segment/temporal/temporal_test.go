@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
@@ -209,12 +210,19 @@ func (h *history) opened(t *testing.T, name string) *immutable.Segment {
 	return s
 }
 
+// resetTable replaces the Table with an empty one in m.
+func (h *history) resetTable(m *offheap.Memory) {
+	old := h.table
+	h.table = NewTableIn(m, old.cols)
+	h.table.share, h.table.few, h.table.batch = old.share, old.few, old.batch
+	old.Release()
+}
+
 // restart simulates a crash and re-ingests the unsealed events.
 func (h *history) restart(t *testing.T) {
 	t.Helper()
-	share, few := h.table.share, h.table.few
-	h.fs, h.table = h.fs.CrashClone(), NewTable(h.table.cols)
-	h.table.share, h.table.few = share, few
+	h.fs = h.fs.CrashClone()
+	h.resetTable(h.table.alloc.Memory)
 	for i, name := range h.files {
 		h.segs[i] = h.opened(t, name)
 	}
@@ -298,6 +306,7 @@ func (h *history) Micros(commit uint64) int64 { return int64(commit) * 1000 }
 // query resolves q and checks the invariants of the output segments.
 func (h *history) query(t *testing.T, q *Query, extra bool) []row {
 	t.Helper()
+	q.UnderPressure = alwaysSpill
 	segs, err := h.table.Resolve(h.segs, q)
 	if err != nil {
 		t.Fatal(err)
@@ -408,10 +417,20 @@ func checkColumn(t *testing.T, seg segment.Segment, c segment.Column, v *column.
 
 // TestResolve checks all query forms against the model on random histories, interleaved with seals,
 // merges and crashes.
-func TestResolve(t *testing.T) {
+func TestResolve(t *testing.T) { testResolve(t, nil) }
+
+// TestResolveSpilled maps every array, so that a use after free faults. The budget is so small that
+// most arrays are in files.
+func TestResolveSpilled(t *testing.T) { testResolve(t, tinyMemory(t, 300)) }
+
+func testResolve(t *testing.T, m *offheap.Memory) {
 	for seed := range uint64(programmeCount()) {
 		r := rand.New(rand.NewPCG(seed, 17))
 		h := newHistory(r)
+		if m != nil {
+			h.table.batch = 1 + r.IntN(20)
+			h.resetTable(m)
+		}
 		for range 2 + r.IntN(5) {
 			if len(h.Commits) > 1 && r.IntN(5) == 0 {
 				to := 1 + r.Uint64N(uint64(len(h.Commits)))
@@ -435,6 +454,7 @@ func TestResolve(t *testing.T) {
 		h.checkShadowed(t)
 		h.checkPerCommit(t)
 		h.checkChanged(t, r.Uint64N(uint64(len(h.Commits)+1)), r.Uint64N(uint64(len(h.Commits)+1)))
+		h.table.Release()
 		if t.Failed() {
 			t.Fatalf("seed %d: forward %v, %d keys, events %+v, commits %+v", seed, h.Forward, h.keys, h.Events, h.Commits)
 		}
@@ -597,7 +617,7 @@ func (h *history) checkKey(t *testing.T, r *rand.Rand, commit uint64, span Span)
 		t.Fatal(err)
 	}
 	key := r.IntN(h.keys)
-	sets := []column.Bitmap{nil}
+	sets := [][]uint32{nil}
 	first, text := int64(key), ""
 	if h.pair {
 		first, text = int64(key/2), []string{"bid", "ask"}[key%2]
@@ -607,12 +627,9 @@ func (h *history) checkKey(t *testing.T, r *rand.Rand, commit uint64, span Span)
 	}
 	code, ok := h.table.Keys().Code(0, column.IntValue(schema.Int32, first))
 	sets[0] = one(code, ok)
-	keys := h.table.Keys().Select(sets)
+	keys := h.table.Keys().Select(sets, h.keys)
 	if len(keys) > 1 {
 		t.Errorf("key %d is %v", key, keys)
-	}
-	if keys == nil {
-		keys = []uint32{}
 	}
 	q := &Query{Seen: h.seen(commit), Valid: span, Clip: true, Keys: keys}
 	want := slices.DeleteFunc(h.rows(commit, span, true), func(r row) bool { return h.Events[r.event].Key != key })
@@ -624,13 +641,11 @@ func (h *history) checkKey(t *testing.T, r *rand.Rand, commit uint64, span Span)
 	h.same(t, fmt.Sprintf("commit %d, valid %v, key %d", commit, span, key), h.query(t, q, false), want)
 }
 
-func one(code uint32, ok bool) column.Bitmap {
+func one(code uint32, ok bool) []uint32 {
 	if !ok {
-		return column.Bitmap{}
+		return []uint32{}
 	}
-	b := column.NewBitmap(int(code) + 1)
-	b.Set(int(code))
-	return b
+	return []uint32{code}
 }
 
 func (h *history) same(t *testing.T, what string, got, want []row) {

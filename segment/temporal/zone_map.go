@@ -108,8 +108,8 @@ func (t *zoneMap) scattered(from, to []int64) bool {
 }
 
 // sort clusters the block by interval length and then by start time, so that a few long events do
-// not widen every zone.
-func (t *zoneMap) sort(from, to []int64) {
+// not widen every zone. It stores the permutation in order.
+func (t *zoneMap) sort(from, to []int64, order []uint16) {
 	const placeBits = 42 // leaves 6 bits for the length and 16 for the document
 	coarse := max(bits.Len64(uint64(t.last-t.first))-placeBits, 0)
 	keys := make([]uint64, len(from))
@@ -118,7 +118,7 @@ func (t *zoneMap) sort(from, to []int64) {
 		keys[i] = uint64(length)<<58 | uint64(from[i]-t.first)>>coarse<<16 | uint64(i)
 	}
 	keys = sortKeys(keys, make([]uint64, len(keys)))
-	t.order, t.parts = make([]uint16, len(keys)), t.parts[:0]
+	t.order, t.parts = order, t.parts[:0]
 	for i, k := range keys {
 		if i%partRows == 0 {
 			t.parts = append(t.parts, noZone)
@@ -190,7 +190,15 @@ func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 		}
 		t := known.grown(int(from-first), begin, until)
 		if whole && t.scattered(begin, until) {
-			t.sort(begin, until)
+			left := int(n - from)
+			if grows {
+				left = int(n) // a consuming segment is indexed one block at a time
+			}
+			order, err := x.newOrder(len(begin), left)
+			if err != nil {
+				return err
+			}
+			t.sort(begin, until, order)
 		}
 		if int(b) == len(list) {
 			list = append(list, nil)

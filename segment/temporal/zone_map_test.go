@@ -73,7 +73,7 @@ func TestTimesOfBlocks(t *testing.T) {
 	}
 	key := func(x row) uint32 {
 		s := x.event / rows
-		return h.table.indexes[indexKey{first: uint64(s * rows)}].keys[x.event%rows]
+		return h.table.indexes[indexKey{first: uint64(s * rows)}].keys.Items[x.event%rows]
 	}
 	for range 20 {
 		span := At(r.Int64N(days))

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -46,7 +45,7 @@ type Filters struct {
 
 // NewFilters returns the filters over a server's segments. temporalCache holds the key indexes of
 // temporal tables.
-func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, temporalCache *cache.Cache) *Filters {
+func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, temporalCache *TemporalCache) *Filters {
 	deleted := &deletedFilter{env, set}
 	return &Filters{
 		rows: chain{deleted, snapshotFilter{}},

@@ -7,16 +7,13 @@ import (
 	"math"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -29,9 +26,7 @@ import (
 // be evicted at any time and is then rebuilt.
 type temporalFilter struct {
 	env   *instance.Env
-	cache *cache.Cache
-	// warned is the Unix time of the last warning that a table does not fit in the cache.
-	warned atomic.Int64
+	cache *TemporalCache
 
 	mu sync.Mutex
 	m  map[bucketKey]*temporalTable
@@ -43,21 +38,19 @@ type bucketKey struct {
 }
 
 type temporalTable struct {
-	*temporal.Table
+	*temporalIndex
 	cols temporal.Columns
-	item *cache.Item
 }
 
-// find returns a bucket's index, creating it if necessary.
+// find returns a bucket's index, creating it if necessary. The caller must release it.
 func (s *temporalFilter) find(def *schema.Table, bucket schema.Bucket) *temporalTable {
 	id := bucketKey{def.ID, bucket}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := s.m[id]
-	if x == nil {
-		cols := temporal.ColumnsOf(def)
-		x = &temporalTable{Table: temporal.NewTable(cols), cols: cols}
-		x.item = cache.NewItem(cache.Events, func() { s.drop(id, x) })
+	if x == nil || !x.Retain() {
+		x = &temporalTable{cols: temporal.ColumnsOf(def)}
+		x.temporalIndex = s.cache.add(def.ID, x.cols, s.env.View.State().Head(), func() { s.drop(id, x) })
 		if s.m == nil {
 			s.m = map[bucketKey]*temporalTable{}
 		}
@@ -74,19 +67,6 @@ func (s *temporalFilter) drop(id bucketKey, x *temporalTable) {
 	}
 }
 
-// updateCache records a use of a table's index and its current size.
-func (s *temporalFilter) updateCache(t *temporalTable, name string) {
-	room, bytes := s.cache, t.Bytes()
-	room.Put(t.item, bytes)
-	room.Hit(t.item)
-	if limit := room.Capacity(); limit > 0 && bytes > limit {
-		if now, last := time.Now().Unix(), s.warned.Load(); now-last >= 600 && s.warned.CompareAndSwap(last, now) {
-			s.env.Log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
-				"table", name, "needs", resource.Bytes(bytes), "has", resource.Bytes(limit))
-		}
-	}
-}
-
 // extraColumns maps the names of temporal pseudo-columns, which are computed, to their kinds.
 var extraColumns = map[string]temporal.ExtraKind{
 	"_valid_from": temporal.ValidFrom, "_valid_to": temporal.ValidTo, "_sys_from": temporal.SystemFrom, "_sys_to": temporal.SystemTo,
@@ -95,7 +75,7 @@ var extraColumns = map[string]temporal.ExtraKind{
 
 func (s *temporalFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
 	in.Leaf, in.Segments, err = s.resolveTimes(in)
-	return in, err
+	return in, spillError(err)
 }
 
 // resolveTimes turns a temporal table's event segments into segments with the row versions at the
@@ -113,7 +93,7 @@ func (s *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, e
 	r, out := s.newRead(in, table)
 	defer func() {
 		for _, b := range r.buckets {
-			s.updateCache(b.index, leaf.Table.Name)
+			s.cache.release(b.index.temporalIndex, leaf.Table.Name)
 		}
 	}()
 	if err := r.restrictKeys(out); err != nil {
@@ -159,7 +139,8 @@ type bucketRead struct {
 func (s *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRead, *plan.Leaf) {
 	r := &temporalRead{Scan: in, st: s.env.View.State(), cols: temporal.ColumnsOf(in.Leaf.Table)}
 	asked, out := in.Leaf.Temporal, *in.Leaf
-	q := temporal.Query{Valid: validSpan(asked.Valid), Known: temporal.Span{From: asked.Known.From, To: asked.Known.To}, Own: uncommittedSeq, Reserve: in.Eval.Memory.Reserve}
+	q := temporal.Query{Valid: validSpan(asked.Valid), Known: temporal.Span{From: asked.Known.From, To: asked.Known.To}, Own: uncommittedSeq,
+		Reserve: in.Eval.Memory.Reserve, UnderPressure: in.Eval.Memory.UnderPressure}
 	out.Temporal, out.Cols = nil, r.bindColumns(&q, in.Leaf.Cols)
 	byBucket := make([][]segment.Segment, in.Leaf.Table.Buckets())
 	for _, seg := range in.Segments {

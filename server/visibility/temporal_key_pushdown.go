@@ -1,6 +1,8 @@
 package visibility
 
 import (
+	"slices"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
@@ -10,8 +12,8 @@ import (
 )
 
 const (
-	// maxEvaluatedKeys is the largest key count for which a predicate is evaluated on all key
-	// values.
+	// maxEvaluatedKeys is the largest cardinality of a key column for which a predicate is evaluated
+	// on all its values.
 	maxEvaluatedKeys = 100_000
 	// fewKeys limits pushdown to selective predicates: at most this many keys, or one key in this
 	// many.
@@ -25,7 +27,7 @@ func matchingKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32,
 	if and, ok := leaf.Filter.(*plan.And); ok {
 		conds = and.Args
 	}
-	sets, some := make([]column.Bitmap, len(t.cols.Key)), false
+	sets, some := make([][]uint32, len(t.cols.Key)), false
 	for _, cond := range conds {
 		at := onlyColumn(cond)
 		if at < 0 {
@@ -43,10 +45,7 @@ func matchingKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32,
 				continue
 			}
 			if some = true; sets[i] != nil {
-				for w := range min(len(set), len(sets[i])) {
-					set[w] &= sets[i][w]
-				}
-				set = set[:min(len(set), len(sets[i]))]
+				set, _ = intersectKeys(set, nil, sets[i])
 			}
 			sets[i] = set
 		}
@@ -54,11 +53,7 @@ func matchingKeys(ctx *fn.Context, leaf *plan.Leaf, t *temporalTable) ([]uint32,
 	if !some {
 		return nil, nil
 	}
-	keys := t.Keys().Select(sets)
-	if len(keys) > fewKeys && len(keys) > t.Keys().Len()/fewKeys {
-		return nil, nil
-	}
-	return keys, nil
+	return t.Keys().Select(sets, max(fewKeys, t.Keys().Len()/fewKeys)), nil
 }
 
 // onlyColumn returns the single column that a predicate's result depends on, or -1.
@@ -82,25 +77,21 @@ func onlyColumn(e plan.Expr) int {
 	return at
 }
 
-// matchingCodes returns the dictionary codes of a key column that satisfy cond, or nil if it does
+// matchingCodes returns the sorted codes of a key column that satisfy cond, or nil if it does
 // not evaluate cond.
-func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *temporalTable, key int) (column.Bitmap, error) {
+func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *temporalTable, key int) ([]uint32, error) {
 	keys, typ := t.Keys(), leaf.Cols[at].Type
 	if values := equalTo(cond, typ); values != nil {
-		var codes []int
-		size := 0
+		codes := []uint32{}
 		for _, v := range values {
 			if code, found := keys.Code(key, v); found {
-				codes, size = append(codes, int(code)), max(size, int(code)+1)
+				codes = append(codes, code)
 			}
 		}
-		set := make(column.Bitmap, column.Words(size))
-		for _, code := range codes {
-			set.Set(code)
-		}
-		return set, nil
+		slices.Sort(codes)
+		return slices.Compact(codes), nil
 	}
-	if keys.Len() > maxEvaluatedKeys {
+	if keys.Cardinality(key) > maxEvaluatedKeys {
 		return nil, nil
 	}
 	vals, err := keys.Values(key, typ)
@@ -116,7 +107,7 @@ func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *
 	if err := prog.Filter(ctx, in, nil, set); err != nil {
 		return nil, nil // other predicates may exclude the failing rows
 	}
-	return set, nil
+	return set.Positions(0, []uint32{}), nil
 }
 
 // equalTo returns the constants of "column = constant" or "column IN (constants)", if equal values

@@ -1,0 +1,106 @@
+package temporal
+
+// coverSet holds a cover per key without pointers, so that it can spill. A key takes 16 bytes while
+// its cover is a single span. Longer covers are lists in shared chunks, with capacities that are
+// powers of two.
+type coverSet struct {
+	r *resolver
+	// keys holds each key's only span, the zero Span, or a packed spanList.
+	keys   []Span
+	chunks [][]Span
+	used   int // spans allocated from the last chunk
+	// unused holds, per size class, the packed head of a free list that is linked through the first
+	// span of each list.
+	unused [32]Span
+	pair   [2]Span // buffer for a single span that may become two
+	// err is the first allocation failure. Later results of take are meaningless.
+	err error
+}
+
+// spanList locates the n spans of a cover. Its capacity is 1<<class, and hint is cover.last.
+type spanList struct {
+	place   int64 // chunk<<32 | offset
+	class   int
+	n, hint int
+}
+
+// pack encodes l as a Span with From > To, which no interval has.
+func (l spanList) pack() Span {
+	return Span{l.place<<5 | int64(l.class), ^(int64(l.n)<<32 | int64(l.hint))}
+}
+
+func unpackList(s Span) spanList {
+	return spanList{s.From >> 5, int(s.From & 31), int(^s.To >> 32), int(uint32(^s.To))}
+}
+
+func (c *coverSet) spans(l spanList) []Span {
+	return c.chunks[l.place>>32][uint32(l.place):][: l.n : 1<<l.class]
+}
+
+// take is cover.take for the cover of a key.
+func (c *coverSet) take(key uint32, s Span, dst []Span) []Span {
+	at := &c.keys[key]
+	if at.From <= at.To {
+		one := cover{one: *at, more: c.pair[:0]}
+		switch dst = one.take(s, dst); len(one.more) {
+		case 0:
+			*at = one.one
+		case 1:
+			*at = one.more[0]
+		default:
+			*at = c.store(one.more, 2).pack()
+		}
+		return dst
+	}
+	if c.err != nil {
+		return dst
+	}
+	l := unpackList(*at)
+	if l.n == 1<<l.class { // cover.take adds at most one span, and must not reallocate
+		full := l
+		if l = c.store(c.spans(full), full.class+1); c.err != nil {
+			return dst
+		}
+		c.recycle(full)
+	}
+	many := cover{more: c.spans(l), last: l.hint}
+	if dst = many.takeMore(s, dst); len(many.more) == 0 {
+		*at = many.one
+		c.recycle(l)
+		return dst
+	}
+	l.n, l.hint = len(many.more), many.last
+	*at = l.pack()
+	return dst
+}
+
+// Chunks double in size from minChunkSpans, up to chunkDoublings times.
+const minChunkSpans, chunkDoublings = 16, 16
+
+// store copies spans to a new list of the given size class, or sets c.err.
+func (c *coverSet) store(spans []Span, class int) (l spanList) {
+	switch size := 1 << class; {
+	case c.err != nil:
+		return l
+	case c.unused[class] != Span{}:
+		l = unpackList(c.unused[class])
+		c.unused[class] = c.spans(l)[0]
+	default:
+		if n := len(c.chunks); n == 0 || c.used+size > len(c.chunks[n-1]) {
+			var chunk []Span
+			if chunk, c.err = temporary[Span](c.r, max(size, minChunkSpans<<min(n, chunkDoublings))); c.err != nil {
+				return l
+			}
+			c.chunks, c.used = append(c.chunks, chunk), 0
+		}
+		l = spanList{place: int64(len(c.chunks)-1)<<32 | int64(c.used), class: class}
+		c.used += size
+	}
+	l.n, l.hint = len(spans), 0
+	copy(c.spans(l), spans)
+	return l
+}
+
+func (c *coverSet) recycle(l spanList) {
+	c.spans(l)[0], c.unused[l.class] = c.unused[l.class], l.pack()
+}

@@ -1,0 +1,90 @@
+package keydict
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
+)
+
+// Encoder maps the rows of one segment to key IDs. It is not safe for concurrent use.
+type Encoder struct {
+	keys *Keys
+	// dicts maps each key column's dictionary IDs to codes.
+	dicts [][]uint32
+}
+
+// NewEncoder returns an Encoder that adds new keys to k.
+func (k *Keys) NewEncoder() *Encoder { return &Encoder{keys: k, dicts: make([][]uint32, len(k.cols))} }
+
+// Encode calls f with the key IDs of the documents [from, to), one block at a time, and with the
+// bytes by which the dictionary has grown. f must not retain ids. cols are the key columns, with
+// nil for a column that the segment lacks.
+func (x *Encoder) Encode(cols []segment.Column, from, to uint32, f func(ids []uint32, grown int64) error) error {
+	k := x.keys
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	codes, buf := make([][]uint32, len(cols)), &column.Vector{}
+	for from < to {
+		rows, had := min(to-from, segment.BlockRows), k.size()
+		for i := range cols {
+			var err error
+			if codes[i], err = x.codes(codes[i][:0], cols[i], i, &k.cols[i], from, int(rows), buf); err != nil {
+				return err
+			}
+		}
+		if err := k.number(codes); err != nil {
+			return err
+		}
+		if err := f(codes[0], k.size()-had); err != nil {
+			return err
+		}
+		from += rows
+	}
+	return nil
+}
+
+// Bytes returns the heap memory of x, which may be nil.
+func (x *Encoder) Bytes() (n int64) {
+	if x == nil {
+		return 0
+	}
+	for _, d := range x.dicts {
+		n += offheap.BytesOf[uint32](cap(d))
+	}
+	return n
+}
+
+// codes appends the codes of a key column in some documents.
+func (x *Encoder) codes(dst []uint32, col segment.Column, i int, c *dictionary, from uint32, n int, buf *column.Vector) ([]uint32, error) {
+	if col == nil { // added to the table later
+		code, err := c.addNull()
+		for range n {
+			dst = append(dst, code)
+		}
+		return dst, err
+	}
+	d := col.Dictionary()
+	if d == nil || col.Nulls() != nil {
+		if err := col.Read(from, n, buf); err != nil {
+			return dst, err
+		}
+		return c.appendCodes(dst, buf.Flatten())
+	}
+	if known := len(x.dicts[i]); known < d.Len() {
+		err := d.Values().Each(known, d.Len(), func(_ int, v *column.Vector) (err error) {
+			x.dicts[i], err = c.appendCodes(x.dicts[i], v.Flatten())
+			return err
+		})
+		if err != nil {
+			return dst, err
+		}
+	}
+	at := len(dst)
+	dst = append(dst, make([]uint32, n)...)
+	ids, table := dst[at:], x.dicts[i]
+	col.ReadIDs(from, ids)
+	for j, id := range ids {
+		ids[j] = table[id]
+	}
+	return dst, nil
+}

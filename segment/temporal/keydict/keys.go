@@ -1,0 +1,223 @@
+// Package keydict assigns dense IDs to the keys of a temporal table. See ../DESIGN.md.
+package keydict
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
+)
+
+// Keys assigns dense IDs to the keys of a table in order of first appearance, so that per-key state
+// fits in arrays. IDs are never removed. It is safe for concurrent use.
+//
+// Each key column is dictionary-encoded. For a single column, the code is the key ID. For a
+// composite key, each further column maps the pair (ID of the prefix, code) to a new ID.
+type Keys struct {
+	// mu also keeps the dictionaries' memory mapped, so no slice of it may outlive the lock.
+	mu    sync.RWMutex
+	cols  []dictionary
+	pairs []dictionary // pairs[i] is for columns 0 to i+1; see pairOf
+}
+
+func pairOf(prefix, code uint32) uint64 { return uint64(prefix)<<32 | uint64(code) }
+
+// New returns an empty dictionary for keys with the given number of columns.
+func New(a *offheap.Allocator, columns int) *Keys {
+	empty := []dictionary{{alloc: a}}
+	return &Keys{cols: slices.Repeat(empty, columns), pairs: slices.Repeat(empty, columns-1)}
+}
+
+// Len returns the number of keys.
+func (k *Keys) Len() int {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return k.len()
+}
+
+func (k *Keys) len() int {
+	if n := len(k.pairs); n > 0 {
+		return k.pairs[n-1].len()
+	}
+	return k.cols[0].len()
+}
+
+// number overwrites codes[0] with each row's key ID, given the codes of all key columns. The caller
+// must hold mu.
+func (k *Keys) number(codes [][]uint32) error {
+	var words [prefetchRows]uint64
+	for l := range k.pairs {
+		next := codes[l+1]
+		for keys := range slices.Chunk(codes[0], len(words)) {
+			for i, prefix := range keys {
+				words[i] = pairOf(prefix, next[i])
+			}
+			if err := addWords(&k.pairs[l], words[:len(keys)], keys); err != nil {
+				return err
+			}
+			next = next[len(keys):]
+		}
+	}
+	return nil
+}
+
+// Cardinality returns the number of distinct values of a key column.
+func (k *Keys) Cardinality(col int) int {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return k.cols[col].len()
+}
+
+// Values returns a copy of the values of a key column by their codes, as values of type t.
+// Some may be in no key.
+func (k *Keys) Values(col int, t schema.Type) (*column.Vector, error) {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return k.cols[col].values(t)
+}
+
+// Code returns the code of a value of a key column.
+func (k *Keys) Code(col int, v column.Value) (uint32, bool) {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	code := k.cols[col].find(&v)
+	return code, code != NoKey
+}
+
+// Select returns the sorted IDs of the keys whose codes are in sets, or nil if there are more than
+// limit. sets has one sorted list of distinct codes per key column, and a nil list matches all
+// codes. The result may alias sets.
+func (k *Keys) Select(sets [][]uint32, limit int) []uint32 {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	in := codeSet{sets[0], k.cols[0].len()}
+	for l := range k.pairs {
+		most := math.MaxInt
+		if !slices.ContainsFunc(sets[l+2:], func(s []uint32) bool { return s != nil }) {
+			most = limit // no later column reduces the count
+		}
+		in = selectPairs(&k.pairs[l], in, codeSet{sets[l+1], k.cols[l+1].len()}, most)
+		if in.len() > most {
+			return nil
+		}
+	}
+	if in.len() > limit {
+		return nil
+	}
+	return in.list()
+}
+
+// codeSet is a subset of the codes below n. A nil codes means all of them.
+type codeSet struct {
+	codes []uint32
+	n     int
+}
+
+func (s codeSet) len() int {
+	if s.codes == nil {
+		return s.n
+	}
+	return len(s.codes)
+}
+
+func (s codeSet) list() []uint32 {
+	if s.codes != nil {
+		return s.codes
+	}
+	return s.bitmap().Positions(0, make([]uint32, 0, s.n))
+}
+
+func (s codeSet) bitmap() column.Bitmap {
+	b := column.NewBitmap(s.n)
+	if s.codes == nil {
+		b.SetAll(s.n)
+	}
+	for _, code := range s.codes {
+		b.Set(int(code))
+	}
+	return b
+}
+
+// probeCost is the cost of a hash lookup of a pair, relative to scanning one.
+const probeCost = 16
+
+// selectPairs returns the IDs of the pairs in the cross product of prefixes and codes. It may stop
+// once it has more than limit.
+func selectPairs(pairs *dictionary, prefixes, codes codeSet, limit int) codeSet {
+	out := []uint32{}
+	switch product := uint64(prefixes.len()) * uint64(codes.len()); {
+	case product == 0:
+	case prefixes.codes == nil && codes.codes == nil:
+		out = nil
+	case product <= uint64(pairs.len()/probeCost):
+		list := codes.list()
+		for _, prefix := range prefixes.list() {
+			for _, code := range list {
+				if id := pairs.findWord(pairOf(prefix, code)); id != NoKey {
+					out = append(out, id)
+				}
+			}
+		}
+		slices.Sort(out)
+	default:
+		first, second := prefixes.bitmap(), codes.bitmap()
+		for id, w := range pairs.words.Items {
+			if first.Get(int(w>>32)) && second.Get(int(uint32(w))) {
+				if out = append(out, uint32(id)); len(out) > limit {
+					break
+				}
+			}
+		}
+	}
+	return codeSet{out, pairs.len()}
+}
+
+// size returns the memory usage in bytes. The caller must hold mu.
+func (k *Keys) size() (n int64) {
+	k.each(func(d *dictionary) { n += d.bytes() })
+	return n
+}
+
+func (k *Keys) each(f func(*dictionary)) {
+	for i := range k.cols {
+		f(&k.cols[i])
+	}
+	for i := range k.pairs {
+		f(&k.pairs[i])
+	}
+}
+
+// NoKey is the ID of an unknown key.
+const NoKey = ^uint32(0)
+
+// Find returns the key ID of each of n rows, or NoKey for a NULL or an unknown key.
+func (k *Keys) Find(cols []*column.Vector, n int) ([]uint32, error) {
+	if len(cols) != len(k.cols) {
+		return nil, fmt.Errorf("key has %d columns, but the table's key has %d", len(cols), len(k.cols))
+	}
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	out, next := make([]uint32, n), []uint32(nil)
+	k.cols[0].findEach(cols[0].Flatten(), out)
+	for c, v := range cols[1:] {
+		if next == nil {
+			next = make([]uint32, n)
+		}
+		k.cols[c+1].findEach(v.Flatten(), next)
+		for i, code := range next {
+			if out[i] == NoKey || code == NoKey {
+				out[i] = NoKey
+			} else {
+				out[i] = k.pairs[c].findWord(pairOf(out[i], code))
+			}
+		}
+	}
+	return out, nil
+}
+
+// Free releases the memory of k, which must no longer be in use.
+func (k *Keys) Free() { k.each((*dictionary).free) }

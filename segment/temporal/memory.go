@@ -1,0 +1,53 @@
+package temporal
+
+import "github.com/alluviumdb/alluvium/segment/temporal/offheap"
+
+// workspace tracks the resources that one call of a Table method holds until it returns. Results
+// must not reference them.
+type workspace struct {
+	pinned   []*indexed
+	spilled  []offheap.Allocation
+	reserved int64
+}
+
+// temporary returns n zeroed, pointer-free items that are valid until r is closed. They are charged
+// to the query or, if the query is short of memory, to the table's Memory.
+func temporary[T any](r *resolver, n int) ([]T, error) {
+	bytes := offheap.BytesOf[T](n)
+	if r.t.alloc.Maps(bytes) && r.q.UnderPressure != nil && r.q.UnderPressure(bytes) {
+		x, err := offheap.NewArray[T](r.t.alloc, n)
+		r.work.spilled = append(r.work.spilled, x.Mem)
+		return x.Items, err
+	}
+	if err := r.reserveTemporary(bytes); err != nil {
+		return nil, err
+	}
+	return make([]T, n), nil
+}
+
+// reserveTemporary reserves memory until r is closed.
+func (r *resolver) reserveTemporary(bytes int64) error {
+	err := r.reserve(bytes)
+	if err == nil {
+		r.work.reserved += bytes
+	}
+	return err
+}
+
+// releaseTo shrinks the temporary reservation to the given size.
+func (r *resolver) releaseTo(bytes int64) {
+	if r.q.Reserve != nil && bytes < r.work.reserved {
+		_ = r.q.Reserve(bytes - r.work.reserved) // releasing never fails
+	}
+	r.work.reserved = bytes
+}
+
+// close releases the workspace. It must be deferred, because segment reads can panic.
+func (r *resolver) close() {
+	for _, s := range r.sources {
+		s.keys, s.times, s.ix = nil, nil, nil // output columns keep the source
+	}
+	r.t.unpin(r.work.pinned)
+	offheap.FreeAll(r.work.spilled)
+	r.releaseTo(0)
+}

@@ -1,0 +1,142 @@
+// Package offheap provides pointer-free arrays that share a memory budget and spill to mapped files.
+// The garbage collector does not track them, so their owner must free them after their last use.
+package offheap
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// ErrAllocation means that memory could not be mapped, usually because the disk is full.
+var ErrAllocation = errors.New("could not allocate off-heap memory")
+
+// Memory is an off-heap budget that any number of Allocators share. Arrays beyond the budget are backed
+// by unlinked, unencrypted files. It is safe for concurrent use.
+type Memory struct {
+	// Arena and MinMapped must not change while the Memory is in use.
+	Arena  vfs.Arena
+	mapped atomic.Int64
+	// MinMapped is the size in bytes below which an array stays on the heap, because a process can
+	// have only a limited number of mappings. Tests lower it.
+	MinMapped int64
+}
+
+// NewMemory returns a Memory that uses up to limit bytes of anonymous memory, and then files in dir.
+func NewMemory(limit int64, dir string) *Memory {
+	return &Memory{Arena: vfs.Arena{Limit: limit, Dir: dir}, MinMapped: 256 << 10}
+}
+
+// Usage returns the bytes in anonymous memory and in files. A nil Memory has none.
+func (m *Memory) Usage() (anonymous, fileBacked int64) {
+	if m == nil {
+		return 0, 0
+	}
+	fileBacked = m.Arena.FileBackedBytes()
+	return max(m.mapped.Load()-fileBacked, 0), fileBacked
+}
+
+// Allocator allocates the arrays of one owner and counts their bytes. It is safe for concurrent use.
+type Allocator struct {
+	Memory       *Memory // nil keeps all arrays on the heap
+	heap, mapped atomic.Int64
+}
+
+// Maps reports whether an array of the given size is allocated off-heap.
+func (a *Allocator) Maps(bytes int64) bool { return a.Memory != nil && bytes >= a.Memory.MinMapped }
+
+// HeapBytes returns the size of the live arrays on the heap.
+func (a *Allocator) HeapBytes() int64 { return a.heap.Load() }
+
+// MappedBytes returns the size of the live arrays in a.Memory.
+func (a *Allocator) MappedBytes() int64 { return a.mapped.Load() }
+
+// Allocation is the memory of an array. The zero value holds none.
+type Allocation struct {
+	owner *Allocator
+	bytes int64
+	block vfs.Block // empty for heap memory
+}
+
+// Bytes returns the size of the allocation.
+func (a *Allocation) Bytes() int64 { return a.bytes }
+
+// Free releases the memory and resets a.
+func (a *Allocation) Free() {
+	switch {
+	case a.block.Bytes != nil:
+		a.owner.mapped.Add(-a.bytes)
+		a.owner.Memory.mapped.Add(-a.bytes)
+		_ = a.block.Free() // munmap fails only for an invalid range
+	case a.owner != nil:
+		a.owner.heap.Add(-a.bytes)
+	}
+	*a = Allocation{}
+}
+
+// FreeAll frees each allocation of list.
+func FreeAll(list []Allocation) {
+	for i := range list {
+		list[i].Free()
+	}
+}
+
+// Array is a slice that may be off-heap. T must not contain pointers, Items must not be appended to
+// beyond its capacity, and no subslice may be used after Free.
+type Array[T any] struct {
+	Items []T
+	Mem   Allocation
+}
+
+// BytesOf returns the size of n items.
+func BytesOf[T any](n int) int64 {
+	var item T
+	return int64(n) * int64(unsafe.Sizeof(item))
+}
+
+// NewArray returns n zeroed items, or an error that wraps ErrAllocation.
+func NewArray[T any](a *Allocator, n int) (Array[T], error) {
+	mem := Allocation{owner: a, bytes: BytesOf[T](n)}
+	if !a.Maps(mem.bytes) {
+		a.heap.Add(mem.bytes)
+		return Array[T]{make([]T, n), mem}, nil
+	}
+	var err error
+	if mem.block, err = a.Memory.Arena.Allocate(int(mem.bytes)); err != nil {
+		return Array[T]{}, fmt.Errorf("%w: %w", ErrAllocation, err)
+	}
+	a.mapped.Add(mem.bytes)
+	a.Memory.mapped.Add(mem.bytes)
+	return Array[T]{unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(mem.block.Bytes))), n), mem}, nil
+}
+
+// Free releases the memory and empties x.
+func (x *Array[T]) Free() {
+	x.Items = nil
+	x.Mem.Free()
+}
+
+// Grow ensures capacity for n more items, which invalidates subslices. On failure x is unchanged.
+func (x *Array[T]) Grow(a *Allocator, n int) error {
+	if n <= cap(x.Items)-len(x.Items) {
+		return nil
+	}
+	old, err := x.Relocate(a, len(x.Items)+n)
+	old.Free()
+	return err
+}
+
+// Relocate copies the items to a larger allocation for at least n items. It returns the previous
+// allocation, which the caller must free.
+func (x *Array[T]) Relocate(a *Allocator, n int) (Allocation, error) {
+	next, err := NewArray[T](a, max(n, cap(x.Items)+cap(x.Items)/2))
+	if err != nil {
+		return Allocation{}, err
+	}
+	old := x.Mem
+	x.Items, x.Mem = next.Items[:copy(next.Items, x.Items)], next.Mem
+	return old, nil
+}

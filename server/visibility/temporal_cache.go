@@ -1,0 +1,156 @@
+package visibility
+
+import (
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/exec/cache"
+	"github.com/alluviumdb/alluvium/segment/temporal"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
+)
+
+// TemporalCache owns the key indexes of a server's temporal tables, which share one memory budget.
+// Large arrays use up to three quarters of the budget and then spill to files. Heap memory gets the
+// rest, in an LRU cache. Eviction drops an index that is entirely on the heap, but only the cached
+// results of a larger one. It is safe for concurrent use.
+//
+// Lock order: temporalFilter.mu, then mu. Eviction callbacks run without either.
+type TemporalCache struct {
+	log    *slog.Logger
+	limit  int64
+	heap   *cache.Cache
+	memory *offheap.Memory // nil if indexes cannot spill
+	// warned is the Unix time of the last warning that a table does not fit in the cache.
+	warned atomic.Int64
+
+	mu      sync.Mutex
+	indexes map[*temporalIndex]struct{} // each holds a reference to its Table
+}
+
+// temporalIndex is an entry of a TemporalCache.
+type temporalIndex struct {
+	*temporal.Table
+	tableID uint32
+	// created is the latest commit when the index was created.
+	created uint64
+	onDrop  func()
+
+	// TemporalCache.mu guards these fields.
+	item *cache.Item
+	used time.Time
+}
+
+// NewTemporalCache returns a cache with a budget of limit bytes, as in cache.New. Indexes spill to
+// unencrypted files in dir. If dir is empty they do not spill, and the queries that build them are
+// charged for their memory.
+func NewTemporalCache(log *slog.Logger, limit int64, dir string) *TemporalCache {
+	c := &TemporalCache{log: log, heap: cache.New(limit), indexes: map[*temporalIndex]struct{}{}}
+	if c.limit = c.heap.Capacity(); dir != "" {
+		c.memory = offheap.NewMemory(c.limit/4*3, dir)
+	}
+	return c
+}
+
+// add creates an empty index, which the caller must release. head is the latest commit. onDrop is
+// called when the index leaves the cache.
+func (c *TemporalCache) add(tableID uint32, cols temporal.Columns, head uint64, onDrop func()) *temporalIndex {
+	x := &temporalIndex{Table: temporal.NewTableIn(c.memory, cols), tableID: tableID, created: head, onDrop: onDrop, used: time.Now()}
+	x.item = c.newItem(x)
+	x.Retain()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.indexes[x] = struct{}{}
+	return x
+}
+
+func (c *TemporalCache) newItem(x *temporalIndex) *cache.Item {
+	return cache.NewItem(cache.Events, func() { c.evict(x) })
+}
+
+// release records a use of an index and its current size, and drops the caller's reference.
+func (c *TemporalCache) release(x *temporalIndex, table string) {
+	defer x.Release()
+	c.mu.Lock()
+	item := x.item
+	x.used = time.Now()
+	c.mu.Unlock()
+	anonymous, _ := c.memory.Usage()
+	bytes, capacity := x.Bytes(), c.limit-anonymous
+	c.heap.SetCapacity(capacity)
+	c.heap.Put(item, bytes)
+	c.heap.Hit(item)
+	if c.limit > 0 && bytes > capacity && x.MappedBytes() == 0 {
+		if now, last := time.Now().Unix(), c.warned.Load(); now-last >= 600 && c.warned.CompareAndSwap(last, now) {
+			c.log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
+				"table", table, "needs", resource.Bytes(bytes), "has", resource.Bytes(capacity))
+		}
+	}
+}
+
+func (c *TemporalCache) evict(x *temporalIndex) {
+	if x.MappedBytes() == 0 {
+		c.dropIf(func(other *temporalIndex) bool { return other == x })
+		return
+	}
+	x.DropResults()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, ok := c.indexes[x]; ok {
+		x.item = c.newItem(x) // an evicted item cannot be inserted again
+	}
+}
+
+// dropIf removes the indexes that match. Running queries keep theirs until they release them.
+func (c *TemporalCache) dropIf(match func(*temporalIndex) bool) {
+	var dropped []*temporalIndex
+	c.mu.Lock()
+	for x := range c.indexes {
+		if match(x) {
+			delete(c.indexes, x)
+			c.heap.Remove(x.item)
+			dropped = append(dropped, x)
+		}
+	}
+	c.mu.Unlock()
+	for _, x := range dropped {
+		x.onDrop()
+		x.Release()
+	}
+}
+
+// temporalIdleTime is how long an unused index is kept. It outlasts the gap between daily jobs.
+const temporalIdleTime = 36 * time.Hour
+
+// Sweep drops idle indexes, those of dropped tables, and those that may contain keys that ERASE has
+// removed.
+func (c *TemporalCache) Sweep(st *clusterview.State) {
+	c.dropIf(func(x *temporalIndex) bool {
+		t := st.Tables[x.tableID]
+		return t == nil || len(t.Erasures(x.created)) > 0 || time.Since(x.used) > temporalIdleTime
+	})
+}
+
+// Close drops all indexes.
+func (c *TemporalCache) Close() { c.dropIf(func(*temporalIndex) bool { return true }) }
+
+// Stats returns the cache's statistics, and the bytes in files, which the statistics exclude.
+func (c *TemporalCache) Stats() (stats cache.Stats, spilled int64) {
+	anonymous, spilled := c.memory.Usage()
+	stats = c.heap.Stats()[cache.Events]
+	stats.Bytes += anonymous
+	return stats, spilled
+}
+
+// spillError gives a failure to spill key state its SQLSTATE, and returns other errors unchanged.
+func spillError(err error) error {
+	if errors.Is(err, offheap.ErrAllocation) {
+		return sqlerr.New(sqlerr.DiskFull, "key index of a temporal table: %w", err)
+	}
+	return err
+}

@@ -2,7 +2,6 @@ package assign
 
 import (
 	"slices"
-
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -72,8 +71,10 @@ type item struct {
 	scattered bool // the unit's segments are not all on the same servers
 	at        []int32
 	weight    int64
-	remote    bool // needs no local disk space
-	fixed     bool // excluded from balancing
+	// remoteWeight is the part of a unit's weight that is in a remote tier and needs no disk space.
+	remoteWeight int64
+	remote bool // needs no local disk space
+	fixed bool // excluded from balancing
 	// postponed is true for a unit that is fixed only until a segment is built.
 	postponed bool
 	// lost lists the lost servers that had a replica. They stay assigned until there is a
@@ -117,7 +118,7 @@ func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
 			groups[key] = g
 			order = append(order, g)
 		}
-		g.add(seg, unit, r.remote(seg, now))
+		g.add(seg, unit, func(s *pb.Segment) bool { return r.remote(s, now) })
 	}
 	for _, g := range order {
 		g.complete()
@@ -147,7 +148,8 @@ func (r *Rules) keyOf(seg *pb.Segment, now int64) groupKey {
 }
 
 // add adds a segment, or the unit that it leads, with the replicas that may stay.
-func (g *group) add(seg *pb.Segment, unit []*pb.Segment, remote bool) {
+func (g *group) add(seg *pb.Segment, unit []*pb.Segment, isRemote func(*pb.Segment) bool) {
+	remote := unit == nil && isRemote(seg)
 	it := item{seg: seg, segs: 1, bytes: int64(seg.Bytes), weight: weight(seg), remote: remote, at: make([]int32, 0, g.want)}
 	if remote {
 		it.bytes = 0 // nothing is copied
@@ -159,7 +161,11 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, remote bool) {
 	if unit != nil {
 		it.segs, it.bytes, it.weight, it.scattered = len(unit), 0, 0, scattered(seg, unit)
 		for _, s := range unit {
-			it.bytes += int64(s.Bytes)
+			if isRemote(s) {
+				it.remoteWeight += weight(s)
+			} else {
+				it.bytes += int64(s.Bytes)
+			}
 			if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING { // Survey gives consuming segments no weight
 				it.weight += weight(s)
 			}
@@ -242,7 +248,7 @@ func (g *group) load(server int32, it *item) {
 	}
 	s.load.bytes += it.weight
 	if s.free >= 0 && !it.remote && !slices.Contains(it.seg.Replicas, s.id) {
-		s.free = max(s.free-it.weight, 0)
+		s.free = max(s.free-(it.weight-it.remoteWeight), 0)
 	}
 }
 
@@ -259,7 +265,7 @@ func (g *group) unload(server int32, it *item) {
 // canAccept reports whether a server is available and has disk space for the item.
 func (g *group) canAccept(server int32, it *item) bool {
 	s := &g.c.servers[server]
-	return s.alive && !s.gone && !s.draining && (g.consuming || it.remote || s.free < 0 || s.free >= it.weight)
+	return s.alive && !s.gone && !s.draining && (g.consuming || it.remote || s.free < 0 || s.free >= it.weight-it.remoteWeight)
 }
 
 // complete assigns servers to the missing replicas.

@@ -38,6 +38,8 @@ func newIngestionFeature(t *schema.Table) string {
 		return "indexes on JSON paths"
 	case t.Config.Ingestion.Avro != schema.AvroResolution{}:
 		return "Avro aliases and defaults"
+	case t.Temporal() != nil && len(t.Config.Placement.Tiers) > 0:
+		return "tiers in a temporal table"
 	case s == nil:
 	case t.Temporal() != nil && t.Config.ReadsChanges():
 		return "the debezium decoder in a temporal table"

@@ -40,7 +40,7 @@ ALTER TABLE visits SET (tiers = '7 days: local')
 CREATE TABLE rates (k int, vf date, KEY (k), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING
 > CREATE TABLE
 
-ALTER TABLE rates SET (tiers = '7 days: s3')
+ALTER TABLE rates SET (tiers = '7 days: s3 ON DefaultTenant_REALTIME')
 > ERROR 0A000
 `)
 	for part := range 3 {

@@ -58,7 +58,7 @@ func (t *Table) LookUp(segs []segment.Segment, q *Query, probes *Probes) (out []
 			if err != nil {
 				return nil, false, err
 			}
-			out = append(out, maskedView(v, nil))
+			out = append(out, maskedView(v.asOutput(), nil))
 		}
 	}
 	return out, true, nil

@@ -87,7 +87,7 @@ func (r *resolver) index(seg segment.Segment, p indexKey, cacheable bool, n uint
 		if !grows && cacheable {
 			r.t.evictReplaced(p, seg.NumDocs())
 		}
-		if err := x.extend(seg, &r.t.cols, r.t.keys, n, r.reserveIndex); err != nil {
+		if err := r.extend(x, seg, n); err != nil {
 			return nil, err
 		}
 	}

@@ -46,6 +46,7 @@ func (r *resolver) releaseTo(bytes int64) {
 func (r *resolver) close() {
 	for _, s := range r.sources {
 		s.keys, s.times, s.ix = nil, nil, nil // output columns keep the source
+		unload(s.seg)
 	}
 	r.t.unpin(r.work.pinned)
 	offheap.FreeAll(r.work.spilled)

@@ -23,7 +23,7 @@ func (r *resolver) outputSegments(a *result) ([]segment.Segment, error) {
 				if err != nil {
 					return nil, err
 				}
-				seg = v
+				seg = v.asOutput()
 			}
 			if x.whole.GetCardinality() < uint64(seg.NumDocs()) {
 				seg = segment.Mask(seg, x.whole, wholeID)
@@ -35,7 +35,11 @@ func (r *resolver) outputSegments(a *result) ([]segment.Segment, error) {
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, maskedView(v, cutsID))
+			seg := segment.Segment(v)
+			if x.whole == nil {
+				seg = v.asOutput()
+			}
+			out = append(out, maskedView(seg, cutsID))
 		}
 	}
 	return out, nil
@@ -43,7 +47,7 @@ func (r *resolver) outputSegments(a *result) ([]segment.Segment, error) {
 
 // maskedView wraps v in a full mask, to signal that its dictionaries and bounds include values of
 // other rows.
-func maskedView(v *view, id *segment.Identity) segment.Segment {
+func maskedView(v segment.Segment, id *segment.Identity) segment.Segment {
 	all := roaring.New()
 	all.AddRange(0, uint64(v.NumDocs()))
 	return segment.Mask(v, all, id)
@@ -64,7 +68,7 @@ func (r *resolver) identities(s *source, x *sourceResult) (whole, cuts *segment.
 }
 
 // extended returns the source's segment with the Query.Extra columns for fully visible events.
-func (r *resolver) extended(s *source) (segment.Segment, error) {
+func (r *resolver) extended(s *source) (*view, error) {
 	v := newView(s.seg, nil)
 	for _, x := range r.q.Extra {
 		switch x.Kind {

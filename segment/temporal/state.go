@@ -136,7 +136,9 @@ func (w *walk) run(covers *coverSet) error {
 
 // scanBatch processes docs, a newest-first permutation of [first, first+len(docs)).
 func (w *walk) scanBatch(covers *coverSet, first int, docs []uint32) error {
-	if err := w.read(uint32(first), len(docs)); err != nil {
+	c, from := &covers.r.t.cols, uint32(first)
+	read := func() error { return w.read(from, len(docs)) }
+	if err := withFetched(w.s.seg, []uint32{c.From, c.To, c.Op}, from, from+uint32(len(docs)), read); err != nil {
 		return err
 	}
 	parts := min(len(covers.keys)/nearKeys+1, maxParts)

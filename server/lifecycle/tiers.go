@@ -153,7 +153,7 @@ func (s *Service) checkDiskSpace(seg *pb.Segment) error {
 }
 
 // overflowsDisk reports whether a segment should be served remotely because its file does not fit.
-// Upsert, dedup and temporal tables always need local files.
+// Upsert and dedup tables always need local files, and temporal tables do outside a remote tier.
 func (s *Service) overflowsDisk(t *clusterview.Table, seg *pb.Segment) bool {
 	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Model().Versioned() || s.checkDiskSpace(seg) == nil {
 		return false

@@ -1,0 +1,107 @@
+package temporal
+
+import "github.com/alluviumdb/alluvium/segment"
+
+// fetchRows is the number of rows of a remote segment that are fetched together for indexing.
+const fetchRows = 16 * segment.BlockRows
+
+// withFetched calls f while the documents [from, to) of the given columns are in memory. Without
+// it, f would fetch the blocks of a remote segment one at a time, possibly while it holds a lock.
+func withFetched(seg segment.Segment, columns []uint32, from, to uint32, f func() error) error {
+	remote := segment.RemoteOf(seg)
+	if remote == nil {
+		return f()
+	}
+	rows := make([]segment.Rows, len(columns))
+	for i, id := range columns {
+		rows[i] = segment.Rows{Column: id, Docs: []segment.DocRange{{From: from, To: to}}}
+	}
+	fetched := remote.Fetch(rows)
+	defer fetched.Release()
+	if err := fetched.Wait(); err != nil {
+		return err
+	}
+	return f()
+}
+
+// unload unpins the dictionaries that reads of a remote segment have loaded.
+func unload(seg segment.Segment) {
+	if remote := segment.RemoteOf(seg); remote != nil {
+		remote.Unload()
+	}
+}
+
+// extend extends x to the first n documents of seg.
+func (r *resolver) extend(x *index, seg segment.Segment, n uint32) error {
+	defer unload(seg)
+	c := &r.t.cols
+	columns := append([]uint32{c.From, c.To}, c.Key...)
+	for from := x.len(); from < n; from = x.len() {
+		to := from + min(n-from, fetchRows)
+		if err := withFetched(seg, columns, from, to, func() error { return x.extend(seg, c, r.t.keys, to, r.reserveIndex) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// remoteView is a view of a remote segment that lets the executor prefetch, account for and unload
+// the segment's data.
+type remoteView struct {
+	segment.Remote
+	view *view
+}
+
+// asOutput returns v as a segment.Remote if its underlying segment is one. A remote segment accepts
+// only one declaration of its needs, so at most one output of a source may be a segment.Remote.
+func (v *view) asOutput() segment.Segment {
+	if remote := segment.RemoteOf(v.of); remote != nil {
+		return &remoteView{remote, v}
+	}
+	return v
+}
+
+// Metadata implements segment.Segment.
+func (v *remoteView) Metadata() *segment.Metadata { return v.view.Metadata() }
+
+// NumDocs implements segment.Segment.
+func (v *remoteView) NumDocs() uint32 { return v.view.NumDocs() }
+
+// Column implements segment.Segment.
+func (v *remoteView) Column(id uint32) (segment.Column, error) { return v.view.Column(id) }
+
+// Expect implements segment.Remote.
+func (v *remoteView) Expect(n segment.Needs) int64 {
+	if v.view.docs != nil { // a selection of documents exposes no indexes
+		n.Searched, n.Ordered = nil, nil
+	}
+	return v.Remote.Expect(n)
+}
+
+// Fetch implements segment.Remote.
+func (v *remoteView) Fetch(rows []segment.Rows) segment.Prefetch {
+	if v.view.docs == nil {
+		return v.Remote.Fetch(rows)
+	}
+	stored := make([]segment.Rows, len(rows))
+	for i, r := range rows {
+		stored[i] = segment.Rows{Column: r.Column, Docs: storedRanges(v.view.docs, r.Docs)}
+	}
+	return v.Remote.Fetch(stored)
+}
+
+// storedRanges returns ranges that cover the given ranges of the sorted selection docs. It
+// coalesces nearby documents.
+func storedRanges(docs []uint32, ranges []segment.DocRange) (out []segment.DocRange) {
+	const near = 512
+	for _, r := range ranges {
+		for _, d := range docs[r.From:min(int(r.To), len(docs))] {
+			if n := len(out); n > 0 && out[n-1].From <= d && d < out[n-1].To+near {
+				out[n-1].To = max(out[n-1].To, d+1)
+			} else {
+				out = append(out, segment.DocRange{From: d, To: d + 1})
+			}
+		}
+	}
+	return out
+}

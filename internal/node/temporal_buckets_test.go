@@ -16,3 +16,8 @@ func TestTemporalPagesWithBuckets(t *testing.T) {
 		}
 	}
 }
+
+func TestAsOfJoinWithBuckets(t *testing.T) {
+	t.Parallel()
+	checkLookUps(t, start(t, testConfig(t)), 3)
+}

@@ -1,12 +1,13 @@
 package node
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 )
 
 // checkLookUps compares as-of joins with equivalent joins that cannot prune by time.
-func checkLookUps(t *testing.T, n *Node) {
+func checkLookUps(t *testing.T, n *Node, buckets int) {
 	t.Helper()
 	conn := connect(t, n)
 	ask := func(sql string) string {
@@ -17,7 +18,7 @@ func checkLookUps(t *testing.T, n *Node) {
 		}
 		return got
 	}
-	for _, sql := range strings.Split(`CREATE TABLE ticks (k int, v int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING;
+	for _, sql := range strings.Split(`CREATE TABLE ticks (k int, v int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING WITH (buckets = `+strconv.Itoa(buckets)+`);
 PUT INTO ticks SELECT i % 50, i, DATE '2024-01-01' + i / 50 * 3, DATE '2024-01-01' + i / 50 * 3 + 3 FROM generate_series(0, 4999) AS g(i);
 PUT INTO ticks SELECT i * 7 % 50, -i, DATE '2024-01-01' + i * 13 % 300, DATE '2024-01-01' + i * 13 % 300 + i % 40 FROM generate_series(1, 400) AS g(i) WHERE i % 40 > 0;
 CREATE TABLE looks (n int, k int, day date, known int);
@@ -26,9 +27,10 @@ INSERT INTO looks SELECT i, CASE WHEN i % 9 > 0 THEN i % 55 END, DATE '2024-01-0
 	}
 	// Once both tables are sealed, the join reads the larger table in place.
 	for _, table := range []string{"ticks", "looks"} {
+		ask("SELECT count(*) FROM " + table) // waits until every bucket has consumed its rows
 		post(t, n, "/tables/"+table+"/forceCommit", "")
 	}
-	awaitAnswer(t, conn, "SELECT count(*) FROM system.segments WHERE (table_name LIKE 'ticks%' OR table_name LIKE 'looks%') AND uri IS NOT NULL", "2")
+	awaitAnswer(t, conn, "SELECT count(*) FROM system.segments WHERE (table_name LIKE 'ticks%' OR table_name LIKE 'looks%') AND uri IS NOT NULL", strconv.Itoa(buckets+1))
 	f := func(near, plain string) {
 		t.Helper()
 		for _, cols := range []string{"l.n, t.v", "l.n, t.v, t.vf, t.vt"} {

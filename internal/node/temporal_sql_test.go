@@ -340,6 +340,7 @@ func TestTemporal(t *testing.T) {
 	runText(t, w.conn, strings.ReplaceAll(readPage(t, "../../docs/querying/iceberg.md"), "s3://lake", "file://"+cfg.CopyDir))
 	checkCopies(t, w.conn, cfg.CopyDir)
 	runPage(t, w.conn, "../../docs/operations/burst-cost.md")
+	runPage(t, w.conn, "../../docs/operations/buckets.md")
 	checkLookUps(t, n, 1)
 	checkStream(t, n)
 }

@@ -36,7 +36,7 @@ var layers = map[string][]string{
 		"optrule sqltree", "desugar .", "pruning storedexpr logical", "norm", "rls typecheck", "scoping", "temporaljoin viewhistory",
 		"sqlbind costmodel", "rowexpr rewrite fragcodec", "physical finalize", "distribute planprint", "plantest",
 	},
-	"query/rel": {"flow", "sortop unnest", "."},
+	"query/rel": {"flow", "setop sortop unnest", "."},
 	"server": {
 		"blocks transform expiry export metrics servertest", "load instance pushed", "minion segstore peer",
 		"pathstats pkindex writelog instance/instancetest", "streams", "feed visibility", "lifecycle", "consume executor", ".",

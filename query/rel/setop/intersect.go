@@ -1,0 +1,301 @@
+// Package setop implements INTERSECT and EXCEPT.
+package setop
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+)
+
+// New returns the operator for n, an INTERSECT or EXCEPT.
+func New(q *flow.Runtime, n *plan.SetOp, left, right flow.Operator) flow.Operator {
+	return &intersect{q: q, left: left, right: right, types: flow.TypesOf(n.Out), except: n.Kind == plan.SetExcept, all: n.All}
+}
+
+const (
+	// readAheadKeys is the size of the hash table from which the left input is read ahead.
+	readAheadKeys = 1 << 15
+	// readAheadRatio bounds the rows read ahead per key, and maxReadAheadRows their total.
+	readAheadRatio   = 4
+	maxReadAheadRows = 1 << 20
+)
+
+// intersect implements INTERSECT and EXCEPT by counting right rows in a hash table and probing it
+// with left rows. Under memory pressure, rows of either side that are not in the table spill to
+// hash partitions.
+//
+// If the table grows large, the left input is read ahead. If it ends first, its rows are inserted,
+// and the remaining right rows are only looked up. The table then depends on the smaller input.
+type intersect struct {
+	q           *flow.Runtime
+	left, right flow.Operator
+	types       []schema.Type
+	except, all bool
+
+	table *kernel.RowTable
+	count []int64 // per distinct row: unconsumed right occurrences
+	seen  []bool  // per distinct row: already emitted (without ALL)
+	held  int64
+	ids   []uint32
+	pos   []uint32
+	g     flow.Gatherer
+
+	ahead      flow.BatchAccumulator // left rows that were read during the build
+	aheadDone  int                   // batches of ahead that have been probed
+	leftEnded  bool                  // the left operator has returned its last batch
+	hasAllLeft bool                  // the table contains every left row
+
+	level      int
+	lefts      *flow.SpillPartitions
+	rights     *flow.SpillPartitions
+	part       int
+	rest       *intersect
+	leftIsRead bool
+}
+
+func (x *intersect) Open() error {
+	x.release()
+	if err := x.left.Open(); err != nil {
+		return err
+	}
+	return x.right.Open()
+}
+
+func (x *intersect) release() {
+	x.drop()
+	x.aheadDone, x.leftEnded, x.hasAllLeft = 0, false, false
+	x.lefts.Close()
+	x.rights.Close()
+	if x.rest != nil {
+		x.rest.Close()
+	}
+	x.lefts, x.rights, x.rest, x.part, x.leftIsRead = nil, nil, nil, 0, false
+}
+
+// drop releases the hash table and the rows that were read ahead.
+func (x *intersect) drop() {
+	if x.table != nil {
+		x.ahead.Free()
+	}
+	x.q.Mem.Release(x.held)
+	x.held, x.table, x.count, x.seen = 0, nil, nil, nil
+}
+
+func (x *intersect) Close() {
+	x.left.Close()
+	x.right.Close()
+	x.release()
+}
+
+func (x *intersect) build() error {
+	x.table, x.ahead = kernel.NewRowTable(x.types), flow.NewBatchAccumulator(x.q, x.types)
+	// flow.Drain would call readAhead from within the right operator.
+	for {
+		b, err := x.right.Next()
+		if err != nil || b == nil {
+			return err
+		}
+		if err := x.number(b, !x.hasAllLeft); err != nil {
+			return err
+		}
+		for _, id := range x.ids {
+			if id != kernel.NoRow {
+				x.count[id]++
+			}
+		}
+		if err := x.spill(b, x.rights); err != nil {
+			return err
+		}
+		if err := x.readAhead(); err != nil {
+			return err
+		}
+	}
+}
+
+// canReadAhead reports whether to buffer another left batch. The buffer cannot spill, so it must
+// remain a small part of the available memory.
+func (x *intersect) canReadAhead() bool {
+	keys := x.table.Len()
+	return !x.leftEnded && x.lefts == nil && keys >= readAheadKeys && x.ahead.Rows < min(readAheadRatio*keys, maxReadAheadRows) &&
+		!x.q.Mem.UnderPressure(16*(x.ahead.Held+x.held))
+}
+
+// readAhead buffers left rows in proportion to the size of the table.
+func (x *intersect) readAhead() error {
+	for x.canReadAhead() {
+		b, err := x.left.Next()
+		if err != nil {
+			return err
+		}
+		if b == nil {
+			x.leftEnded = true
+			return x.insertLeft()
+		}
+		if err := x.ahead.Add(&column.Batch{N: b.N, Cols: b.Cols[:len(x.types)]}, false); err != nil {
+			return err
+		}
+		if err := x.q.Check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// insertLeft inserts the buffered left rows with a count of zero.
+func (x *intersect) insertLeft() error {
+	for _, b := range x.ahead.Parts {
+		if err := x.number(b, true); err != nil {
+			return err
+		}
+		if err := x.q.Check(); err != nil {
+			return err
+		}
+	}
+	x.hasAllLeft = x.lefts == nil
+	return nil
+}
+
+// nextLeft returns the next left batch, or nil.
+func (x *intersect) nextLeft() (*column.Batch, error) {
+	switch {
+	case x.aheadDone < len(x.ahead.Parts):
+		x.aheadDone++
+		return x.ahead.Parts[x.aheadDone-1], nil
+	case x.leftEnded:
+		return nil, nil
+	}
+	return x.left.Next()
+}
+
+// number sets ids to each row's ID in the table. Without insert, and while spilling, unseen rows get
+// NoRow.
+func (x *intersect) number(b *column.Batch, insert bool) error {
+	x.ids = slices.Grow(x.ids[:0], b.N)[:b.N]
+	cols := b.Cols[:len(x.types)]
+	if !insert {
+		x.table.Find(cols, x.ids)
+		return nil
+	}
+	growth := x.table.Growth(b.N) + kernel.AppendGrowth(len(x.count), cap(x.count), b.N, 9)
+	if x.lefts == nil && x.table.Len() > 0 && x.q.CanSpill() && x.level < flow.MaxSpillLevel && x.q.Mem.UnderPressure(growth/2) {
+		x.lefts = x.q.NewSpillPartitions("set operation", x.types, x.level)
+		x.rights = x.q.NewSpillPartitions("set operation", x.types, x.level)
+	}
+	if x.lefts != nil {
+		x.table.Find(cols, x.ids)
+		return nil
+	}
+	if err := x.q.Mem.Check(growth); err != nil {
+		return err
+	}
+	x.table.Number(cols, x.ids)
+	for len(x.count) < x.table.Len() {
+		x.count, x.seen = append(x.count, 0), append(x.seen, false)
+	}
+	grown := x.table.Bytes() + int64(cap(x.count))*9 - x.held
+	x.held += grown
+	return x.q.Mem.Reserve(grown)
+}
+
+// spill writes the rows that have no ID to disk.
+func (x *intersect) spill(b *column.Batch, to *flow.SpillPartitions) error {
+	if to == nil {
+		return x.q.Check()
+	}
+	var others []uint32
+	for i, id := range x.ids {
+		if id == kernel.NoRow {
+			others = append(others, uint32(i))
+		}
+	}
+	if err := to.AddSelected(b, b.Cols[:len(x.types)], others); err != nil {
+		return err
+	}
+	return x.q.Check()
+}
+
+func (x *intersect) Next() (*column.Batch, error) {
+	b, err := x.nextRows()
+	return b, flow.NameOperator(err, "set operation")
+}
+
+func (x *intersect) nextRows() (*column.Batch, error) {
+	if x.table == nil && !x.leftIsRead {
+		if err := x.build(); err != nil {
+			return nil, err
+		}
+	}
+	for !x.leftIsRead {
+		b, err := x.nextLeft()
+		if err != nil {
+			return nil, err
+		}
+		if b == nil {
+			x.leftIsRead = true
+			break
+		}
+		// Only EXCEPT DISTINCT must remember the rows without a match.
+		if err := x.number(b, x.except && !x.all && !x.hasAllLeft); err != nil {
+			return nil, err
+		}
+		x.pos = x.pos[:0]
+		for i, id := range x.ids {
+			if x.wanted(id) {
+				x.pos = append(x.pos, uint32(i))
+			}
+		}
+		if err := x.spill(b, x.lefts); err != nil {
+			return nil, err
+		}
+		if len(x.pos) > 0 {
+			return x.g.Take(b, x.pos), nil
+		}
+	}
+	return x.nextPart()
+}
+
+// nextPart returns the next batch from the spilled partitions.
+func (x *intersect) nextPart() (*column.Batch, error) {
+	for {
+		if x.rest != nil {
+			if b, err := x.rest.Next(); b != nil || err != nil {
+				return b, err
+			}
+			x.rest.Close()
+			x.rest = nil
+		}
+		if x.lefts == nil || x.part == flow.PartitionCount {
+			return nil, nil
+		}
+		x.drop()
+		left, right := x.lefts.Partition(x.part), x.rights.Partition(x.part)
+		x.part++
+		x.rest = &intersect{q: x.q, left: left, right: right, types: x.types, except: x.except, all: x.all, level: x.level + 1}
+		if err := x.rest.Open(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// wanted consumes a left row with ID k and reports whether to emit it.
+func (x *intersect) wanted(k uint32) bool {
+	if k == kernel.NoRow {
+		return x.except && x.lefts == nil // a spilled row is decided later
+	}
+	inRight := x.count[k] > 0
+	if x.all {
+		if inRight {
+			x.count[k]--
+		}
+		return inRight != x.except
+	}
+	if inRight == x.except || x.seen[k] {
+		return false
+	}
+	x.seen[k] = true
+	return true
+}

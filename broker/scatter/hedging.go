@@ -187,6 +187,9 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	var emitErr error // returned by the consumer of the rows
 	srv, err := l.r.s.servers.Server(st, p.Instance)
 	f := l.fragment(ctx, st, p, want)
+	if o.why == "" {
+		f.Codes = l.codes.Swap(nil)
+	}
 	var shared int
 	f.Seen, shared = l.marks(p)
 	var cost stats.Leaf

@@ -41,6 +41,9 @@ type leafRun struct {
 	sides            encodedBuildSides
 	// sharedOnly, if not nil, means that the run reads only the groups that span servers.
 	sharedOnly *groupPartitioning
+	// codes is taken by the first request of a route with one part. Hedges and retries return
+	// strings, because they can be spread over several servers.
+	codes atomic.Pointer[plan.KeyCodes]
 
 	mu    sync.Mutex // serialises emit, guards the fields below
 	sent  bool
@@ -90,6 +93,7 @@ func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
 	want := l.want
 	if len(route.Parts) > 1 {
 		want = nil
+		l.codes.Store(nil)
 	}
 	return l.parts(ctx, st, route.Parts, want)
 }

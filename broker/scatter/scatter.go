@@ -254,7 +254,13 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Group
 		return err
 	}
 	st := r.pinned()
-	run, err := r.attempt(ctx, st, of != leaf, func() *leafRun { return &leafRun{leaf: leaf, want: want, emit: emit} })
+	run, err := r.attempt(ctx, st, of != leaf, func() *leafRun {
+		run := &leafRun{leaf: leaf, want: want, emit: emit}
+		if of == leaf {
+			run.codes.Store(leaf.Codes)
+		}
+		return run
+	})
 	r.count(of, leaf, &run.tally)
 	if err == nil {
 		r.recordSnapshot(of, run)

@@ -55,6 +55,8 @@ type Options struct {
 	// Pushdown, if not nil, declares that the segments are the entire input of the aggregation. The
 	// leaf then finalizes its groups and applies the pushed-down HAVING and top-N.
 	Pushdown *plan.GroupPushdown
+	// Codes, if not nil, allows the leaf to return string columns as dictionary codes.
+	Codes *plan.KeyCodes
 }
 
 // Engine executes leaves. It is safe for concurrent use, and all leaves share one limit on helper

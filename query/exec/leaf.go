@@ -37,6 +37,8 @@ type query struct {
 	stats   stats.Leaf
 	cost    leafCost
 	effort  resource.CPUUsage
+	// coded holds the codes of the output columns that are returned as codes, by position.
+	coded map[int]segmentCodes
 }
 
 // operator consumes the rows that pass a leaf's filter.
@@ -412,7 +414,7 @@ func (q *query) collectSegments() {
 			}
 		}
 		if q.opt.Trace {
-			s.Segments = append(s.Segments, sp.finishTrace(q.op.Method()))
+			s.Segments = append(s.Segments, sp.finishTrace(q.method()))
 		}
 	}
 }

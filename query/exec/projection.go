@@ -39,8 +39,8 @@ func newRows(q *query, emit func(*column.Batch) error) *rows {
 	return op
 }
 
-func (op *rows) Prepare([]*filter.Filter) error { return nil }
-func (op *rows) Method() string                 { return "rows" }
+func (op *rows) Prepare(segs []*filter.Filter) error { return op.q.planOutputCodes(segs, op.out) }
+func (op *rows) Method() string                      { return "rows" }
 
 func (op *rows) NewSink(r *scan.Reader) (scan.Sink, error) {
 	s := &rowSink{op: op, q: op.q, r: r}
@@ -92,10 +92,7 @@ type rowSink struct {
 
 // reset starts a batch with the given capacity.
 func (s *rowSink) reset(rows int) {
-	s.batch = &column.Batch{}
-	for _, i := range s.op.out {
-		s.batch.Cols = append(s.batch.Cols, column.New(s.q.Exprs[i].Expr.Type(), rows))
-	}
+	s.batch = s.q.newOutput(s.op.out, rows)
 	s.limit = batchRows
 	if l := s.q.Leaf.Limit; l >= 0 && l < batchRows {
 		s.limit = int(l)
@@ -113,6 +110,10 @@ func (s *rowSink) Consume(c *scan.Chunk) error {
 		s.truncate(c, int(l))
 	}
 	for k, i := range s.op.out {
+		if codes := s.q.coded[k]; codes != nil {
+			codes.appendTo(s.batch.Cols[k], s.r, i, c)
+			continue
+		}
 		v, err := s.r.Vector(i, c)
 		if err != nil {
 			return err

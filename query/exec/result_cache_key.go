@@ -50,6 +50,7 @@ func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segm
 	if uncached && !shared || !cacheable(leaf, opt.Pushdown) {
 		return nil
 	}
+	opt.Codes = nil // other queries could not decode the result
 	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, uncached: uncached}
 	r.split(segs)
 	r.shared = shared && len(r.tail) == 0

@@ -522,10 +522,7 @@ func (op *topN) emitRows(r *scan.Reader, rows []topRow, emit func(*column.Batch)
 // fetch materializes rows. It reads in segment and document order and then restores the order of
 // rows.
 func (op *topN) fetch(r *scan.Reader, rows []topRow) (*column.Batch, error) {
-	found := &column.Batch{N: len(rows)}
-	for _, i := range op.out {
-		found.Cols = append(found.Cols, column.New(op.q.Exprs[i].Expr.Type(), len(rows)))
-	}
+	found := op.q.newOutput(op.out, len(rows))
 	place := make([]uint32, len(rows)) // position of each row in found
 	next := uint32(0)
 	groups := bySegment(rows)
@@ -596,6 +593,10 @@ func (op *topN) fetchSegment(r *scan.Reader, sp *scan.Segment, rows []topRow, at
 		c := &chunk
 		r.Next(c)
 		for k, i := range op.out {
+			if codes := op.q.coded[k]; codes != nil {
+				codes.appendTo(dst.Cols[k], r, i, c)
+				continue
+			}
 			v, err := r.Vector(i, c)
 			if err != nil {
 				return err

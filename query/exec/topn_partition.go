@@ -6,7 +6,10 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // partitionTopN retains the top N rows of each partition for a Window or DISTINCT ON
@@ -20,6 +23,9 @@ type partitionTopN struct {
 	*topN
 	partition []int // expression indexes
 	rows      *rows
+	// codes is set for a single partition key with a global dictionary of codeCount codes.
+	codes     segmentCodes
+	codeCount int
 }
 
 func newPartitionTopN(q *query, emit func(*column.Batch) error) *partitionTopN {
@@ -33,6 +39,26 @@ func newPartitionTopN(q *query, emit func(*column.Batch) error) *partitionTopN {
 		op.keys = append(op.keys, q.AddExpr(k.Expr))
 	}
 	return op
+}
+
+// Prepare implements operator.
+func (op *partitionTopN) Prepare(segs []*filter.Filter) error {
+	if len(op.partition) == 1 {
+		// Each worker needs four bytes per code, which must leave most of its budget to the candidates.
+		dict, codes := op.q.globalCodes(segs, op.partition[0])
+		if dict != nil && 4*int64(dict.Size()*resource.Cores()) <= op.budget()/4 {
+			op.codes, op.codeCount = codes, dict.Size()
+		}
+	}
+	return op.rows.Prepare(segs)
+}
+
+// budget returns the bytes that all workers together may use.
+func (op *partitionTopN) budget() int64 {
+	if limit := op.q.Mem.Limit; limit > 0 {
+		return min(maxCandidateBytes, limit/4)
+	}
+	return maxCandidateBytes
 }
 
 // Method implements operator.
@@ -52,13 +78,13 @@ func (op *partitionTopN) orderMorsels(m []morsel) {
 
 // NewSink implements operator.
 func (op *partitionTopN) NewSink(r *scan.Reader) (scan.Sink, error) {
-	budget := int64(maxCandidateBytes)
-	if limit := op.q.Mem.Limit; limit > 0 {
-		budget = min(budget, limit/4)
+	ids := newPartitionIDs(op.q, r, op.partition)
+	if op.codes != nil {
+		ids.global, ids.byCode = op.codes, slices.Repeat([]uint32{kernel.NoRow}, op.codeCount)
 	}
 	rest, err := op.rows.NewSink(r)
-	return &partitionTopSink{op: op, r: r, ids: newPartitionIDs(op.q, r, op.partition), rest: rest.(*rowSink),
-		budget: budget / int64(len(op.q.workers))}, err
+	return &partitionTopSink{op: op, r: r, ids: ids, rest: rest.(*rowSink),
+		budget: op.budget() / int64(len(op.q.workers))}, err
 }
 
 const (
@@ -130,7 +156,7 @@ func (s *partitionTopSink) Consume(c *scan.Chunk) error {
 	if err != nil {
 		return err
 	}
-	for s.filter == nil && len(s.parts) < s.ids.table.Len() {
+	for s.filter == nil && len(s.parts) < s.ids.count() {
 		s.parts, s.cutoffs = append(s.parts, nil), append(s.cutoffs, noCutoff)
 	}
 	if s.vecs, err = appendVectors(s.vecs[:0], s.r, s.op.keys, c); err != nil {

@@ -64,7 +64,7 @@ func (s *partitionTopSink) growFilter() {
 		}
 		return keys
 	}
-	n := s.ids.table.Len()
+	n := s.ids.count()
 	s.cutoffs, s.filter.better = extend(s.cutoffs, n), extend(s.filter.better, n*(s.op.limit-1))
 }
 

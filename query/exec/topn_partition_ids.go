@@ -23,6 +23,10 @@ type partitionIDs struct {
 	// combines the keys' dictionary IDs with strides. byCode is empty if there are no codes.
 	byCode  []uint32
 	strides []uint32
+	// If global is set, codes come from a global dictionary. byCode is then valid for all segments
+	// and replaces table, and assigned counts the partitions.
+	global   segmentCodes
+	assigned int
 	// If byValue is set, the key is one raw integer column, and a code is its value minus base.
 	byValue    bool
 	base       int64
@@ -44,8 +48,14 @@ func newPartitionIDs(q *query, r *scan.Reader, exprs []int) *partitionIDs {
 
 func (p *partitionIDs) bytes() int64 { return p.table.Bytes() + 4*int64(cap(p.byCode)) }
 
+// count returns the number of partitions so far.
+func (p *partitionIDs) count() int { return p.table.Len() + p.assigned }
+
 // open resets the cache for the dictionaries of sp.
 func (p *partitionIDs) open(sp *scan.Segment) {
+	if p.global != nil {
+		return
+	}
 	p.byCode, p.strides = p.byCode[:0], p.strides[:0]
 	size := p.dictionaryCodes(sp)
 	if p.byValue = size == 0; p.byValue {
@@ -115,6 +125,9 @@ func rebase[T int32 | int64](codes []uint32, values []T, base int64, size int) b
 
 // assign returns the partition ID of each row of c. The result is valid until the next call.
 func (p *partitionIDs) assign(c *scan.Chunk) ([]uint32, error) {
+	if p.global != nil {
+		return p.assignGlobal(c), nil
+	}
 	ids, codes := p.ids[:c.N], p.codes[:0]
 	if len(p.byCode) > 0 && !p.byValue {
 		codes = codes[:c.N]
@@ -142,6 +155,20 @@ func (p *partitionIDs) assign(c *scan.Chunk) ([]uint32, error) {
 	return ids, nil
 }
 
+// assignGlobal is assign for global codes. It reads no strings.
+func (p *partitionIDs) assignGlobal(c *scan.Chunk) []uint32 {
+	ids, codes := p.ids[:c.N], p.codes[:c.N]
+	kernel.SetTable(codes, p.r.IDs(p.exprs[0], c), p.global[p.r.Segment])
+	for i, code := range codes {
+		if p.byCode[code] == kernel.NoRow {
+			p.byCode[code] = uint32(p.assigned)
+			p.assigned++
+		}
+		ids[i] = p.byCode[code]
+	}
+	return ids
+}
+
 // assignUncached looks up the rows of p.vecs whose ID is kernel.NoRow, and caches their codes.
 func (p *partitionIDs) assignUncached(ids, codes []uint32) {
 	p.missed = p.missed[:0]
@@ -164,8 +191,26 @@ func (p *partitionIDs) assignUncached(ids, codes []uint32) {
 	}
 }
 
-// find returns the partition IDs of at most scan.ChunkRows values of a single partition key, with
-// kernel.NoRow for unseen values. The result is valid until the next call.
+// findValues returns the partition IDs of up to cutoffBatch dictionary values of the single partition
+// key, from ID from on, with kernel.NoRow for unseen values. The result is valid until the next call.
+func (p *partitionIDs) findValues(col *scan.Column, from int) []uint32 {
+	end := min(from+cutoffBatch, col.Values.N)
+	if p.global != nil {
+		kernel.SetTable(p.ids[:end-from], p.global[p.r.Segment][from:end], p.byCode)
+		return p.ids[:end-from]
+	}
+	part, first := col.Values.Part(from)
+	return p.find(part.Slice(from-first, min(end-first, part.N)))
+}
+
+// findNull is findValues for NULL.
+func (p *partitionIDs) findNull(col *scan.Column) []uint32 {
+	if p.global != nil {
+		return p.byCode[:1]
+	}
+	return p.find(column.NewConst(column.NullValue(col.Type), 1))
+}
+
 func (p *partitionIDs) find(v *column.Vector) []uint32 {
 	p.table.Find([]*column.Vector{v}, p.ids[:v.N])
 	return p.ids[:v.N]

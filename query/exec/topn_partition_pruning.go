@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
@@ -40,21 +39,20 @@ func (s *partitionTopSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
 		s.segment = segmentCutoff{}
 	}
 	for s.segment.checked < col.Values.N {
-		part, first := col.Values.Part(s.segment.checked)
-		end := min(s.segment.checked+cutoffBatch, first+part.N, col.Values.N)
-		worst := s.worstCutoff(part.Slice(s.segment.checked-first, end-first))
+		ids := s.ids.findValues(col, s.segment.checked)
+		worst := s.worstCutoff(ids)
 		if worst >= best {
 			return false
 		}
-		s.segment = segmentCutoff{checked: end, worst: max(worst, s.segment.worst)}
+		s.segment = segmentCutoff{checked: s.segment.checked + len(ids), worst: max(worst, s.segment.worst)}
 	}
-	return !col.HasNulls() || s.worstCutoff(column.NewConst(column.NullValue(col.Type), 1)) < best
+	return !col.HasNulls() || s.worstCutoff(s.ids.findNull(col)) < best
 }
 
-// worstCutoff returns the largest cutoff of the partitions with the given keys.
-func (s *partitionTopSink) worstCutoff(keys *column.Vector) uint64 {
+// worstCutoff returns the largest cutoff of the partitions with the given IDs.
+func (s *partitionTopSink) worstCutoff(ids []uint32) uint64 {
 	var worst uint64
-	for _, id := range s.ids.find(keys) {
+	for _, id := range ids {
 		if id == kernel.NoRow {
 			return noCutoff
 		}

@@ -48,6 +48,8 @@ type Fragment struct {
 	// Pushdown is set if the fragment reads every segment of an aggregating leaf. The server then
 	// finalizes the groups, applies Pushdown, and returns FinishedColumns.
 	Pushdown *GroupPushdown
+	// Codes is Leaf.Codes if the fragment reads every segment. It is not part of the wire format.
+	Codes *KeyCodes
 	// Sides holds the encoded build sides of the leaf's joins, if they came from another process.
 	// It is sent separately from the encoded fragment.
 	Sides [][]byte

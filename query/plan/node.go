@@ -89,6 +89,8 @@ type Leaf struct {
 	OutNames []string
 	// Of is the planned leaf from which this one was derived at run time, or nil.
 	Of *Leaf
+	// Codes is the request of the operator that reads the leaf, or nil. It is never set in a plan.
+	Codes *KeyCodes
 }
 
 // Planned returns the leaf of the original plan: Of if it is set, otherwise l.

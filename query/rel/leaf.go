@@ -17,7 +17,11 @@ type leaf struct {
 	node *plan.Leaf
 	// sides has the build side of each join pushed into the leaf.
 	sides []*broadcastInput
+	codes *plan.KeyCodes
 }
+
+// RequestCodes implements sortop.CodeSource.
+func (l *leaf) RequestCodes(codes *plan.KeyCodes) { l.codes = codes }
 
 func (b *builder) leaf(n *plan.Leaf) (*leaf, error) {
 	l := &leaf{q: b.q, h: b.hooks(), node: n}
@@ -35,7 +39,7 @@ func (b *builder) leaf(n *plan.Leaf) (*leaf, error) {
 // build sides attached.
 func (l *leaf) resolve() (*plan.Leaf, error) {
 	node, err := l.h.resolveLeaf(l.node)
-	if err != nil || len(l.sides) == 0 {
+	if err != nil || len(l.sides) == 0 && l.codes == nil {
 		return node, err
 	}
 	if err := l.beginSides(); err != nil {
@@ -54,7 +58,7 @@ func (l *leaf) resolve() (*plan.Leaf, error) {
 			return nil, err
 		}
 	}
-	out.Of = l.node
+	out.Of, out.Codes = l.node, l.codes
 	return &out, nil
 }
 

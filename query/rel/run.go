@@ -226,6 +226,13 @@ func (c *instrumentedOperator) since(start time.Time) {
 	c.stats.PeakBytes = max(c.stats.PeakBytes, c.q.Mem.Used()-c.held)
 }
 
+// RequestCodes implements sortop.CodeSource if the operator does.
+func (c *instrumentedOperator) RequestCodes(codes *plan.KeyCodes) {
+	if s, ok := c.Operator.(sortop.CodeSource); ok {
+		s.RequestCodes(codes)
+	}
+}
+
 // pushGroups implements groupPusher if the operator does.
 func (c *instrumentedOperator) pushGroups(want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
 	count := func(b *column.Batch, finished bool) error {

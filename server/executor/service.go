@@ -184,7 +184,7 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 		if scan, err = late.Apply(ctx, scan); err != nil {
 			return err
 		}
-		st, err = s.cfg.Engine.RunLeaf(fctx, scan.Leaf, scan.Segments, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Pushdown: f.Pushdown}, put)
+		st, err = s.cfg.Engine.RunLeaf(fctx, scan.Leaf, scan.Segments, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Pushdown: f.Pushdown, Codes: f.Codes}, put)
 		return err
 	}))
 	st.AnswerBytes = resultBytes

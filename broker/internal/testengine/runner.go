@@ -50,6 +50,9 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 	}
 	halves, err := r.splitHybrid(leaf)
 	for i := 0; i < len(halves) && err == nil; i++ {
+		if len(halves) > 1 {
+			halves[i].Codes = nil
+		}
 		err = r.run(ctx, halves[i], nil, emit)
 	}
 	return err
@@ -106,7 +109,9 @@ func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown,
 		}
 		defer seg.Release()
 	}
-	st, err := r.c.exec.RunLeaf(ctx, leaf, segs, r.options(want), emit)
+	opt := r.options(want)
+	opt.Codes = leaf.Codes
+	st, err := r.c.exec.RunLeaf(ctx, leaf, segs, opt, emit)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stats.ServersQueried, r.stats.ServersResponded = 1, 1

@@ -61,26 +61,7 @@ func (k *Key) shareDomain(q *input, build bool) bool {
 // domain returns the global dictionary and per-segment codes of expression i, or nil. The
 // expression must be a dictionary column in every segment.
 func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*domain.Codes) {
-	var dicts []domain.Source
-	var key domain.Key
-	for _, sp := range q.segs {
-		if sp.None {
-			continue
-		}
-		s := sp.Exprs[i]
-		if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsBuildSide() {
-			return nil, nil
-		}
-		c := sp.Cols[s.Col]
-		if kernel.IsStructured(c.Type) {
-			return nil, nil // Domains merge dictionaries by their bytes.
-		}
-		key = domain.Key{Table: sp.Meta.TableID, Column: c.Meta.ID, Type: c.Type}
-		if c.Path != nil {
-			key.Column, key.Path = q.Leaf.Cols[c.Path.Parent].ID, c.Path.Name
-		}
-		dicts = append(dicts, domain.Source{Identity: c.Dict.Identity(), Values: c.Values, Ordered: c.Ordered, NoNulls: !c.HasNulls()})
-	}
+	key, dicts := DictionarySources(q.segs, i)
 	if len(dicts) == 0 {
 		return nil, nil
 	}
@@ -102,6 +83,32 @@ func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*doma
 		}
 	}
 	return dict, tables
+}
+
+// DictionarySources returns the dictionary of expression i in each segment that can have matching
+// rows, and the key of their global dictionary. It returns none unless all of them have one.
+func DictionarySources(segs []*filter.Filter, i int) (domain.Key, []domain.Source) {
+	var dicts []domain.Source
+	var key domain.Key
+	for _, sp := range segs {
+		if sp.None {
+			continue
+		}
+		s := sp.Exprs[i]
+		if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsBuildSide() {
+			return key, nil
+		}
+		c := sp.Cols[s.Col]
+		if kernel.IsStructured(c.Type) {
+			return key, nil // Domains merge dictionaries by their bytes.
+		}
+		key = domain.Key{Table: sp.Meta.TableID, Column: c.Meta.ID, Type: c.Type}
+		if c.Path != nil {
+			key.Column, key.Path = sp.Task.Leaf.Cols[c.Path.Parent].ID, c.Path.Name
+		}
+		dicts = append(dicts, domain.Source{Identity: c.Dict.Identity(), Values: c.Values, Ordered: c.Ordered, NoNulls: !c.HasNulls()})
+	}
+	return key, dicts
 }
 
 // ordered reports whether expression i reads a single sorted string dictionary, whose IDs can serve

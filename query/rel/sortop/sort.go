@@ -26,6 +26,7 @@ type sorter struct {
 	buf   *flow.Buffer
 	runs  []*flow.RowFile
 	ready bool
+	codes *keyCodes
 
 	rows   []uint32 // sort permutation of buf, returned up to at; unused after spilling
 	at     int
@@ -43,6 +44,9 @@ func NewSort(b flow.Builder, n *plan.Sort) (flow.Operator, error) {
 	}
 	s := &sorter{q: b.Runtime(), input: input, limit: n.Limit, types: flow.TypesOf(n.Input.Columns())}
 	s.width = len(s.types)
+	if n.Limit < 0 || n.Limit > flow.BatchRows {
+		s.codes = requestCodes(input, n.Input, comparedColumns(sortExprs(n.Keys), nil))
+	}
 	s.keys, s.order, s.types, err = compileSortKeys(b, n.Keys, s.types)
 	return s, err
 }
@@ -101,6 +105,11 @@ func (s *sorter) release() {
 }
 
 func (s *sorter) Next() (*column.Batch, error) {
+	b, err := s.nextRows()
+	return s.codes.decode(b), err
+}
+
+func (s *sorter) nextRows() (*column.Batch, error) {
 	if !s.ready {
 		if err := s.collect(); err != nil {
 			return nil, flow.NameOperator(err, "sort")
@@ -150,6 +159,9 @@ func (s *sorter) collect() error {
 		s.buf = flow.NewBuffer(s.q, s.types)
 	}
 	err := flow.Drain(s.q, s.input, func(b *column.Batch, _ bool) error {
+		if types := s.codes.retype(s.types, b); types != nil {
+			s.types, s.buf = types, flow.NewBuffer(s.q, types)
+		}
 		if err := s.addKeyed(b); err != nil {
 			return err
 		}

@@ -35,6 +35,7 @@ type windows struct {
 	pool    *windowPool   // set when evaluating in parallel
 	totals  *windowTotals // set when aggregating whole partitions batch by batch
 	uses    []columnUse   // by input column
+	codes   *keyCodes
 	// contiguous is the result of contiguousKeys. runs is set while the pool is reading such input.
 	contiguous []int
 	runs       *windowRuns
@@ -67,6 +68,9 @@ func NewWindow(b flow.Builder, n *plan.Window) (flow.Operator, error) {
 	}
 	if keys := contiguousKeys(n); keys != nil && w.parallelSafe() {
 		w.contiguous = keys
+	}
+	if w.parallelSafe() { // recompile has the same limits as fork
+		w.codes = requestCodes(w.input, n.Input, windowKeys(n))
 	}
 	return w, nil
 }
@@ -165,6 +169,11 @@ func (w *windows) free() {
 }
 
 func (w *windows) Next() (*column.Batch, error) {
+	b, err := w.nextRows()
+	return w.codes.decode(b), err
+}
+
+func (w *windows) nextRows() (*column.Batch, error) {
 	input := w.input
 	if w.runs != nil {
 		if b, err := w.pool.next(); b != nil || err != nil {

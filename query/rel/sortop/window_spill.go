@@ -36,6 +36,11 @@ func sharedKeys(sorts []windowSort) []*eval.Program {
 
 // add buffers or spills an input batch.
 func (w *windows) add(b *column.Batch, owned bool) error {
+	if types := w.codes.retype(w.types, b); types != nil {
+		if err := w.recompile(types); err != nil {
+			return err
+		}
+	}
 	d := &w.spill
 	if w.chain != nil {
 		return w.chain.first.addKeyed(b)
@@ -90,7 +95,7 @@ func (w *windows) nextPart() (*column.Batch, error) {
 		rest := *w
 		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, flow.NewBatchAccumulator(w.q, w.types), 0, flow.BatchScan{}, false
 		rest.spill, rest.chain = windowSpill{keys: d.keys, level: d.level + 1}, nil
-		rest.contiguous = nil
+		rest.contiguous, rest.codes = nil, nil
 		d.rest = &rest
 		if err := rest.Open(); err != nil {
 			return nil, err

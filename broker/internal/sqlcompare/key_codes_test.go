@@ -1,0 +1,102 @@
+package sqlcompare
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// openLarge returns an engine whose table t has enough rows for the paths of large inputs. Its third
+// segment is consuming if consuming is set.
+func openLarge(t *testing.T, rows int, consuming bool) (localEngine, *resource.Spill) {
+	t.Helper()
+	r := rand.New(rand.NewPCG(1, 2))
+	orNull := func(s string) string {
+		if r.IntN(50) == 0 {
+			return testengine.Null
+		}
+		return s
+	}
+	parts := make([][][]string, 4)
+	for id := range rows {
+		p := id * 3 / rows
+		parts[p] = append(parts[p], []string{fmt.Sprint(id), orNull(fmt.Sprint("long-key-", r.IntN(rows/12)+100*p)),
+			orNull(strings.Repeat("é", r.IntN(4))), orNull(fmt.Sprint(r.IntN(40_000) - 20_000)),
+			orNull(fmt.Sprintf("1969-12-%02d 10:%02d:00.5", 1+r.IntN(31), r.IntN(60)))})
+	}
+	if consuming {
+		parts = parts[:3]
+	}
+	c := testengine.New(t)
+	c.PutParts(t, "t", schema.TableConfig{}, []schema.Field{{ID: 1, Name: "id", Type: schema.Int32}, {ID: 2, Name: "k", Type: schema.Text},
+		{ID: 3, Name: "l", Type: schema.Text}, {ID: 4, Name: "v", Type: schema.Int32}, {ID: 5, Name: "ts", Type: schema.Timestamp}}, parts...)
+	spill, err := resource.OpenSpill(vfs.NewMem(), "spill", 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := c.Engine(session.Config{Spill: spill}).Open(session.Options{User: "admin", Database: testengine.Database})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	return localEngine{s, c}, spill
+}
+
+// wantSameRows checks that two queries succeed and return the same rows in the same order.
+func (h localEngine) wantSameRows(t *testing.T, sql, reference string) {
+	t.Helper()
+	got, want := h.query(sql), h.query(reference)
+	if got.Error != "" || len(want.Rows) == 0 || !slices.EqualFunc(got.Rows, want.Rows, slices.Equal) {
+		t.Errorf("%s: %d rows (%s) differ from the %d rows (%s) of the reference", sql, len(got.Rows), got.Text, len(want.Rows), want.Text)
+	}
+}
+
+// TestDictionaryCodes compares keys that are columns with computed keys, which are never encoded.
+func TestDictionaryCodes(t *testing.T) {
+	for _, consuming := range []bool{false, true} {
+		e, spill := openLarge(t, 140_000, consuming)
+		setup := ""
+		f := func(sql string, coded bool) {
+			t.Helper()
+			columns := strings.ReplaceAll(sql, "@", "")
+			e.wantSameRows(t, setup+columns, "RESET memory_limit;"+strings.ReplaceAll(sql, "@", " || ''"))
+			if plan := fmt.Sprint(e.query(setup + "EXPLAIN ANALYZE " + columns).Rows); strings.Contains(plan, "dictionary codes") != coded {
+				t.Errorf("%s: want codes: %t, got %s", sql, coded, plan)
+			}
+		}
+		window := func(call, scanned, kept string, coded bool) {
+			t.Helper()
+			f("SELECT l, min(k), count(k), sum(w * id::bigint), sum(ascii(right(k, 1)) * id) FROM (SELECT id, k, l, "+call+
+				" AS w FROM t WHERE "+scanned+") s WHERE "+kept+" GROUP BY 1 ORDER BY 1", coded)
+		}
+		const some = "id >= 70000"
+		window("lag(v) OVER (PARTITION BY k@ ORDER BY id)", "true", "true", true)
+		window("sum(v) OVER (PARTITION BY k@, l@)", some, "true", true)
+		window("rank() OVER (PARTITION BY l@ ORDER BY k@ DESC) + count(*) OVER (ORDER BY k@ NULLS FIRST)", some, "true", true)
+		window("rank() OVER (PARTITION BY k@ ORDER BY v)", "true", "w <= 2", true)
+		window("row_number() OVER (PARTITION BY l@ ORDER BY id DESC)", "true", "w = 1", true)
+		window("length(lag(k) OVER (PARTITION BY k@ ORDER BY id))", some, "true", false)
+		f("SELECT sum(w) FROM (SELECT sum(v) OVER (PARTITION BY k@ ORDER BY id) AS w FROM t) s", true)
+		f("SELECT DISTINCT ON (k@) k, id FROM t ORDER BY k@, id DESC", true)
+		f("SELECT k, l, id FROM t WHERE "+some+" ORDER BY k@ DESC NULLS LAST, l@, id OFFSET 65000", true)
+		// The executions of one operator alternate between codes and strings.
+		f("SELECT n, s.* FROM (VALUES (70000), (139990), (60000)) o(n), LATERAL (SELECT max(k), sum(w) FROM "+
+			"(SELECT k, rank() OVER (ORDER BY k@) AS w FROM t WHERE id >= n) x) s ORDER BY 1", true)
+
+		setup = "SET memory_limit = '6MB';"
+		window("lag(v) OVER (PARTITION BY k@, l@ ORDER BY id)", "true", "true", true)
+		window("rank() OVER (ORDER BY l@, k@)", "true", "true", true)
+		f("SELECT k, l, id FROM t ORDER BY k@, l@, id OFFSET 135000", true)
+		if spill.Files() == 0 {
+			t.Error("no statement spilled")
+		}
+	}
+}

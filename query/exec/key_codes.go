@@ -1,0 +1,168 @@
+package exec
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/exec/domain"
+	"github.com/alluviumdb/alluvium/query/exec/filter"
+	"github.com/alluviumdb/alluvium/query/exec/group"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/order"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+const (
+	// minCodedRows is the estimated number of rows from which global codes pay.
+	minCodedRows = 1 << 13
+	// maxCodedValueBytes bounds the size of a decoded batch.
+	maxCodedValueBytes = 1 << 10
+)
+
+// segmentCodes holds, for each segment, the global code of each dictionary ID. Code 0 is NULL.
+type segmentCodes map[*scan.Segment][]uint32
+
+// estimatedRows returns the estimated number of rows that pass the filters.
+func estimatedRows(segs []*filter.Filter) (rows float64) {
+	for _, sp := range segs {
+		rows += sp.Rows()
+	}
+	return rows
+}
+
+// globalCodes returns the cached global dictionary of expression i. It returns nil unless i is a
+// dictionary-encoded string column in all segments, with not many more values than matching rows.
+func (q *query) globalCodes(segs []*filter.Filter, i int) (*domain.Dict, segmentCodes) {
+	rows := estimatedRows(segs)
+	// Remote segments are planned in waves, so segs may be incomplete.
+	if q.remote != nil || rows < minCodedRows || !kernel.IsBytewise(q.Exprs[i].Expr.Type()) {
+		return nil, nil
+	}
+	key, sources := group.DictionarySources(segs, i)
+	values := 0
+	for _, s := range sources {
+		if s.Values.N == 0 {
+			return nil, nil
+		}
+		values += s.Values.N
+	}
+	if values == 0 || float64(values) > 2*rows {
+		return nil, nil
+	}
+	dict, tables := q.e.domains.Share(key, sources, true, func() bool { return pool.Canceled(q.Ctx) != nil })
+	if dict == nil || float64(dict.Size()) > 4*rows { // it can also cover other segments
+		return nil, nil
+	}
+	codes := segmentCodes{}
+	for _, sp := range segs {
+		if !sp.None {
+			codes[sp.Segment], tables = tables[0].ByID, tables[1:]
+		}
+	}
+	return dict, codes
+}
+
+// planOutputCodes answers Options.Codes. out holds the expression of each output column.
+func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
+	req := q.opt.Codes
+	if req == nil || q.Leaf.Limit >= 0 {
+		return nil
+	}
+	q.coded, req.Dicts = map[int]segmentCodes{}, make([]plan.KeyDict, len(req.Columns))
+	for n, k := range req.Columns {
+		dict, codes := q.globalCodes(segs, out[k])
+		if dict == nil || longestValue(dict.Values) > maxCodedValueBytes {
+			continue
+		}
+		var sorted []uint32
+		if !dict.Ascends { // as with consuming segments
+			if float64(dict.Size()) > estimatedRows(segs)/4 || !q.reserveOptional(codes.sortBytes(dict)) {
+				continue
+			}
+			o, err := order.SortChecked(dict.Values.N, []order.Key{{Vec: dict.Values}}, func() error { return pool.Canceled(q.Ctx) })
+			if err != nil {
+				return err
+			}
+			if sorted = o.Rows; sorted != nil {
+				codes.renumber(sorted)
+			}
+		}
+		q.coded[k], req.Dicts[n] = codes, plan.KeyDict{Values: dict.Values, Rows: sorted}
+	}
+	return nil
+}
+
+// method names the algorithm for the trace.
+func (q *query) method() string {
+	if len(q.coded) > 0 {
+		return q.op.Method() + " (dictionary codes)"
+	}
+	return q.op.Method()
+}
+
+// reserveOptional reserves n bytes for an optimization, if they are a small part of the limit.
+func (q *query) reserveOptional(n int64) bool {
+	return (q.Mem.Limit <= 0 || n <= q.Mem.Limit/8) && !q.Mem.UnderPressure() && q.Mem.Reserve(n) == nil
+}
+
+func longestValue(v *column.Vector) (n uint32) {
+	for i := range v.N {
+		n = max(n, v.Offsets[i+1]-v.Offsets[i])
+	}
+	return n
+}
+
+// sortBytes estimates the memory needed to sort dict and to renumber c.
+func (c segmentCodes) sortBytes(dict *domain.Dict) int64 {
+	n := int64(dict.Size())*order.BytesPerRow + dict.Values.MemoryBytes()
+	for _, byID := range c {
+		n += 4 * int64(len(byID))
+	}
+	return n
+}
+
+// renumber replaces each code by the rank of its value. sorted lists the rows of the global
+// dictionary in ascending order. The tables are copied because other queries share them.
+func (c segmentCodes) renumber(sorted []uint32) {
+	ranks := make([]uint32, len(sorted)+1)
+	for rank, row := range sorted {
+		ranks[row+1] = uint32(rank + 1)
+	}
+	for sp, byID := range c {
+		c[sp] = make([]uint32, len(byID))
+		kernel.SetTable(c[sp], byID, ranks)
+	}
+}
+
+// newOutput returns an empty batch for the output expressions out.
+func (q *query) newOutput(out []int, capacity int) *column.Batch {
+	b := &column.Batch{Cols: make([]*column.Vector, len(out))}
+	for k, i := range out {
+		t := q.Exprs[i].Expr.Type()
+		if q.coded[k] != nil {
+			t = schema.Int32
+		}
+		b.Cols[k] = column.New(t, capacity)
+	}
+	return b
+}
+
+// appendTo appends the zero-based codes of expression i for the rows of chunk.
+func (c segmentCodes) appendTo(dst *column.Vector, r *scan.Reader, i int, chunk *scan.Chunk) {
+	byID, from := c[r.Segment], dst.N
+	dst.N += chunk.N
+	dst.Int32s = slices.Grow(dst.Int32s, chunk.N)[:dst.N]
+	for len(dst.Nulls) > 0 && len(dst.Nulls) < column.Words(dst.N) {
+		dst.Nulls = append(dst.Nulls, 0)
+	}
+	codes := dst.Int32s[from:]
+	for row, id := range r.IDs(i, chunk) {
+		if codes[row] = int32(byID[id]) - 1; codes[row] < 0 {
+			codes[row] = 0
+			dst.SetNull(from + row)
+		}
+	}
+}

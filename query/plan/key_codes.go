@@ -1,0 +1,26 @@
+package plan
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+)
+
+// KeyCodes asks one execution of a leaf to return string columns as order-preserving dictionary
+// codes. Codes of different executions are not comparable, so the request is passed on only to an
+// execution that runs in this process and returns all rows of the leaf.
+//
+// The execution decides per column. An encoded column has type int32 in all batches, and keeps its
+// NULLs.
+type KeyCodes struct {
+	// Columns lists indexes into Leaf.Output.
+	Columns []int
+	// Dicts has an entry for each of Columns. It may be read only for an encoded column, after the
+	// first batch has arrived.
+	Dicts []KeyDict
+}
+
+// KeyDict maps codes to strings. It is read-only and does not reference the memory of segments.
+type KeyDict struct {
+	Values *column.Vector
+	// Rows holds the row of Values for each code. It is nil if the codes are the rows.
+	Rows []uint32
+}

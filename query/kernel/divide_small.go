@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 )
@@ -18,6 +19,9 @@ func divSmall(a, b column.Decimal) (q column.Decimal, ok bool) {
 	wb, fb := smallWeight(y, int(b.Scale))
 	scale := divScale(wa, fa, wb, fb, int(a.Scale), int(b.Scale))
 	up := scale + int(b.Scale) - int(a.Scale)
+	if up > 18 && up < 36 && x < uint64(column.PowersOfTen[36-up]) {
+		x, up = x*uint64(column.PowersOfTen[up-18]), 18
+	}
 	if up < 0 || up > 18 || scale > column.MaxDecimalScale {
 		return q, false
 	}
@@ -48,14 +52,8 @@ func DivByConstant(dst, src []column.Decimal, nulls column.Bitmap, b column.Deci
 	if !ok || b.IsSpecial() {
 		return false
 	}
-	// The scale of a quotient is monotonic in the dividend's magnitude. A dividend between two others
-	// with the same scales therefore needs no computation of weights.
-	type magnitudes struct {
-		lo, hi  uint64
-		in, out uint8 // scales of the dividend and the quotient
-	}
-	var byScale [column.MaxDecimalScale + 1]magnitudes
-	last := &magnitudes{}
+	ranges := make([]dividendRange, 0, maxDividendRanges)
+rows:
 	for i := range dst {
 		a := &src[i]
 		if nulls.Get(i) {
@@ -63,26 +61,71 @@ func DivByConstant(dst, src []column.Decimal, nulls column.Bitmap, b column.Deci
 			continue
 		}
 		x, isSmall := smallMagnitude(*a)
-		if isSmall && a.Scale == last.in && last.lo <= x && x <= last.hi {
-			dst[i].Coef, dst[i].Scale = scaledQuotient(x, int(last.out+b.Scale-last.in), y, a.Coef.Hi != b.Coef.Hi), last.out
-			continue
+		for k := range ranges {
+			if r := &ranges[k]; x-r.lo <= r.hi-r.lo && a.Scale == r.in && isSmall {
+				dst[i].Coef, dst[i].Scale = r.quotient(x, y, a.Coef.Hi != b.Coef.Hi), r.out
+				continue rows
+			}
 		}
 		if a.IsWide() || a.IsSpecial() {
 			return false
 		}
-		if dst[i], ok = divSmall(*a, b); !ok {
-			var err error
-			if dst[i], err = DivDecimal(*a, b); err != nil {
-				return false
-			}
+		var err error
+		if dst[i], err = DivDecimal(*a, b); err != nil {
+			return false
+		}
+		if !isSmall {
 			continue
 		}
-		if last = &byScale[dst[i].Scale]; last.hi == 0 || last.in != a.Scale {
-			*last = magnitudes{x, x, a.Scale, dst[i].Scale}
+		if k := slices.IndexFunc(ranges, func(r dividendRange) bool { return r.in == a.Scale && r.out == dst[i].Scale }); k >= 0 {
+			ranges[k].lo, ranges[k].hi = min(ranges[k].lo, x), max(ranges[k].hi, x)
+		} else if len(ranges) < maxDividendRanges {
+			r := dividendRange{lo: x, hi: x, in: a.Scale, out: dst[i].Scale}
+			r.whole, r.rest = dividePowerOfTen(int(r.out)+int(b.Scale)-int(r.in), y)
+			ranges = append(ranges, r)
 		}
-		last.lo, last.hi = min(last.lo, x), max(last.hi, x)
 	}
 	return true
+}
+
+const maxDividendRanges = 8
+
+// dividendRange is a range of magnitudes whose quotients by a constant y have the same scale. That
+// scale is monotonic in the magnitude, so a dividend between two others needs neither a computation
+// of weights nor an overflow check.
+type dividendRange struct {
+	lo, hi  uint64
+	in, out uint8 // scales of the dividend and the quotient
+	// The coefficient of the quotient is x·(whole + rest/y). For divisors such as 8 or 1000, rest is
+	// zero and no division is needed.
+	whole column.Int128
+	rest  uint64
+}
+
+// quotient returns the coefficient for magnitude x, rounded half away from zero.
+func (r *dividendRange) quotient(x, y uint64, negative bool) column.Int128 {
+	hi, lo := bits.Mul64(x, r.whole.Lo)
+	q := column.Int128{Hi: int64(hi + x*uint64(r.whole.Hi)), Lo: lo}
+	if r.rest != 0 {
+		hi, lo := bits.Mul64(x, r.rest)
+		lo, carry := bits.Add64(lo, y/2, 0)
+		lo, _ = bits.Div64(hi+carry, lo, y)
+		q = q.Add(column.Int128{Lo: lo})
+	}
+	if negative {
+		return q.Neg()
+	}
+	return q
+}
+
+// dividePowerOfTen returns the quotient, which must fit, and the remainder of 10^n / y for y < 10^18.
+func dividePowerOfTen(n int, y uint64) (q column.Int128, rest uint64) {
+	q.Lo, rest = 1/y, 1%y
+	for range n {
+		q, _ = q.Mul(10)
+		q, rest = q.Add(column.Int128{Lo: rest * 10 / y}), rest*10%y
+	}
+	return q, rest
 }
 
 // smallMagnitude returns the absolute value of d's coefficient, and whether it is from 1 to 10^18-1.

@@ -36,6 +36,9 @@ func TestDivByConstant(t *testing.T) {
 	src, dst := make([]column.Decimal, 200), make([]column.Decimal, 200)
 	for range 300 {
 		b := column.DecimalFromInt64(int64(r.Uint64())>>(32+r.IntN(32)), uint8(r.IntN(4)))
+		if r.IntN(2) == 0 { // exact quotients, ties and large divisors
+			b = column.DecimalFromInt64(column.PowersOfTen[r.IntN(8)]<<r.IntN(32), uint8(r.IntN(8)))
+		}
 		for i := range src {
 			src[i] = column.DecimalFromInt64(int64(r.Uint64())>>r.IntN(64), uint8(i/50))
 		}

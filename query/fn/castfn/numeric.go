@@ -230,8 +230,13 @@ func fitFloat(f float64, digits int, to schema.Type) (column.Value, error) {
 func castToDecimal(c *castArgs) error {
 	if c.to.Precision == 0 && c.v.Kind() <= schema.KindInt64 {
 		c.out.Resize(c.v.N)
-		for i := range c.out.Decimals {
-			c.out.Decimals[i] = decimalAt(c.v, i)
+		switch {
+		case c.v.Kind() == schema.KindInt32:
+			widenToDecimals(c.out.Decimals, c.v.Int32s, 0)
+		case c.v.Type.ID == schema.TypeNumeric:
+			widenToDecimals(c.out.Decimals, c.v.Int64s, c.v.Type.Scale)
+		default:
+			widenToDecimals(c.out.Decimals, c.v.Int64s, 0)
 		}
 		return nil
 	}
@@ -243,6 +248,12 @@ func castToDecimal(c *castArgs) error {
 		c.out.Append(x)
 		return nil
 	})
+}
+
+func widenToDecimals[T int32 | int64](dst []column.Decimal, src []T, scale uint8) {
+	for i, x := range src[:len(dst)] {
+		dst[i].Coef, dst[i].Scale = column.Int128From(int64(x)), scale
+	}
 }
 
 // castToScaled converts to NUMERIC(p,s) with p <= 18, which is stored as a scaled int64.

@@ -59,8 +59,8 @@ func anySet(b column.Bitmap, from, n int) bool {
 	return false
 }
 
-// hashPlain is the fast path for integers and strings. It ignores NULL bits, and returns false for
-// other kinds.
+// hashPlain is the fast path for integers, numerics and strings. The hashes of NULL rows are
+// undefined. It returns false for other kinds.
 func hashPlain(h []uint64, v *column.Vector, from int) bool {
 	switch v.Kind() {
 	case schema.KindInt32:
@@ -70,6 +70,12 @@ func hashPlain(h []uint64, v *column.Vector, from int) bool {
 	case schema.KindInt64:
 		for i, x := range v.Int64s[from : from+len(h)] {
 			h[i] = HashWord(h[i] ^ uint64(x))
+		}
+	case schema.KindDecimal:
+		for i := range h {
+			if !v.Nulls.Get(from + i) {
+				h[i] = HashWord(h[i] ^ hashNumeric(v, from+i))
+			}
 		}
 	case schema.KindBytes:
 		if IsStructured(v.Type) {
@@ -96,8 +102,27 @@ func hashValue(v *column.Vector, i int) uint64 {
 	if IsBytewise(v.Type) {
 		return maphash.Bytes(rowSeed, v.Bytes(i))
 	}
+	if v.Kind() == schema.KindDecimal {
+		return hashNumeric(v, i)
+	}
 	var buf [64]byte
 	return maphash.Bytes(rowSeed, AppendKey(buf[:0], v, i))
+}
+
+// hashNumeric reduces a numeric that is not NULL to a word that ignores trailing zeros.
+func hashNumeric(v *column.Vector, i int) uint64 {
+	if d := &v.Decimals[i]; d.Scale == 0 && d.Coef.Hi == 0 {
+		return d.Coef.Lo
+	}
+	d := v.Decimals[i]
+	if d.IsWide() {
+		x := column.NumericValue(schema.Numeric, v.Numeric(i).Trimmed())
+		if d = x.D; d.IsWide() {
+			return maphash.Bytes(rowSeed, x.B)
+		}
+	}
+	d = Canonical(d)
+	return d.Coef.Lo + uint64(d.Coef.Hi)*0xD6E8FEB86659FD93 + uint64(d.Scale)*0x9E3779B97F4A7C15
 }
 
 // SameKey reports whether row i of a and row j of b, which have the same kind, are
@@ -127,8 +152,8 @@ func sameKey(kind schema.Kind, a *column.Vector, i int, b *column.Vector, j int)
 			return bytes.Equal(a.Data[a.Offsets[i]:a.Offsets[i+1]], b.Data[b.Offsets[j]:b.Offsets[j+1]])
 		}
 	case schema.KindDecimal:
-		if x, y := a.Decimals[i], b.Decimals[j]; !x.IsWide() && !y.IsWide() {
-			return x == y || Canonical(x) == Canonical(y)
+		if x, y := &a.Decimals[i], &b.Decimals[j]; !x.IsWide() && !y.IsWide() {
+			return x.Coef == y.Coef && x.Scale == y.Scale || Canonical(*x) == Canonical(*y)
 		}
 	}
 	return CompareRows(a, i, b, j) == 0

@@ -271,6 +271,10 @@ func intervalLengths(dst []int64, v *column.Vector, from int) bool {
 // compareRows is the row-by-row fallback for kinds that Go's operators cannot compare.
 func compareRows(op cmpOp, a, b *column.Vector, out []bool) {
 	k, fast := sameScale(a, b)
+	if !fast && a.Kind() == schema.KindDecimal && b.Kind() == schema.KindDecimal {
+		kernel.CompareDecimals(out, a, b, [3]bool{op.holds(-1), op.holds(0), op.holds(1)})
+		return
+	}
 	for i := range out {
 		if fast && a.Decimals[i].Scale == k.Scale {
 			out[i] = op.holds(a.Decimals[i].Coef.Cmp(k.Coef))

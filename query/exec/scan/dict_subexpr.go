@@ -12,7 +12,8 @@ import (
 
 // splitExpr is a multi-column expression from which the subexpressions on a single string column
 // have been extracted, such as the condition of CASE WHEN side = 'buy' THEN size END. They are
-// evaluated once per dictionary value, so the strings are never decoded.
+// evaluated once per dictionary value, so the strings are never decoded. Likewise, numeric arithmetic
+// on one column of a small build side, as in v > mean * 1.5, is evaluated once per build row.
 type splitExpr struct {
 	parts []*Expr
 	// rest reads the leaf columns cols, and the result of parts[i] as column firstPart + i.
@@ -25,15 +26,16 @@ type splitExpr struct {
 // each part needs a buffer.
 const maxSplitNodes = 256
 
-// newSplitExpr returns nil if x has nothing to extract. x must not be volatile.
-func newSplitExpr(x *Expr) *splitExpr {
+// newSplitExpr returns nil if x has nothing to extract. x must not be volatile. isSmallSide reports
+// whether a column belongs to a small build side.
+func newSplitExpr(x *Expr, isSmallSide func(col int) bool) *splitExpr {
 	nodes := 0
 	if walk(x.Expr, func(plan.Expr) { nodes++ }); nodes > maxSplitNodes {
 		return nil
 	}
 	s := &splitExpr{firstPart: slices.Max(x.Cols) + 1}
 	s.rest = plan.Rewrite(x.Expr, func(e plan.Expr) plan.Expr {
-		if !isExtractable(e) {
+		if !isExtractable(e) && !isBuildSideNumeric(e, isSmallSide) {
 			return e
 		}
 		s.parts = append(s.parts, NewExpr(e))
@@ -50,9 +52,13 @@ func newSplitExpr(x *Expr) *splitExpr {
 func isExtractable(e plan.Expr) bool {
 	switch e.Type().Kind() {
 	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindFloat64:
-	default:
-		return false
+		return onlyColumn(e, schema.KindBytes) >= 0
 	}
+	return false
+}
+
+// onlyColumn returns the column of the given kind that is the only input of e, or -1.
+func onlyColumn(e plan.Expr, kind schema.Kind) int {
 	col := -1
 	readsOther := plan.Contains(e, func(x plan.Expr) bool {
 		switch x := x.(type) {
@@ -62,11 +68,24 @@ func isExtractable(e plan.Expr) bool {
 			if col < 0 {
 				col = x.Index
 			}
-			return x.Index != col || x.Typ.Kind() != schema.KindBytes
+			return x.Index != col || x.Typ.Kind() != kind
 		}
 		return false
 	})
-	return !readsOther && col >= 0
+	if readsOther {
+		return -1
+	}
+	return col
+}
+
+// isBuildSideNumeric reports whether e computes a numeric from one build-side column alone. The
+// column must not be a scaled integer, whose arithmetic is faster than a lookup.
+func isBuildSideNumeric(e plan.Expr, isSmallSide func(col int) bool) bool {
+	if _, ok := e.(*plan.Call); !ok || e.Type().Kind() != schema.KindDecimal {
+		return false
+	}
+	col := onlyColumn(e, schema.KindDecimal)
+	return col >= 0 && isSmallSide(col)
 }
 
 // maxPartValues returns the size of the largest dictionary on which a part is evaluated. A CASE or a
@@ -84,7 +103,11 @@ func maxPartValues(leaf *plan.Leaf, rows float64) float64 {
 // planParts splits x and plans its parts. It returns nil unless each part reads a dictionary of at
 // most maxPartValues values.
 func (x *Expr) planParts(sp *Segment, rows float64) (_ *splitExpr, plans []*ExprPlan) {
-	x.splitOnce.Do(func() { x.split = newSplitExpr(x) })
+	x.splitOnce.Do(func() {
+		x.split = newSplitExpr(x, func(i int) bool {
+			return sp.Cols[i].IsBuildSide() && float64(sp.Cols[i].Values.N) <= maxPartValues(sp.Task.Leaf, rows)
+		})
+	})
 	if x.split == nil {
 		return nil, nil
 	}

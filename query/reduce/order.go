@@ -1,7 +1,11 @@
 package reduce
 
 import (
+	"bytes"
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/order"
 )
@@ -72,4 +76,45 @@ func candidates(b *column.Batch, key SortKey, limit int) []uint32 {
 		}
 	}
 	return out
+}
+
+// RowsBefore returns, in ascending order, the rows of b that sort strictly before row at of cutoff,
+// which has the same columns. It reuses the memory of buf.
+func RowsBefore(buf []uint32, b, cutoff *column.Batch, at int, keys []SortKey) []uint32 {
+	tied, before := buf[:0], column.NewBitmap(b.N)
+	for i := range b.N {
+		tied = append(tied, uint32(i))
+	}
+	for _, k := range keys {
+		v, c := b.Cols[k.Col], cutoff.Cols[k.Col]
+		compare, nullCutoff, n := comparerTo(v, c, at), c.IsNull(at), 0
+		for _, i := range tied {
+			d, reversed := compare(i), k.Desc
+			if nullCutoff || v.IsNull(int(i)) {
+				reversed = k.NullsFirst
+			}
+			if d == 0 {
+				tied[n] = i
+				n++
+			} else if d < 0 != reversed {
+				before.Set(int(i))
+			}
+		}
+		tied = tied[:n]
+	}
+	return before.Positions(0, tied[:0])
+}
+
+// comparerTo returns kernel.CompareRows for a row of v and row at of c.
+func comparerTo(v, c *column.Vector, at int) func(i uint32) int {
+	switch {
+	case v.Const || c.Const || v.HasNulls() || c.IsNull(at):
+	case v.Kind() == schema.KindInt64:
+		x := c.Int64s[at]
+		return func(i uint32) int { return cmp.Compare(v.Int64s[i], x) }
+	case kernel.IsBytewise(v.Type):
+		x := c.Bytes(at)
+		return func(i uint32) int { return bytes.Compare(v.Data[v.Offsets[i]:v.Offsets[i+1]], x) }
+	}
+	return func(i uint32) int { return kernel.CompareRows(v, int(i), c, at) }
 }

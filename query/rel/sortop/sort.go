@@ -27,6 +27,10 @@ type sorter struct {
 	runs  []*flow.RowFile
 	ready bool
 	codes *keyCodes
+	// pruned is set while the first limit rows of buf are sorted and the last of them is a cutoff.
+	pruned bool
+	before []uint32
+	kept   flow.Gatherer
 
 	rows   []uint32 // sort permutation of buf, returned up to at; unused after spilling
 	at     int
@@ -101,6 +105,7 @@ func (s *sorter) release() {
 		r.Close()
 	}
 	s.q.Mem.Release(s.held)
+	s.pruned = false
 	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.given = 0, false, nil, nil, 0, nil, 0
 }
 
@@ -194,6 +199,12 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 		return err
 	}
 	keyed := &column.Batch{N: b.N, Cols: append(b.Cols[:s.width:s.width], vecs...)}
+	if s.pruned {
+		if s.before = reduce.RowsBefore(s.before, keyed, s.buf.Batch, int(s.limit)-1, s.order); len(s.before) == 0 {
+			return nil
+		}
+		keyed = s.kept.Take(keyed, s.before)
+	}
 	if s.buf.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)) {
 		if err := s.writeRun(); err != nil {
 			return err
@@ -212,6 +223,7 @@ func (s *sorter) prune() error {
 	}
 	best := reduce.Sort(s.buf.Batch, s.order, s.limit)
 	s.buf.Free()
+	s.pruned = s.limit > 0
 	return s.buf.Add(best)
 }
 
@@ -235,6 +247,7 @@ func (s *sorter) writeRun() error {
 		}
 	}
 	s.buf.Drop()
+	s.pruned = false
 	return f.Flush()
 }
 

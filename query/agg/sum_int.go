@@ -231,6 +231,17 @@ func (a *intSum) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
+// numericDivisionNanos is the approximate cost of one numeric division.
+const numericDivisionNanos = 50
+
+// FinalWork implements SlowFinal: Final only reads the states, and avg divides for each group.
+func (a *intSum) FinalWork() int64 {
+	if !a.avg {
+		return 0
+	}
+	return numericDivisionNanos * int64(len(a.st))
+}
+
 // appendAvg appends sum / n converted to dst's kind, or NULL if n is 0.
 func appendAvg(dst *column.Vector, sum column.Decimal, n int64) {
 	if n == 0 {

@@ -3,10 +3,12 @@ package group
 import (
 	"math"
 	"math/bits"
+	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -78,7 +80,9 @@ func (k *Key) planNumber(q *input) bool {
 			r.step = bucketStep(q.Exprs[k.Expr].Expr)
 		}
 	case schema.KindDecimal:
-		r, ok = fieldRange(q.Exprs[k.Expr].Expr)
+		if r, ok = fieldRange(q.Exprs[k.Expr].Expr); !ok {
+			r, ok = q.quotientRange(k.Expr)
+		}
 	default:
 		return false
 	}
@@ -100,20 +104,9 @@ func (q *input) keyBounds(i int) (lo, hi int64, ok bool) {
 	if bucket == nil {
 		return 0, 0, false
 	}
-	ends := [2]int64{math.MaxInt64, math.MinInt64}
-	for _, sp := range q.segs {
-		if sp.None {
-			continue
-		}
-		// Pre-aggregated segments and timestamp indexes compute the key from other columns.
-		if sp.Stored != nil || sp.Exprs[i].Mode == scan.ModeColumn || sp.Computed(i) != x {
-			return 0, 0, false
-		}
-		c := sp.Cols[x.Cols[0]]
-		if c.Source == nil || c.Cast || !c.Meta.HasRange {
-			return 0, 0, false
-		}
-		ends = [2]int64{min(ends[0], c.Meta.Min.I), max(ends[1], c.Meta.Max.I)}
+	ends, ok := q.columnBounds(i)
+	if !ok {
+		return 0, 0, false
 	}
 	for k, ts := range ends {
 		v, ok := bucket.At(ts)
@@ -123,6 +116,88 @@ func (q *input) keyBounds(i int) (lo, hi int64, ok bool) {
 		ends[k] = v.Value(0).I
 	}
 	return ends[0], ends[1], ends[0] <= ends[1]
+}
+
+// columnBounds returns the min and max of the only column of computed expression i, which must be
+// stored as integers.
+func (q *input) columnBounds(i int) ([2]int64, bool) {
+	x := q.Exprs[i]
+	ends := [2]int64{math.MaxInt64, math.MinInt64}
+	for _, sp := range q.segs {
+		if sp.None {
+			continue
+		}
+		// Pre-aggregated segments and timestamp indexes compute the key from other columns.
+		if sp.Stored != nil || sp.Exprs[i].Mode == scan.ModeColumn || sp.Computed(i) != x {
+			return ends, false
+		}
+		c := sp.Cols[x.Cols[0]]
+		if c.Source == nil || c.Cast || !c.Meta.HasRange {
+			return ends, false
+		}
+		ends = [2]int64{min(ends[0], c.Meta.Min.I), max(ends[1], c.Meta.Max.I)}
+	}
+	return ends, ends[0] <= ends[1]
+}
+
+// maxQuotient is a magnitude below which numeric division errs by much less than 1.
+const maxQuotient = 1e14
+
+// quotientRange returns the range of a numeric bucket such as floor(bytes / 8.0) or
+// floor(extract(epoch FROM ts) / 900).
+func (q *input) quotientRange(i int) (numberRange, bool) {
+	ref := q.dividedColumn(q.Exprs[i].Expr)
+	if ref == nil {
+		return numberRange{}, false
+	}
+	ends, ok := q.columnBounds(i)
+	prog, err := eval.Compile(q.Exprs[i].Expr, nil)
+	if !ok || err != nil {
+		return numberRange{}, false
+	}
+	in := column.Batch{N: 1, Cols: make([]*column.Vector, ref.Index+1)}
+	for k, x := range ends {
+		in.Cols[ref.Index] = column.NewConst(column.IntValue(ref.Typ, x), 1)
+		v, err := prog.Eval(q.Ctx, &in, nil)
+		if err != nil || v.IsNull(0) {
+			return numberRange{}, false
+		}
+		d := v.Decimals[0]
+		if ends[k] = int64(d.Coef.Lo); d.Scale != 0 || !d.Coef.IsInt64() || ends[k] < -maxQuotient || ends[k] > maxQuotient {
+			return numberRange{}, false
+		}
+	}
+	// Quotients are rounded at varying scales, so they are monotonic only within a margin.
+	return numberRange{least: min(ends[0], ends[1]) - 1, most: max(ends[0], ends[1]) + 1}, true
+}
+
+// dividedColumn returns the column of e if e rounds x / constant to an integer, where x is an
+// integer column or a scan.Monotonic. Otherwise it returns nil.
+func (q *input) dividedColumn(e plan.Expr) (ref *plan.ColRef) {
+	round, ok := e.(*plan.Call)
+	if !ok || len(round.Args) != 1 || !slices.Contains([]string{"floor", "ceil", "ceiling", "round", "trunc"}, round.Fn.Name) {
+		return nil
+	}
+	div, ok := round.Args[0].(*plan.Call)
+	if !ok || div.Fn.Name != "/" || round.Fn.Fused[div.Fn] == nil {
+		return nil
+	}
+	if _, ok := div.Args[1].(*plan.Const); !ok {
+		return nil
+	}
+	if cast, ok := div.Args[0].(*plan.Cast); ok && cast.Typ == schema.Numeric {
+		if t := cast.Arg.Type(); t == schema.Int16 || t == schema.Int32 || t == schema.Int64 {
+			ref, _ = cast.Arg.(*plan.ColRef)
+		}
+	} else if scan.NewMonotonic(q.Ctx, div.Args[0]) != nil {
+		plan.Walk(div.Args[0], func(x plan.Expr) bool {
+			if col, ok := x.(*plan.ColRef); ok {
+				ref = col
+			}
+			return true
+		})
+	}
+	return ref
 }
 
 // bounds returns the min and max of expression i, if it is an integer column with bounds in every

@@ -1,8 +1,10 @@
 package domain
 
 import (
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // build encodes dicts. It returns false if stopped, or if the domain exceeds limit bytes, in which
@@ -25,7 +27,11 @@ func (d *domain) build(dicts []Source, limit int64, stop func() bool) bool {
 // seed initializes an empty domain by merging the sorted dictionaries, which is faster than hashing
 // and preserves order.
 func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
-	if d.dict.Size() > 1 || d.dict.Values.Kind() != schema.KindBytes {
+	if d.dict.Size() > 1 {
+		return true
+	}
+	if d.dict.Values.Kind() != schema.KindBytes {
+		d.seedIntegers(&dicts[0])
 		return true
 	}
 	var ordered []Source
@@ -55,6 +61,22 @@ func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
 		d.tables[ordered[i].Identity] = t
 	}
 	return true
+}
+
+// seedIntegers initializes an empty domain with a copy of a sorted integer dictionary, whose values
+// are distinct. They are hashed only if another dictionary is added.
+func (d *domain) seedIntegers(first *Source) {
+	if k := first.Values.Kind(); !first.Ordered || k != schema.KindInt32 && k != schema.KindInt64 {
+		return
+	}
+	src := first.Values.Whole()
+	if src.Const || src.HasNulls() {
+		return
+	}
+	values := column.New(d.dict.Values.Type, src.N)
+	kernel.Concat(values, src)
+	d.tables[first.Identity] = &Codes{ByID: d.dict.Borrow(values), Ascends: true, used: d.shares}
+	d.dict.held = true
 }
 
 // bytes returns the size of dict and the code tables.

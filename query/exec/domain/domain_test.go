@@ -172,3 +172,23 @@ func TestGrowingDictionary(t *testing.T) {
 		check()
 	}
 }
+
+func TestDomainSeededWithIntegers(t *testing.T) {
+	ds, key := New(cache.New(2<<20)), Key{Type: schema.Int64}
+	var sources []Source
+	for n, values := range [][]int64{{-1, 5, 9}, {3, 5}} {
+		v := &column.Vector{Type: schema.Int64, N: len(values), Int64s: values}
+		sources = append(sources, Source{Identity: new(segment.Identity), Values: segment.ValuesOf(v), Ordered: true})
+		dict, tables := ds.Share(key, sources, true, never)
+		if dict.Size() != 4+n {
+			t.Fatalf("%d codes for %d dictionaries", dict.Size(), n+1)
+		}
+		for i, s := range sources {
+			for id, want := range s.Values.Whole().Int64s {
+				if got := dict.Values.Int64s[tables[i].ByID[id]-1]; got != want {
+					t.Errorf("ID %d of dictionary %d stands for %d, not %d", id, i, got, want)
+				}
+			}
+		}
+	}
+}

@@ -3,6 +3,7 @@ package kernel
 import (
 	"bytes"
 	"math/bits"
+	"runtime"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -87,6 +88,7 @@ func (t *RowTable) Find(cols []*column.Vector, ids []uint32) { t.number(cols, id
 
 func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
 	var buf [rowChunk]uint64
+	var candidates [rowChunk]uint32
 	for from := 0; from < len(ids); from += rowChunk {
 		part := ids[from:min(from+rowChunk, len(ids))]
 		h := buf[:len(part)]
@@ -98,11 +100,14 @@ func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
 			t.grow(len(part))
 		}
 		t.candidates(h, part)
+		if !insert {
+			copy(candidates[:], part)
+		}
 		for k, v := range cols {
 			clearMismatches(t.keys[k], v, from, part)
 		}
 		for i, c := range part {
-			if c == 0 {
+			if c == 0 && (insert || candidates[i] != 0) { // a row without a candidate is absent
 				at := uint64(0)
 				if c, at = t.search(h[i], cols, from+i); c == 0 && insert {
 					c = t.insert(h[i], at, cols, from+i)
@@ -140,6 +145,9 @@ func (t *RowTable) grow(rows int) {
 	}
 	t.slots = make([]uint64, size)
 	for i, h := range t.hashes {
+		if i%rowChunk == 0 {
+			t.prefetch(t.hashes[i:min(i+rowChunk, t.n)])
+		}
 		at := t.home(h)
 		for t.slots[at] != 0 {
 			at = t.after(at)
@@ -158,9 +166,26 @@ func growExactly[T any](array []T, n int) []T {
 	return grown[:len(array)]
 }
 
+// minPrefetchSlots is the size from which the slots no longer fit in the L2 cache.
+const minPrefetchSlots = 1 << 17
+
+// prefetch loads the home slots of hashes. Unlike a probe loop, it has no unpredictable branches, so
+// its cache misses overlap.
+func (t *RowTable) prefetch(hashes []uint64) {
+	if len(t.slots) < minPrefetchSlots {
+		return
+	}
+	var loaded byte
+	for _, h := range hashes {
+		loaded += byte(t.slots[t.home(h)])
+	}
+	runtime.KeepAlive(loaded)
+}
+
 // candidates sets ids[i] to ID + 1 of the first entry that matches the low 32 bits of h[i], or to
 // 0.
 func (t *RowTable) candidates(h []uint64, ids []uint32) {
+	t.prefetch(h)
 	for i, hash := range h {
 		at := t.home(hash)
 		s := t.slots[at]

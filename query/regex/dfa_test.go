@@ -16,7 +16,7 @@ func randomPattern(r *rand.Rand, depth int) (pattern string) {
 		case k <= 2 && depth > 0:
 			pattern += "(" + randomPattern(r, depth-1) + pick("", "|") + randomPattern(r, depth-1) + ")"
 		default:
-			pattern += pick("a", "b", "K", ".", "[^a]", "[a-c1]", `\d`, `\s`, "é", "\u212a", " ")
+			pattern += pick("a", "b", "ab", "aK", "K", ".", "[^a]", "[a-c1]", `\d`, `\s`, "é", "\u212a", " ")
 		}
 		pattern += pick("", "", "", "*", "+", "?", "*?", "+?", "{1,2}")
 	}
@@ -33,6 +33,7 @@ func TestDFAAgreesWithGeneralEngine(t *testing.T) {
 		}
 		general, _ := Compile(pattern, flags)
 		fast.searches.Store(hotSearches)
+		general.required = func() []byte { return nil }
 		general.transitions.Store(maxTransitions)
 		for range 30 {
 			text := make([]rune, r.IntN(9))
@@ -69,5 +70,19 @@ func TestExponentialDFAFallsBack(t *testing.T) {
 	re.searches.Store(hotSearches)
 	if found, _ := re.MatchUntil([]byte("baababababababababababc"), nil); !found || re.unanchored() != nil {
 		t.Errorf("found = %v; want a match without a DFA", found)
+	}
+}
+
+func TestRequiredLiteral(t *testing.T) {
+	for pattern, want := range map[string]string{
+		`^.*(denied|failed).*/95[0-9]+:`: "/95", `ab.cdef?`: "cde", `\mab\M`: "ab", `(?i)abc.`: "", `ab|cd.`: "", `(?:abc)*.`: "",
+	} {
+		re, err := Compile(pattern, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := string(re.required()); got != want {
+			t.Errorf("%s requires %q, want %q", pattern, got, want)
+		}
 	}
 }

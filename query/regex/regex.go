@@ -10,8 +10,10 @@
 package regex
 
 import (
+	"bytes"
 	"regexp"
 	"regexp/syntax"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"unicode/utf8"
@@ -37,6 +39,8 @@ type Regexp struct {
 	words bool
 	// unanchored returns the DFA that accepts where any match ends, or nil.
 	unanchored func() *dfa
+	// required returns a substring of every match, which may be empty.
+	required func() []byte
 	// searches counts up to hotSearches, and transitions up to maxTransitions.
 	searches, transitions atomic.Int32
 }
@@ -71,6 +75,21 @@ func treeSize(x *syntax.Regexp) int {
 	return size
 }
 
+// requiredLiteral returns the longest case-sensitive ASCII string of at least two bytes at the top
+// level of an expression in Go's syntax, or nil. Searching for it is much faster than running a DFA.
+func requiredLiteral(text string) (longest []byte) {
+	tree, err := syntax.Parse(text, syntax.Perl)
+	if err != nil || tree.Op != syntax.OpConcat {
+		return nil
+	}
+	for _, x := range tree.Sub {
+		if x.Op == syntax.OpLiteral && x.Flags&syntax.FoldCase == 0 && len(x.Rune) > max(len(longest), 1) && slices.Max(x.Rune) < utf8.RuneSelf {
+			longest = []byte(string(x.Rune))
+		}
+	}
+	return longest
+}
+
 // slow reports whether the search of n bytes can take so long that it must be stoppable.
 func (re *Regexp) slow(n int) bool { return n >= largeText || n*re.cost >= maxUncheckedSteps }
 
@@ -103,6 +122,7 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	re.anchored = re.root.hasAnchor()
 	re.words = re.root.hasWordBoundary()
 	re.linear = newLinear(text)
+	re.required = sync.OnceValue(func() []byte { return requiredLiteral(text) })
 	re.unanchored = sync.OnceValue(func() *dfa {
 		a := re.root.forward(re)
 		if a.prog.StartCond()&syntax.EmptyBeginText == 0 {
@@ -122,12 +142,16 @@ func (re *Regexp) Groups() int { return re.groups }
 // MatchUntil reports whether a part of src matches. A long search calls stop, which may be nil,
 // periodically and ends with its error.
 func (re *Regexp) MatchUntil(src []byte, stop func() error) (bool, error) {
-	r := run{re: re, src: src, stop: stop}
-	if re.useDFA(len(src)) && r.tick(len(src)) {
+	if re.useDFA(len(src)) {
+		// Unlike the general search below, this one does not allocate its state.
+		if r := (run{stop: stop}); !r.tick(len(src)) || !bytes.Contains(src, re.required()) {
+			return false, r.err
+		}
 		if found, ok := re.unanchored().matchPrefix(src); ok {
 			return found, nil
 		}
 	}
+	r := run{re: re, src: src, stop: stop}
 	switch {
 	case re.words:
 		start, _ := r.search(0)

@@ -16,3 +16,11 @@ func TestTopNMatchesFullSort(t *testing.T) {
 		}
 	}
 }
+
+func TestTopNWithHugeLimit(t *testing.T) {
+	e := openLocal(t)
+	const sql = "SELECT g FROM generate_series(1, 40000) g ORDER BY -g"
+	for _, limit := range []string{"9223372036854775807", "5000000000000000000"} {
+		e.wantSameRows(t, sql+" LIMIT "+limit, sql)
+	}
+}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -21,7 +22,8 @@ func growLargeArrays(dst, src *column.Vector) {
 	growInSteps(&dst.Float64s, src.N, 8)
 	growInSteps(&dst.Decimals, src.N, 24)
 	growInSteps(&dst.Offsets, src.N, 4)
-	if len(dst.Data) > 0 && !src.Const && src.N > 0 {
+	// Wide numerics also use Data, but have no offsets.
+	if src.Kind() == schema.KindBytes && !src.Const && src.N > 0 {
 		growInSteps(&dst.Data, int(src.Offsets[src.N]-src.Offsets[0]), 1)
 	}
 }

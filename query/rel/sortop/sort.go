@@ -26,6 +26,11 @@ type sorter struct {
 	buf   *flow.Buffer
 	runs  []*flow.RowFile
 	ready bool
+	codes *keyCodes
+	// pruned is set while the first limit rows of buf are sorted and the last of them is a cutoff.
+	pruned bool
+	before []uint32
+	kept   flow.Gatherer
 
 	rows   []uint32 // sort permutation of buf, returned up to at; unused after spilling
 	at     int
@@ -43,6 +48,9 @@ func NewSort(b flow.Builder, n *plan.Sort) (flow.Operator, error) {
 	}
 	s := &sorter{q: b.Runtime(), input: input, limit: n.Limit, types: flow.TypesOf(n.Input.Columns())}
 	s.width = len(s.types)
+	if n.Limit < 0 || n.Limit > flow.BatchRows {
+		s.codes = requestCodes(input, n.Input, comparedColumns(sortExprs(n.Keys), nil))
+	}
 	s.keys, s.order, s.types, err = compileSortKeys(b, n.Keys, s.types)
 	return s, err
 }
@@ -97,10 +105,16 @@ func (s *sorter) release() {
 		r.Close()
 	}
 	s.q.Mem.Release(s.held)
+	s.pruned = false
 	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.given = 0, false, nil, nil, 0, nil, 0
 }
 
 func (s *sorter) Next() (*column.Batch, error) {
+	b, err := s.nextRows()
+	return s.codes.decode(b), err
+}
+
+func (s *sorter) nextRows() (*column.Batch, error) {
 	if !s.ready {
 		if err := s.collect(); err != nil {
 			return nil, flow.NameOperator(err, "sort")
@@ -150,6 +164,9 @@ func (s *sorter) collect() error {
 		s.buf = flow.NewBuffer(s.q, s.types)
 	}
 	err := flow.Drain(s.q, s.input, func(b *column.Batch, _ bool) error {
+		if types := s.codes.retype(s.types, b); types != nil {
+			s.types, s.buf = types, flow.NewBuffer(s.q, types)
+		}
 		if err := s.addKeyed(b); err != nil {
 			return err
 		}
@@ -182,6 +199,12 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 		return err
 	}
 	keyed := &column.Batch{N: b.N, Cols: append(b.Cols[:s.width:s.width], vecs...)}
+	if s.pruned {
+		if s.before = reduce.RowsBefore(s.before, keyed, s.buf.Batch, int(s.limit)-1, s.order); len(s.before) == 0 {
+			return nil
+		}
+		keyed = s.kept.Take(keyed, s.before)
+	}
 	if s.buf.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)) {
 		if err := s.writeRun(); err != nil {
 			return err
@@ -192,7 +215,8 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 
 // prune trims a top-N buffer to N rows once it is much larger than N.
 func (s *sorter) prune() error {
-	if s.limit < 0 || int64(s.buf.Batch.N) < 2*s.limit+4*flow.BatchRows {
+	// Halve the rows, because doubling the limit could overflow.
+	if s.limit < 0 || int64(s.buf.Batch.N/2-2*flow.BatchRows) < s.limit {
 		return nil
 	}
 	if err := s.q.Mem.Check(flow.SortBytes(s.buf.Batch)); err != nil {
@@ -200,6 +224,7 @@ func (s *sorter) prune() error {
 	}
 	best := reduce.Sort(s.buf.Batch, s.order, s.limit)
 	s.buf.Free()
+	s.pruned = s.limit > 0
 	return s.buf.Add(best)
 }
 
@@ -223,6 +248,7 @@ func (s *sorter) writeRun() error {
 		}
 	}
 	s.buf.Drop()
+	s.pruned = false
 	return f.Flush()
 }
 

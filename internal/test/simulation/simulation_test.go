@@ -30,6 +30,8 @@ var (
 	firstSeed   = flag.Uint64("sim-seed", 0, "run this seed, or with -sim-time start at this seed")
 	rounds      = flag.Int("sim-rounds", 4, "rounds of overlapping faults for each seed")
 	hedging     = flag.Bool("sim-hedging", true, "let brokers hedge slow requests, which can hide a replica that hangs")
+	overlap     = flag.Bool("sim-overlap", true, "let faults overlap; availability is checked only in rounds with one fault")
+	faultTime   = flag.Duration("sim-fault-time", time.Minute, "the longest duration of a fault, in virtual time")
 	faultFilter = flag.String("sim-faults", "", "inject only the faults whose \"victim: name\" matches this regular expression")
 )
 
@@ -66,21 +68,29 @@ func TestSimulation(t *testing.T) {
 			first = 1 + rand.Uint64N(1e9)
 		}
 	}
-	var started, failed atomic.Uint64
+	var started atomic.Uint64
+	var mu sync.Mutex // guards failures
+	var failures []string
 	var wg sync.WaitGroup
 	deadline := time.Now().Add(*duration)
 	for range workers {
 		wg.Go(func() {
 			for more := true; more; more = time.Now().Before(deadline) {
-				if err := runSeed(t, first+started.Add(1)-1); err != nil {
-					failed.Add(1)
+				seed := first + started.Add(1) - 1
+				if err := runSeed(t, seed); err != nil {
 					t.Error(err)
+					mu.Lock()
+					failures = append(failures, fmt.Sprintf("seed %d failed: %s", seed, summarizeFailure(err.Error())))
+					mu.Unlock()
 				}
 			}
 		})
 	}
 	wg.Wait()
-	t.Logf("simulated %d seeds (%d to %d), of which %d failed", started.Load(), first, first+started.Load()-1, failed.Load())
+	for _, failure := range failures { // CI shows only the end of the output
+		t.Log(failure)
+	}
+	t.Logf("simulated %d seeds (%d to %d), of which %d failed", started.Load(), first, first+started.Load()-1, len(failures))
 }
 
 // runSeed runs one seed in a child process. It keeps the log of the nodes if the seed fails.
@@ -91,7 +101,8 @@ func runSeed(t *testing.T, seed uint64) error {
 	}
 	defer os.RemoveAll(scratch)
 	logPath := filepath.Join(os.TempDir(), fmt.Sprintf("%s-seed-%d.log", filepath.Base(scratch), seed))
-	args := []string{fmt.Sprint("-sim-rounds=", *rounds), fmt.Sprint("-sim-hedging=", *hedging), "-sim-faults=" + *faultFilter}
+	args := []string{fmt.Sprint("-sim-rounds=", *rounds), fmt.Sprint("-sim-hedging=", *hedging), "-sim-faults=" + *faultFilter,
+		fmt.Sprint("-sim-overlap=", *overlap), fmt.Sprint("-sim-fault-time=", *faultTime)}
 	cmd := exec.CommandContext(t.Context(), os.Args[0],
 		slices.Concat(args, []string{"-test.run=^TestSimulation$", "-test.v"})...)
 	// Virtual time leaves little to run in parallel, so seeds use one core each.
@@ -152,7 +163,7 @@ func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 	c := startCluster(t, seed, log)
 	runner, err := workload.New(ctx, c, workload.Config{
 		Seed: seed, Brokers: len(c.role("broker")), Interval: 1500 * time.Millisecond,
-		SegmentRows: 50 + c.rng.IntN(300), MaxFaultDuration: time.Minute, Logf: record,
+		SegmentRows: 50 + c.rng.IntN(300), MaxFaultDuration: *faultTime, Logf: record,
 		Errorf: func(format string, args ...any) {
 			record("VIOLATION: "+format, args...)
 			t.Fail()
@@ -194,6 +205,9 @@ func selectFaults(t *testing.T, faults []workload.Fault) []workload.Fault {
 	faults = slices.DeleteFunc(faults, func(f workload.Fault) bool { return !pattern.MatchString(f.Victims[0] + ": " + f.Name) })
 	if len(faults) == 0 {
 		t.Fatalf("no fault matches %q", *faultFilter)
+	}
+	for i := range faults {
+		faults[i].Exclusive = faults[i].Exclusive || !*overlap
 	}
 	return faults
 }

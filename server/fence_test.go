@@ -82,3 +82,23 @@ func testLeaveNotifiesBrokers(t *testing.T) {
 	b.restart()
 	eventually(t, "the server is ready again", func() bool { return !a.srv.View().State().Instances[b.id].Starting })
 }
+
+// A fragment from a broker with a newer state makes a lagging server probe its controller, which
+// moves the watch if that controller is cut off from the leader.
+func TestStaleServerProbesController(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 50)
+		c.awaitEvents(50)
+		leaf, names := c.leaf()
+		before := c.link.indexCalls.Load()
+		f := &plan.Fragment{Leaf: leaf, Segments: names, Consuming: names, Fence: plan.Fence{Index: c.ctl.State().Index + 1000}}
+		if _, err := c.srv.Execute(t.Context(), "q", f, func(*column.Batch) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if c.link.indexCalls.Load() == before {
+			t.Error("the server did not probe its controller")
+		}
+	})
+}

@@ -130,6 +130,8 @@ type link struct {
 	cut atomic.Pointer[func() (before, after bool)]
 	// loses, if set, decides whether a proposal's response is lost.
 	loses atomic.Pointer[func() bool]
+
+	indexCalls atomic.Int64 // calls of LatestIndex
 }
 
 func (l *link) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
@@ -152,6 +154,11 @@ func (l *link) ServeSegments(ctx context.Context, r *pb.ServeSegmentsRequest) (*
 		return nil, errLink
 	}
 	return l.Controller.ServeSegments(ctx, r)
+}
+
+func (l *link) LatestIndex(ctx context.Context) (uint64, error) {
+	l.indexCalls.Add(1)
+	return l.Controller.LatestIndex(ctx)
 }
 
 func (l *link) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.WatchEvent) error) error {

@@ -158,6 +158,7 @@ func (s *Server) Start() error {
 		return err
 	}
 	safego.Daemon(&s.env.WG, func() { s.env.View.Run(s.env.Ctx, s.env.Controller) })
+	safego.Daemon(&s.env.WG, func() { s.env.View.RunLagProbe(s.env.Ctx, s.env.Controller) })
 	safego.Daemon(&s.env.WG, s.runHeartbeatLoop)
 	safego.Daemon(&s.env.WG, s.runJournalLoop)
 	safego.Daemon(&s.env.WG, s.runReconcileLoop)

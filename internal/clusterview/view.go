@@ -36,6 +36,9 @@ type View struct {
 	staleAt  atomic.Pointer[time.Time] // when the watch broke, nil while it runs
 	mismatch atomic.Pointer[string]
 
+	committed atomic.Uint64 // the highest index from NoteCommitted that RunLagProbe has not taken yet
+	lagging   chan struct{} // wakes RunLagProbe
+
 	// These are set before Run.
 	cluster   string
 	secrets   bool
@@ -49,7 +52,7 @@ type View struct {
 
 // New returns a view that is empty until Run has received a snapshot.
 func New(instance string, log *slog.Logger) *View {
-	v := &View{instance: instance, log: log, subs: map[chan struct{}]struct{}{}}
+	v := &View{instance: instance, log: log, lagging: make(chan struct{}, 1), subs: map[chan struct{}]struct{}{}}
 	v.state.Store(newState())
 	return v
 }

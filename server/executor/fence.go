@@ -18,6 +18,7 @@ func (s *Service) fence(ctx context.Context, f *plan.Fragment) error {
 		return sqlerr.New(sqlerr.IOError, "%w: server %s belongs to cluster %s, but the broker belongs to cluster %s",
 			plan.ErrFenced, s.env.Instance.Id, st.ClusterID, want)
 	}
+	s.env.View.NoteCommitted(f.Fence.Index)
 	if f.Leaf == nil || f.Leaf.Table == nil || hasDefinition(st, f) && st.Index >= f.Fence.Dead {
 		return nil
 	}

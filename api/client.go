@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
@@ -324,30 +326,45 @@ func (c *Client) LatestIndex(ctx context.Context) (uint64, error) {
 // Watch implements Controller. It returns the first error without retrying. The caller resumes the
 // watch, which fails over to the next controller.
 func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	client, n := c.pick()
-	stream, err := client.Watch(ctx, r)
-	if err != nil {
+	var silent, started atomic.Bool
+	abandon := func() { silent.Store(true); cancel() }
+	fail := func(err error) error {
 		c.failOver(n)
+		switch {
+		case silent.Load():
+			return Errorf(http.StatusServiceUnavailable, "the controller stopped responding")
+		case errors.Is(err, io.EOF):
+			return Errorf(http.StatusServiceUnavailable, "the controller closed the watch")
+		}
 		return FromStatus(err)
 	}
-	var silent atomic.Bool
-	silence := time.AfterFunc(time.Hour, func() { silent.Store(true); cancel() })
+	// The first event has no deadline, because a healthy controller may have to catch up first. A
+	// frozen controller is recognized by calls that have failed over and succeeded elsewhere.
+	safego.Daemon(&wg, func() {
+		for retry.Sleep(ctx, watchGrace) && !started.Load() {
+			if c.failedOverFrom(n) {
+				abandon()
+			}
+		}
+	})
+	stream, err := client.Watch(ctx, r)
+	if err != nil {
+		return fail(err)
+	}
+	silence := time.AfterFunc(time.Hour, abandon)
 	defer silence.Stop()
 	silence.Stop() // armed by WithinMillis
 	for {
 		ev, err := stream.Recv()
+		started.Store(true)
 		silence.Stop()
-		switch {
-		case silent.Load():
-			err = Errorf(http.StatusServiceUnavailable, "the controller stopped responding")
-		case errors.Is(err, io.EOF):
-			err = Errorf(http.StatusServiceUnavailable, "the controller closed the watch")
-		}
-		if err != nil {
-			c.failOver(n)
-			return FromStatus(err)
+		if err != nil || silent.Load() {
+			return fail(err)
 		}
 		if err := f(ev); err != nil {
 			return err

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // partitionedController fails calls if it is isolated, but keeps its watches alive.
@@ -99,4 +102,53 @@ func TestLocalReadsDoNotMoveWatch(t *testing.T) {
 	if c.failedOverFrom(0) {
 		t.Error("the watch would move to a controller that may be isolated")
 	}
+}
+
+// frozenController accepts watches, but sends no event.
+type frozenController struct {
+	pb.UnimplementedControllerServer
+}
+
+func (frozenController) Watch(_ *pb.WatchRequest, stream pb.Controller_WatchServer) error {
+	<-stream.Context().Done()
+	return stream.Context().Err()
+}
+
+func TestWatchFollowsFailoverBeforeFirstEvent(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		var addrs []string
+		for _, controller := range []pb.ControllerServer{frozenController{}, &partitionedController{}} {
+			l, server := memnet.Listen(), grpc.NewServer()
+			pb.RegisterControllerServer(server, controller)
+			go server.Serve(l)
+			defer server.Stop()
+			addrs = append(addrs, l.Addr().String())
+		}
+		client, err := Dial(addrs, "", grpc.WithContextDialer(memnet.Dial))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		ended := make(chan error, 1)
+		go func() {
+			ended <- client.Watch(t.Context(), &pb.WatchRequest{}, func(*pb.WatchEvent) error { return nil })
+		}()
+
+		time.Sleep(5 * time.Second)
+		if len(ended) > 0 {
+			t.Fatalf("the watch ended without a failover: %v", <-ended)
+		}
+		client.failOver(0)
+		if _, err := client.LatestIndex(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case err := <-ended:
+			if !errors.Is(err, ErrUnavailable) {
+				t.Errorf("Watch returned %v, want %v", err, ErrUnavailable)
+			}
+		case <-time.After(2 * time.Second):
+			t.Error("the watch stayed at the frozen controller")
+		}
+	})
 }

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	failurePattern = regexp.MustCompile(`VIOLATION: |^\w+\.go:\d+: |^panic: |^fatal error: |^the virtual clock stands still`)
+	failurePattern = regexp.MustCompile(`VIOLATION: |^\w+\.go:\d+: |^panic: |^fatal error: |^watchdog: `)
 	eventPattern   = regexp.MustCompile(`^[\d:.]+ (round with|inject|heal|converged|lose every machine)`)
 )
 

@@ -129,24 +129,36 @@ func scratchRoot() string {
 // stallTimeout is how much real time one virtual second may take.
 const stallTimeout = 2 * time.Minute
 
-// startWatchdog ends the process and writes all stacks to log if the virtual clock stands still. It
-// must be called outside the synctest bubble, and tick must run inside.
+// recoveryAllowance is how much virtual time the watchdog allows for the setup, for the recovery
+// from each round, and for the restore.
+const recoveryAllowance = 4 * time.Minute
+
+// startWatchdog ends the process and writes all stacks to log if the virtual clock stands still, or
+// if the seed hangs while the clock runs. It must be called outside the synctest bubble, and tick
+// must run inside.
 func startWatchdog(log io.Writer) (tick func(context.Context)) {
+	abort := func(reason string) {
+		fmt.Printf("watchdog: %s; the log of the nodes ends with all stacks\n", reason)
+		if err := pprof.Lookup("goroutine").WriteTo(log, 2); err != nil {
+			fmt.Println(err)
+		}
+		os.Exit(1)
+	}
 	var advanced atomic.Bool
 	go func() {
 		for range time.Tick(stallTimeout) {
 			if !advanced.Swap(false) {
-				fmt.Println("the virtual clock stands still; the log of the nodes ends with all stacks")
-				if err := pprof.Lookup("goroutine").WriteTo(log, 2); err != nil {
-					fmt.Println(err)
-				}
-				os.Exit(1)
+				abort("the virtual clock stands still")
 			}
 		}
 	}()
 	return func(ctx context.Context) {
-		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+		limit := time.Duration(*rounds+2) * (*faultTime + recoveryAllowance)
+		for began := time.Now(); ctx.Err() == nil; time.Sleep(time.Second) {
 			advanced.Store(true)
+			if time.Since(began) > limit {
+				abort(fmt.Sprintf("the seed has not finished after %v of virtual time", limit))
+			}
 		}
 	}
 }

@@ -60,6 +60,7 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	if from := t.GetLenientFrom(); cfg.Source() == schema.SourceStream && (from == 0 || version < from) {
 		cfg.Ingestion.Lenient = false
 	}
+	cfg.CompactJSON = cfg.Stream != nil && !t.GetVerbatimJson()
 	if then {
 		cfg = cfg.Renamed(renameBack(sch, t, version))
 	}

@@ -854,7 +854,10 @@ type Table struct {
 	Ancestors []*Ancestor `protobuf:"bytes,200,rep,name=ancestors,proto3" json:"ancestors,omitempty"`
 	// The first schema version that honors continueOnError; 0 for none. Older releases ignored the
 	// option, and all replicas must decode a segment identically.
-	LenientFrom   uint32 `protobuf:"varint,230,opt,name=lenient_from,json=lenientFrom,proto3" json:"lenient_from,omitempty"`
+	LenientFrom uint32 `protobuf:"varint,230,opt,name=lenient_from,json=lenientFrom,proto3" json:"lenient_from,omitempty"`
+	// The stream's decoder keeps the whitespace in json columns. Older releases removed it, so this
+	// is set only if every node was upgraded when the table was created. It never changes.
+	VerbatimJson  bool `protobuf:"varint,290,opt,name=verbatim_json,json=verbatimJson,proto3" json:"verbatim_json,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1062,6 +1065,13 @@ func (x *Table) GetLenientFrom() uint32 {
 		return x.LenientFrom
 	}
 	return 0
+}
+
+func (x *Table) GetVerbatimJson() bool {
+	if x != nil {
+		return x.VerbatimJson
+	}
+	return false
 }
 
 // Ancestor is a temporal table whose commits up to last are inherited by another table.
@@ -16381,7 +16391,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\v2\x1a.alluvium.v1.InstanceGroupR\x06groups\x12\x14\n" +
 	"\x05fixed\x18\x05 \x01(\bR\x05fixed\"-\n" +
 	"\rInstanceGroup\x12\x1c\n" +
-	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xae\t\n" +
+	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xd4\t\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -16412,7 +16422,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\ahorizon\x186 \x01(\v2\x14.alluvium.v1.HorizonR\ahorizon\x12\x19\n" +
 	"\alineage\x18\x82\x01 \x01(\tR\alineage\x124\n" +
 	"\tancestors\x18\xc8\x01 \x03(\v2\x15.alluvium.v1.AncestorR\tancestors\x12\"\n" +
-	"\flenient_from\x18\xe6\x01 \x01(\rR\vlenientFrom\x1a:\n" +
+	"\flenient_from\x18\xe6\x01 \x01(\rR\vlenientFrom\x12$\n" +
+	"\rverbatim_json\x18\xa2\x02 \x01(\bR\fverbatimJson\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

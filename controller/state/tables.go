@@ -127,7 +127,7 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	tab := &pb.Table{
 		Id: t.nextTableID, Name: in.Name, Type: in.Type,
 		SchemaJson: sch.Json, ConfigJson: in.ConfigJson, Secrets: in.Secrets, SchemaVersion: 1,
-		CreatedMicros: t.cmd.TimeMicros, Pending: in.Pending, Temporal: in.Temporal,
+		CreatedMicros: t.cmd.TimeMicros, Pending: in.Pending, Temporal: in.Temporal, VerbatimJson: in.VerbatimJson,
 	}
 	if other == nil {
 		bindColumns(tab, c.Columns, nil)

@@ -66,6 +66,8 @@ type Definition struct {
 	ConfigJSON []byte // without its secrets
 	secrets    redact.Secrets
 	Warnings   []string
+
+	verbatimJSON bool // for pb.Table.VerbatimJson, if the definition creates a table
 }
 
 // TypedName returns the table name with its type suffix.
@@ -163,6 +165,7 @@ func (mgr *Manager) parseUnredacted(configJSON, schemaJSON []byte) (*Definition,
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(errors.Join(faults, mgr.placementError(name, typ, cfg))))
 	}
 	d.Config, d.Type, d.ConfigJSON = cfg, typ, configJSON
+	d.verbatimJSON = cfg.Stream != nil && mgr.supportsVerbatimJSON()
 	d.Warnings = append(warnings, d.Warnings...)
 	return d, nil
 }
@@ -213,7 +216,7 @@ func CreateCommand(d *Definition, withSchema bool) *pb.Command {
 	cmd := &pb.CreateTable{
 		Lenient: continuesOnError(d.Config),
 		Table: &pb.Table{Name: d.Name, Type: string(d.Type), SchemaJson: d.SchemaJSON, ConfigJson: d.ConfigJSON, Secrets: d.secrets, Temporal: d.Config.Model() == schema.ModelTemporal,
-			Keys: KeysOf(d.Schema, d.Config)},
+			Keys: KeysOf(d.Schema, d.Config), VerbatimJson: d.verbatimJSON},
 		Columns: lookup.ColumnNames(d.Schema),
 	}
 	if withSchema {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -15,9 +17,27 @@ func (mgr *Manager) checkIngestionSupport(t *schema.Table) error {
 	if feature == "" {
 		return nil
 	}
-	for in := range mgr.Cluster.State().Instances() {
+	if in := nodeWithoutRecordFormats(mgr.Cluster.State()); in != nil {
+		return fmt.Errorf("%s cannot be used until every node has been upgraded: %s runs release %s", feature, in.Id, in.Build)
+	}
+	return nil
+}
+
+// supportsVerbatimJSON reports whether every node honors pb.Table.VerbatimJson.
+func (mgr *Manager) supportsVerbatimJSON() bool {
+	if mgr.Cluster.Node == nil { // definitions can be parsed without Raft
+		return false
+	}
+	st := mgr.Cluster.State()
+	level, _ := mgr.Cluster.VotersVersion(st)
+	return level >= cmdversion.WithRecordFormats && nodeWithoutRecordFormats(st) == nil
+}
+
+// nodeWithoutRecordFormats returns a node that predates cmdversion.WithRecordFormats, or nil.
+func nodeWithoutRecordFormats(st *state.State) *pb.Instance {
+	for in := range st.Instances() {
 		if in.Build != "" && !in.Removed && in.CommandVersion < cmdversion.WithRecordFormats {
-			return fmt.Errorf("%s cannot be used until every node has been upgraded: %s runs release %s", feature, in.Id, in.Build)
+			return in
 		}
 	}
 	return nil

@@ -153,6 +153,9 @@ func (t *target) putJSONString(s, raw []byte) string {
 	if len(inner) > 0 && (inner[0] == '{' || inner[0] == '[') {
 		sub := jsonscan.Scanner{MaxDepth: t.maxDepth}
 		if end := sub.Skip(inner, 0, 0); end == len(inner) {
+			if t.verbatim && len(bytes.Trim(s, " \t\r\n")) == len(inner) { // JSON allows no other whitespace
+				inner = s
+			}
 			return t.fromJSON(inner)
 		}
 	}

@@ -49,9 +49,8 @@ type Options struct {
 	// FillDefault reports whether a missing value becomes the field's default instead of NULL. It
 	// may be nil.
 	FillDefault func(*schema.Field) bool
-	// VerbatimJSON keeps the whitespace in json values. Streams cannot enable it, because every
-	// release must derive the same rows from a record.
-	VerbatimJSON bool
+	// VerbatimJSON reports whether a json field keeps its whitespace. If it is nil, none does.
+	VerbatimJSON func(*schema.Field) bool
 	// UncheckedJSONB reports whether a jsonb field is exempt from jsonb.Check. It may be nil.
 	UncheckedJSONB func(*schema.Field) bool
 	// Runs requests the columns in Decoded.Runs, where strings repeated by unnesting are

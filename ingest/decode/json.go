@@ -632,8 +632,7 @@ func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
 	return end
 }
 
-// composite reads an object or array into a text or JSON field, which keeps it
-// as JSON text without white space.
+// composite reads an object or array into a text or JSON field.
 func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
 	if t.parser != nil { // Validate and convert jsonb in one pass. The code below explains a failure.
 		var n int

@@ -190,7 +190,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.length, t.padded = int(typ.Length), typ.ID == schema.TypeChar
 	case schema.TypeJSON, schema.TypeJSONB:
 		t.op, t.unchecked = opJSON, opt.UncheckedJSONB != nil && opt.UncheckedJSONB(f)
-		t.verbatim = opt.VerbatimJSON
+		t.verbatim = opt.VerbatimJSON != nil && opt.VerbatimJSON(f)
 	case schema.TypeBytea:
 		t.op = opBytes
 	case schema.TypeUUID:

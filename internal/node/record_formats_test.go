@@ -40,6 +40,9 @@ func TestRecordFormatOptions(t *testing.T) {
 	create("events (doc jsonb)", "")(`{"doc":1,"a":2}{"a":3}`, "{oops", `{"a":4}`)
 	awaitAnswer(t, conn, "SELECT doc::text FROM events ORDER BY doc->>'a'", "{\"a\": 2, \"doc\": 1}\n{\"a\": 3}\n{\"a\": 4}")
 
+	create("texts (doc json)", "")(`{"doc": { "a":  1 }}`)
+	awaitAnswer(t, conn, "SELECT doc::text FROM texts", `{ "a":  1 }`)
+
 	create("zipped (doc jsonb)", ", paths = 'doc = doc', stream.compression = gzip")(gzipText(strings.Repeat(" ", 9<<20)), gzipText(`{"doc":1}`))
 	awaitAnswer(t, conn, "SELECT doc::text FROM zipped", "1")
 

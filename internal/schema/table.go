@@ -113,6 +113,9 @@ type TableConfig struct {
 	Quota         Quota      `json:",omitzero"`
 	Encryption    Encryption `json:",omitzero"`
 	MaxRecordSize int        // bytes per stream record; 0 means 8 MiB
+	// CompactJSON makes the stream's decoder remove whitespace from json columns, as older releases
+	// did. It comes from the cluster state, not from the config document.
+	CompactJSON bool `json:"-"`
 	// AutoColumns makes unknown record fields columns while the table has fewer columns than this.
 	AutoColumns int `json:",omitempty"`
 	// Hourly selects an hourly rather than daily push frequency. The last such period of a hybrid

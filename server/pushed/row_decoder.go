@@ -54,6 +54,7 @@ func (d *rowDecoder) release() { d.pool().Put(d) }
 func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	t, cfg, read := spec.table, *spec.table.Config, *spec.input
 	cfg.Stream, cfg.Ingestion.Privacy = &schema.StreamConfig{Decoder: "json"}, nil
+	cfg.CompactJSON = false
 	read.Fields = slices.Clone(read.Fields)
 	switch spec.format {
 	case "csv":
@@ -83,7 +84,6 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	opt := transform.Options(t)
 	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes) // The time column can have a default.
 	opt.ParseSQL = parseSQL
-	opt.VerbatimJSON = len(cfg.Ingestion.Transforms) == 0 && cfg.Ingestion.Filter == "" // Expressions see the same text as in a stream.
 	d.Decoder, err = transform.NewDecoder(&cfg, &read, opt)
 	return d, err
 }

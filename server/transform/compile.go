@@ -61,6 +61,9 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	// Only jsonb columns are checked. Expressions must give the same rows as on a replica of an older
 	// release, which has no such columns in stream tables but can have intermediate jsonb values.
 	c.opt.UncheckedJSONB = func(f *schema.Field) bool { return s.Index(f.Name) < 0 }
+	if opt.VerbatimJSON != nil {
+		c.opt.VerbatimJSON = c.keepsWhitespace
+	}
 	filter := c.readRules()
 	c.opt.Strict = c.withInputs(opt.Strict)
 	c.p.readOptions, c.p.levels = c.opt, []*level{{}}
@@ -87,6 +90,13 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 		}
 	}
 	return c.p, errors.Join(c.errs...)
+}
+
+// keepsWhitespace reports whether the text of a json value can reach a column unchanged. Values that
+// only functions read are compact, so that the results do not depend on the producer's formatting.
+func (c *compiler) keepsWhitespace(f *schema.Field) bool {
+	isAlias := func(r *rule) bool { return r.expr.IsName() && r.expr.Names[0].Name == f.Name }
+	return c.field(f.Name) != nil || c.unnests(strings.TrimPrefix(f.Name, arrayField)) || slices.ContainsFunc(c.rules, isAlias)
 }
 
 func (c *compiler) fail(where string, err error) {

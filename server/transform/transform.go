@@ -26,6 +26,7 @@ func Options(t *schema.Table) decode.Options {
 
 // withRules adds the decoding settings of cfg to opt.
 func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) decode.Options {
+	opt.VerbatimJSON = func(*schema.Field) bool { return true }
 	if cfg.Stream != nil {
 		opt.Format, opt.Avro = cfg.Stream.Format, cfg.Ingestion.Avro
 		if cfg.ReadsChanges() || cfg.Stream.Decoder == "protobuf" { // these have intervals and other SQL types
@@ -95,7 +96,10 @@ func Check(t *schema.Table) error {
 // NewDecoder returns a stream decoder that applies the transforms of cfg and produces the columns
 // of s.
 func NewDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (ingest.Decoder, error) {
-	if opt = withRules(cfg, s, opt); !needed(cfg, s, true) {
+	if opt = withRules(cfg, s, opt); cfg.CompactJSON {
+		opt.VerbatimJSON = nil
+	}
+	if !needed(cfg, s, true) {
 		return decode.New(cfg.Stream.Decoder, s, opt)
 	}
 	p, err := compileToRun(cfg, s, opt, true)

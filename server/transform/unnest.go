@@ -130,9 +130,10 @@ func (c *compiler) finishLevels() {
 		}
 	}
 	c.p.read.Fields = c.p.levels[0].fields
+	opt := decode.Options{Lenient: c.opt.Lenient, Strict: c.opt.Strict, UncheckedJSONB: c.opt.UncheckedJSONB, VerbatimJSON: c.opt.VerbatimJSON}
 	for _, l := range c.p.levels[1:] {
 		var err error
-		if l.elements, err = decode.NewJSON(&schema.Schema{Fields: l.fields}, decode.Options{Lenient: c.opt.Lenient, Strict: c.opt.Strict, UncheckedJSONB: c.opt.UncheckedJSONB}); err != nil {
+		if l.elements, err = decode.NewJSON(&schema.Schema{Fields: l.fields}, opt); err != nil {
 			c.errs = append(c.errs, err)
 		}
 	}

@@ -85,7 +85,7 @@ const WithIdempotentExpiry = 8
 const WithUnnestedRereads = 8
 
 // WithRecordFormats is the version whose servers read Glue and compressed records, resolve Avro
-// schemas, store unknown fields and ingest jsonb from any stream.
+// schemas, store unknown fields, ingest jsonb from any stream and keep the whitespace in json.
 const WithRecordFormats = 8
 
 // commands maps each command to the version that introduced it, followed by the versions that
@@ -326,6 +326,8 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.WriteBlock.key_hashes":      0,
 	"alluvium.v1.CommitInfo.read_keys":       0,
 	"alluvium.v1.SnapshotRecord.commit_keys": WithCommitKeys,
+
+	"alluvium.v1.Table.verbatim_json": WithRecordFormats,
 
 	"alluvium.v1.SnapshotRecord.lock_lease": WithLocks,
 	"alluvium.v1.CommitWrites.lock_owner":   WithLocks,

@@ -27,7 +27,7 @@ var layers = map[string][]string{
 		"httpapi", "httpapi/*", ".",
 	},
 	"query/agg":  {"accum", "approx rank internal/aggtest", "."},
-	"query/exec": {"cache", "pool", "subcolumn", "scan", "probe", "filter", "domain", "group", ". internal/testseg"},
+	"query/exec": {"cache", "pool", "scan", "probe", "filter", "domain", "group", ". internal/testseg"},
 	"query/fn": {
 		". geofn/h3", "textio", "castfn", "cmpfn mathfn", "textfn", "timefn", "arrayfn formatfn",
 		"jsonfn vectorfn netfn binaryfn geofn", "sysfn pinotfn", "builtins fntest sqltest",

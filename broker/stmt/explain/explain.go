@@ -25,6 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/planprint"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/query/subcolumn"
 )
 
 // ExecuteResolver returns the prepared statement that an EXECUTE names, and its arguments.
@@ -192,7 +193,7 @@ func addPlanDetails(env *stmt.Env, r *stmt.Execution, o *explainPlan, extra plan
 	}
 	learnt := extra.LeafLines
 	extra.LeafLines = func(l *plan.Leaf) []string {
-		lines := slices.Concat(define.RollupsOf(r.Ctx, env, l), vectorIndexesOf(r.Ctx, env, l), r.Runner.Explain(l))
+		lines := slices.Concat(subcolumn.Explain(r.Ctx, l), define.RollupsOf(r.Ctx, env, l), vectorIndexesOf(r.Ctx, env, l), r.Runner.Explain(l))
 		if learnt != nil {
 			lines = append(lines, learnt(l)...)
 		}

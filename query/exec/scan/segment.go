@@ -3,8 +3,8 @@ package scan
 import (
 	"slices"
 
-	"github.com/alluviumdb/alluvium/query/exec/subcolumn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/subcolumn"
 	"github.com/alluviumdb/alluvium/segment"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
-	"github.com/alluviumdb/alluvium/query/exec/subcolumn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/pruning"
+	"github.com/alluviumdb/alluvium/query/subcolumn"
 	"github.com/alluviumdb/alluvium/segment"
 )
 

@@ -4,9 +4,9 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/query/exec/pool"
-	"github.com/alluviumdb/alluvium/query/exec/subcolumn"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/subcolumn"
 	"github.com/alluviumdb/alluvium/segment"
 )
 

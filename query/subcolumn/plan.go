@@ -66,7 +66,12 @@ type Planner struct {
 
 // Plan returns the plan for a segment, or nil if the segment is read without sub-columns.
 func (p *Planner) Plan(seg segment.Segment) (*Plan, error) {
-	r := rewriter{Planner: p, seg: seg, meta: seg.Metadata()}
+	return p.rewrite(seg, seg.Metadata())
+}
+
+// rewrite uses seg only to open the sub-columns that meta does not list.
+func (p *Planner) rewrite(seg segment.Segment, meta *segment.Metadata) (*Plan, error) {
+	r := rewriter{Planner: p, seg: seg, meta: meta}
 	if !slices.ContainsFunc(p.Leaf.Cols, func(c plan.LeafCol) bool { return r.pathsOf(&c) != nil }) {
 		return nil, nil
 	}

@@ -1,0 +1,34 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+)
+
+func TestExplainListsSubColumns(t *testing.T) {
+	t.Parallel()
+	conn := login(t, guarded(t, nil), "admin")
+	script(t, conn, "CREATE TABLE docs (id int, raw json, doc jsonb)")
+	for query, want := range map[string]string{
+		`SELECT doc->'a'->>'b', sum((raw->>'n')::int) FROM docs GROUP BY 1`:                   "doc.a.b, raw.n",
+		`SELECT id FROM docs WHERE doc @> '{"a": {"b": "x"}, "c": ["y"]}' AND doc->'d' ? 'e'`: "doc.a.b, doc.c, doc.d.e",
+		`SELECT doc['a'] FROM docs WHERE doc @@ '$.a.b > 1'`:                                  "doc.a, doc.a.b",
+		`SELECT e FROM docs, jsonb_array_elements(doc#>'{a,b}') e`:                            "doc.a.b",
+		`SELECT doc FROM docs WHERE doc->>'a' = 'x'`:                                          "doc.a; Whole Documents: doc",
+		`SELECT doc->>id::text FROM docs`:                                                     "",
+	} {
+		rows, _ := conn.Query(t.Context(), "EXPLAIN "+query)
+		lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
+		var got []string
+		for _, line := range lines {
+			if rest, ok := strings.CutPrefix(strings.TrimSpace(line), "JSON Sub-columns: "); ok || strings.HasPrefix(rest, "Whole") {
+				got = append(got, rest)
+			}
+		}
+		if err != nil || strings.Join(got, "; ") != want {
+			t.Errorf("%s: got %q, %v; want %q", query, got, err, want)
+		}
+	}
+}

@@ -313,7 +313,7 @@ type Change struct {
 // MaxRepeatedBytes limits the size of the values that unnesting repeats in one batch.
 const MaxRepeatedBytes = 64 << 20
 
-// Rejected is a record that could not be turned into rows.
+// Rejected is a record, or one event of a CloudWatch Logs record, that could not be turned into rows.
 type Rejected struct {
 	Record int    // index in the batch
 	Reason string // names the field and what was wrong

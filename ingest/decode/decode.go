@@ -83,7 +83,7 @@ var factories = map[string]func(*schema.Schema, Options) (ingest.Decoder, error)
 }
 
 // New returns a decoder for a record format such as "json". It fails if the format is unknown or
-// cannot fill the schema.
+// cannot fill the schema. CloudWatch Logs records also need payload.NewLogDecoder.
 func New(kind string, s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	f, ok := factories[strings.ToLower(kind)]
 	if !ok {

@@ -1,59 +1,176 @@
 package payload
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 const (
 	// maxLogExpansion limits the flattened events of a record, as a multiple of the record size limit.
 	maxLogExpansion = 4
 	maxLogDepth     = 32
+	// maxLogEvents limits the events of a record and of a batch. PutLogEvents accepts 10,000.
+	maxLogEvents = 100_000
 )
 
-// flattenLogEvents converts CloudWatch Logs subscription messages to one JSON object per log event.
-// Each object has the event's fields and those that identify its source. Control messages, with
-// which CloudWatch Logs checks the destination, produce nothing.
-func flattenLogEvents(b []byte, maxBytes int) (out []byte, _ error) {
-	s := jsonscan.Scanner{MaxDepth: maxLogDepth}
-	for i := jsonscan.SkipSpace(b, 0); ; {
-		var kind, events, source []byte
-		i = s.Members(b, i, func(key, value []byte) bool {
-			switch string(key) {
-			case "messageType":
-				kind = value
-			case "logEvents":
-				events = value
-			case "owner", "logGroup", "logStream", "subscriptionFilters", "policyLevel":
-				source = fmt.Appendf(source, `"%s":%s,`, key, value)
-			}
-			return true
-		})
-		switch {
-		case i < 0:
-			return nil, fmt.Errorf("malformed CloudWatch Logs message at byte %d: %s", s.ErrPos, s.ErrMsg)
-		case string(kind) == `"CONTROL_MESSAGE"`:
-		case string(kind) != `"DATA_MESSAGE"` || len(events) == 0 || events[0] != '[':
-			return nil, errors.New("the record is not a CloudWatch Logs subscription message")
-		default:
-			reason := s.EachElement(events, func(event []byte) string {
-				if event[0] != '{' || event[jsonscan.SkipSpace(event, 1)] == '}' {
-					return "a CloudWatch Logs event is empty or not an object"
-				}
-				if len(out)+len(source)+len(event) > maxBytes {
-					return fmt.Sprintf("the record's log events exceed the limit of %d bytes", maxBytes)
-				}
-				out = append(append(append(out, '{'), source...), event[1:]...)
-				return ""
-			})
-			if reason != "" {
-				return nil, errors.New(reason)
-			}
+// logDecoder passes each log event to the inner decoder as a separate record.
+type logDecoder struct {
+	decoder
+}
+
+// logEvents holds the events of a batch.
+type logEvents struct {
+	records []ingest.Record
+	origins []eventOrigin // parallel to records
+	bytes   int
+}
+
+// eventOrigin locates an event. number counts from 1, and is 0 if the whole record is rejected.
+type eventOrigin struct{ record, number int }
+
+// NewLogDecoder is like NewDecoder for the records of a CloudWatch Logs subscription. inner receives
+// each log event as a JSON record. Events are accepted or rejected individually, so a record can have
+// both rows and several entries in Decoded.Rejected.
+func NewLogDecoder(inner ingest.Decoder, format schema.RecordFormat, maxBytes int) ingest.Decoder {
+	return &logDecoder{decoder{inner: inner, format: format, maxBytes: cmp.Or(maxBytes, defaultMaxRecordBytes)}}
+}
+
+// Decode implements ingest.Decoder.
+func (d *logDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
+	var events logEvents
+	for i, r := range records {
+		d.split(&events, i, r)
+		if out.TooLarge = len(records) > 1 && (events.bytes > maxBatchBytes || len(events.records) > maxLogEvents); out.TooLarge {
+			return
 		}
-		if i = jsonscan.SkipSpace(b, i); i == len(b) {
+	}
+	if d.inner.Decode(events.records, out); out.TooLarge {
+		if len(records) == 1 { // the caller cannot split the batch further
+			d.inner.Decode([]ingest.Record{{RejectReason: "the rows of the record's log events are too large"}}, out)
+		}
+		return
+	}
+	rows := make([]uint32, len(records))
+	for i, origin := range events.origins {
+		if out.RecordRows == nil {
+			rows[origin.record]++
+		} else {
+			rows[origin.record] += out.RecordRows[i]
+		}
+	}
+	out.RecordRows = rows
+	for i := range out.Rejected {
+		r := &out.Rejected[i]
+		origin := events.origins[r.Record]
+		if r.Record = origin.record; origin.number > 0 {
+			r.Reason = fmt.Sprintf("log event %d: %s", origin.number, r.Reason)
+		}
+	}
+}
+
+// split adds the events of r, which is record i of its batch. A record without events is added
+// without a value.
+func (d *logDecoder) split(events *logEvents, i int, r ingest.Record) {
+	var values [][]byte
+	if r.Value != nil && r.RejectReason == "" {
+		text, err := d.unwrap(&r)
+		if err == nil {
+			values, err = flattenLogEvents(text, maxLogExpansion*d.maxBytes)
+		}
+		if err != nil {
+			r.RejectReason = err.Error()
+		}
+	}
+	if r.Value = nil; len(values) == 0 {
+		events.add(r, eventOrigin{record: i})
+	}
+	for k, value := range values {
+		event := r
+		if event.Value = value; value == nil {
+			event.RejectReason = "the event is empty or not an object"
+		}
+		events.add(event, eventOrigin{record: i, number: k + 1})
+	}
+}
+
+func (e *logEvents) add(r ingest.Record, origin eventOrigin) {
+	e.records, e.origins, e.bytes = append(e.records, r), append(e.origins, origin), e.bytes+len(r.Value)
+}
+
+// flattenLogEvents converts subscription messages to one JSON object per log event, or nil for an
+// event without fields. Each object has the event's fields and those that identify its source.
+func flattenLogEvents(b []byte, maxBytes int) (out [][]byte, _ error) {
+	size := 0
+	for i := jsonscan.SkipSpace(b, 0); ; {
+		end, err := skipLogMessage(b, i)
+		if err != nil {
+			return nil, err
+		}
+		source, events, err := parseLogMessage(b[i:end])
+		jsontext.EachItem(events, func(event []byte) bool {
+			switch size += len(source) + len(event); {
+			case size > maxBytes || len(out) == maxLogEvents:
+				err = fmt.Errorf("the record's log events exceed the limit of %d bytes or %d events", maxBytes, maxLogEvents)
+			case event[0] != '{' || event[jsonscan.SkipSpace(event, 1)] == '}':
+				out = append(out, nil)
+			default:
+				out = append(out, slices.Concat(event[:1], source, event[1:]))
+			}
+			return err == nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if i = jsonscan.SkipSpace(b, end); i == len(b) {
 			return out, nil
 		}
 	}
+}
+
+// skipLogMessage returns the end of the JSON value at b[i].
+func skipLogMessage(b []byte, i int) (int, error) {
+	s := jsonscan.Scanner{MaxDepth: maxLogDepth}
+	if end := s.Skip(b, i, 0); end >= 0 {
+		return end, nil
+	}
+	// encoding/json is slower, but accepts invalid UTF-8, unpaired surrogates and deep nesting, which
+	// must reject only the event that has them.
+	var message json.RawMessage
+	if json.NewDecoder(bytes.NewReader(b[i:])).Decode(&message) != nil {
+		return 0, fmt.Errorf("malformed CloudWatch Logs message at byte %d: %s", s.ErrPos, s.ErrMsg)
+	}
+	return i + len(message), nil
+}
+
+// parseLogMessage returns the members that identify the source, each followed by a comma, and the
+// array of events. Control messages, with which CloudWatch Logs checks the destination, have neither.
+func parseLogMessage(message []byte) (source, events []byte, _ error) {
+	var kind []byte
+	jsontext.EachMember(message, func(key, value []byte) bool {
+		switch string(jsontext.Unquote(key)) {
+		case "messageType":
+			kind = value
+		case "logEvents":
+			events = value
+		case "owner", "logGroup", "logStream", "subscriptionFilters", "policyLevel":
+			source = fmt.Appendf(source, "%s:%s,", key, value)
+		}
+		return true
+	})
+	switch {
+	case string(kind) == `"CONTROL_MESSAGE"`:
+		return nil, nil, nil
+	case string(kind) != `"DATA_MESSAGE"` || len(events) == 0 || events[0] != '[':
+		return nil, nil, errors.New("the record is not a CloudWatch Logs subscription message")
+	}
+	return source, events, nil
 }

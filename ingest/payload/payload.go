@@ -75,7 +75,7 @@ func (d *decoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	d.inner.Decode(unwrapped, out)
 }
 
-// unwrap returns the value to decode, or nil if the record has no rows.
+// unwrap returns the value to decode.
 func (d *decoder) unwrap(r *ingest.Record) (value []byte, err error) {
 	value = r.Value
 	if len(value) > d.maxBytes {
@@ -94,12 +94,7 @@ func (d *decoder) unwrap(r *ingest.Record) (value []byte, err error) {
 		codec = Detect(value)
 	}
 	if codec != "" {
-		if value, err = d.decompress(codec, value); err != nil {
-			return nil, err
-		}
-	}
-	if d.format.CloudWatchLogs {
-		return flattenLogEvents(value, maxLogExpansion*d.maxBytes)
+		return d.decompress(codec, value)
 	}
 	return value, nil
 }

@@ -29,10 +29,16 @@ func gzipped(s string) string {
 func checker(t *testing.T, format schema.RecordFormat) func(value, want string) {
 	var got recorder
 	d := NewDecoder(&got, format, 4096)
+	if format.CloudWatchLogs {
+		d = NewLogDecoder(&got, format, 4096)
+	}
 	return func(value, want string) {
 		t.Helper()
 		d.Decode([]ingest.Record{{Value: []byte(value)}}, &ingest.Decoded{})
 		r := got.records[0]
+		for _, event := range got.records[1:] {
+			r.Value = append(r.Value, event.Value...)
+		}
 		if reason, ok := strings.CutPrefix(want, "!"); ok && !strings.Contains(r.RejectReason, reason) || !ok && string(r.Value)+r.RejectReason != want {
 			t.Errorf("got %q, rejection %q; want %q", r.Value, r.RejectReason, want)
 		}

@@ -93,6 +93,7 @@ var rules = []rule{
 	{"ingest/file/filemem", []string{"ingest/file/fileerr", "internal/resource"}},
 	{"ingest/file/parquetfmt", []string{"ingest", "ingest/decode", "ingest/file/fileerr", "ingest/file/filemem", "internal/schema", "internal/column"}},
 	{"ingest/kpl", nil},
+	{"ingest/payload", []string{"ingest", "ingest/decode/jsonscan", "internal/schema", "internal/json/jsontext"}},
 	{"ingest/pinotseg", nil},
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// The files of a batch load are in local directories or in S3.

@@ -47,8 +47,13 @@ func TestRecordFormatOptions(t *testing.T) {
 	awaitAnswer(t, conn, "SELECT doc::text FROM zipped", "1")
 
 	create(`logs (logGroup text, "timestamp" timestamp, message jsonb)`, ", stream.decoder = cloudwatch_logs")(gzipText(
-		`{"messageType":"DATA_MESSAGE","logGroup":"g","logEvents":[{"id":"1","timestamp":1432826855000,"message":"{\"level\":\"warn\"}"}]}`))
+		`{"messageType":"DATA_MESSAGE","logGroup":"g","logEvents":[{"timestamp":"x"},{"message":"\u0000"},{"id":"1","timestamp":1432826855000,"message":"{\"level\":\"warn\"}"}]}`))
 	awaitAnswer(t, conn, `SELECT loggroup, "timestamp"::text, message->>'level' FROM logs`, "g|2015-05-28 15:27:35|warn")
+
+	create("periods (id int, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING", ", stream.decoder = cloudwatch_logs, stream.start = smallest")(
+		`{"messageType":"DATA_MESSAGE","logEvents":[{"id":1,"vf":"1990-01-02","vt":"1990-01-01"},{"id":"x"},{"id":2,"vf":"1990-01-01"}]}`)
+	awaitAnswer(t, conn, "SELECT id FROM periods", "2")
+	awaitAnswer(t, conn, "SELECT count(*) FROM system.ingestion_errors WHERE reason LIKE 'log event %'", "4")
 
 	glue := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"DataFormat":"AVRO","SchemaDefinition":%q}`, `{"type":"record","name":"r","fields":[{"name":"x","aliases":["a"],"type":"int"}]}`)

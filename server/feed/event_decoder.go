@@ -75,8 +75,10 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 }
 
 func (r *eventRules) decoder() (*eventDecoder, error) {
-	dec, err := transform.NewDecoder(r.table.Config, r.schema, r.opt)
-	return &eventDecoder{rules: r, dec: dec}, err
+	dec, err := transform.NewValidatingDecoder(r.table.Config, r.schema, r.opt, func(d ingest.Decoder) ingest.Decoder {
+		return &eventValidator{rules: r, dec: d}
+	})
+	return &eventDecoder{dec: dec}, err
 }
 
 // validate returns why row i is invalid, or "".
@@ -135,28 +137,36 @@ func allBefore[T int32 | int64](a, b []T) bool {
 
 // eventDecoder decodes and validates records.
 type eventDecoder struct {
-	rules *eventRules
-	dec   ingest.Decoder
-	out   ingest.Decoded
+	dec ingest.Decoder
+	out ingest.Decoded
 }
 
-// decode returns the rows, which are valid until the next call, and the rejected records. A record
-// is accepted or rejected as a whole. If the input is too large, decode returns nothing and sets
-// d.out.TooLarge.
+// decode returns the rows, which are valid until the next call, and the rejected records. If the
+// input is too large, decode returns nothing and sets d.out.TooLarge.
 func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n int, rejected []ingest.Rejected) {
-	if d.read(records); d.out.TooLarge {
+	if d.dec.Decode(records, &d.out); d.out.TooLarge {
 		return nil, 0, nil
 	}
-	rows, n = d.out.Runs, d.out.Rows.N
-	if n == 0 || d.rules.allValid(rows, n) {
-		return rows, n, d.out.Rejected
+	return d.out.Runs, d.out.Rows.N, d.out.Rejected
+}
+
+// eventValidator rejects the records that have an invalid row.
+type eventValidator struct {
+	rules *eventRules
+	dec   ingest.Decoder
+}
+
+// Decode implements ingest.Decoder.
+func (d *eventValidator) Decode(records []ingest.Record, out *ingest.Decoded) {
+	if d.read(records, out); out.TooLarge || out.Rows.N == 0 || d.rules.allValid(out.Runs, out.Rows.N) {
+		return
 	}
-	rejected = slices.Clone(d.out.Rejected)
+	rows, rejected := out.Runs, slices.Clone(out.Rejected)
 	row := 0
 	for i := range records {
 		n := 1
-		if d.out.RecordRows != nil {
-			n = int(d.out.RecordRows[i])
+		if out.RecordRows != nil {
+			n = int(out.RecordRows[i])
 		}
 		for end := row + n; row < end; row++ {
 			if reason := d.rules.validate(rows, row); reason != "" {
@@ -166,25 +176,25 @@ func (d *eventDecoder) decode(records []ingest.Record) (rows []column.Encoded, n
 			}
 		}
 	}
-	if len(rejected) == len(d.out.Rejected) { // the NULLs were all in retractions
-		return rows, n, rejected
+	if len(rejected) == len(out.Rejected) { // the NULLs were all in retractions
+		return
 	}
 	good := slices.Clone(records)
 	for _, x := range rejected {
 		good[x.Record] = ingest.Record{} // an empty record produces no row
 	}
-	d.read(good)
+	d.read(good, out)
 	slices.SortFunc(rejected, func(a, b ingest.Rejected) int { return a.Record - b.Record })
-	return d.out.Runs, d.out.Rows.N, rejected
+	out.Rejected = rejected
 }
 
 // read decodes records and replaces a NULL valid-time end with infinity.
-func (d *eventDecoder) read(records []ingest.Record) {
-	d.dec.Decode(records, &d.out)
-	if d.rules.to < 0 || d.out.TooLarge {
+func (d *eventValidator) read(records []ingest.Record, out *ingest.Decoded) {
+	d.dec.Decode(records, out)
+	if d.rules.to < 0 || out.TooLarge {
 		return
 	}
-	v := d.out.Runs[d.rules.to].Values
+	v := out.Runs[d.rules.to].Values
 	if !v.HasNulls() {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/avroschema"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/ingest/payload"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
@@ -96,9 +97,30 @@ func Check(t *schema.Table) error {
 // NewDecoder returns a stream decoder that applies the transforms of cfg and produces the columns
 // of s.
 func NewDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (ingest.Decoder, error) {
+	return NewValidatingDecoder(cfg, s, opt, func(d ingest.Decoder) ingest.Decoder { return d })
+}
+
+// NewValidatingDecoder is like NewDecoder. validate adds a last stage that can reject more records.
+// Like the other stages, it sees each CloudWatch Logs event as a separate record.
+func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, validate func(ingest.Decoder) ingest.Decoder) (ingest.Decoder, error) {
 	if opt = withRules(cfg, s, opt); cfg.CompactJSON {
 		opt.VerbatimJSON = nil
 	}
+	format, limit := opt.Format, opt.MaxRecordBytes
+	if format.CloudWatchLogs {
+		opt.Format, opt.MaxRecordBytes = schema.RecordFormat{}, 0 // the events are plain JSON
+	}
+	d, err := newRecordDecoder(cfg, s, opt)
+	if err != nil {
+		return nil, err
+	}
+	if d = validate(d); format.CloudWatchLogs {
+		d = payload.NewLogDecoder(d, format, limit)
+	}
+	return d, nil
+}
+
+func newRecordDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (ingest.Decoder, error) {
 	if !needed(cfg, s, true) {
 		return decode.New(cfg.Stream.Decoder, s, opt)
 	}

@@ -11,7 +11,7 @@ func TestJSONBInput(t *testing.T) {
 	n := guarded(t, nil)
 	conn := login(t, n, "admin")
 	script(t, conn, "CREATE TABLE docs (id int, raw json, doc jsonb, list jsonb[])")
-	for value, code := range map[string]string{`["\u0000"]`: "22P05", "[1e131072]": "22003"} {
+	for value, code := range map[string]string{`["\u0000"]`: "22P05", "[1e131072]": "22003", "[1e1000]": "54000"} {
 		script(t, conn, "TRUNCATE docs", "INSERT INTO docs VALUES (1, '"+value+"')")
 		for _, sql := range []string{
 			"SELECT '" + value + "'::jsonb", "SELECT raw::text::jsonb FROM docs", "INSERT INTO docs (doc) VALUES ('" + value + "')",

@@ -16,11 +16,12 @@ import (
 // array of 1e999 would grow more than a hundredfold.
 const MaxGrowth = 16 << 20
 
-// The reasons why valid JSON is not valid jsonb. All but ErrGrowth are PostgreSQL's rules.
+// The reasons why valid JSON is not valid jsonb. The first three are PostgreSQL's rules.
 var (
 	ErrNUL         = errors.New(`jsonb cannot store the character \u0000`)
 	ErrSurrogate   = errors.New("jsonb cannot store an unpaired Unicode surrogate")
 	ErrNumberRange = errors.New("a number is out of range for jsonb")
+	ErrExponent    = fmt.Errorf("a number in exponent notation expands to more than %d digits", maxDigits)
 	ErrGrowth      = fmt.Errorf("numbers in exponent notation expand to more than %d MiB", MaxGrowth>>20)
 )
 
@@ -114,10 +115,11 @@ func checkNumber(text []byte, growth int) (int, error) {
 	if whole > column.MaxWholeDigits || scale > column.MaxNumericScale {
 		return growth, ErrNumberRange
 	}
-	if digits := max(whole, 0) + max(scale, 0); digits <= maxDigits {
-		growth += max(digits-len(text), 0)
+	digits := max(whole, 0) + max(scale, 0)
+	if digits > max(maxDigits, len(text)) {
+		return growth, ErrExponent
 	}
-	if growth > MaxGrowth {
+	if growth += max(digits-len(text), 0); growth > MaxGrowth {
 		return growth, ErrGrowth
 	}
 	return growth, nil

@@ -1,15 +1,18 @@
 package jsonb
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 )
 
-// The expected errors are those of PostgreSQL 15.
+// The expected errors are those of PostgreSQL 15, which accepts the numbers of ErrExponent.
 func TestCheck(t *testing.T) {
 	for want, docs := range map[error][]string{
-		nil: {"1e131071", "-0.1e131072", "0.01e131073", "0e1073741822", "1e-16383", "1e0000000000001", `"\\u0000"`, `"\"1e999999"`, `"\ud83d\ude00\ufffd"`,
+		ErrExponent: {"1e1000", "1e-1001", "0e-1001", "1e131071", "-0.1e131072", "0.01e131073", "1e-16383"},
+		nil: {"1e999", "1e-1000", "0e1073741822", "1e0000000000001", `"\\u0000"`, `"\"1e999999"`, `"\ud83d\ude00\ufffd"`,
 			strings.Repeat("9", 131072)},
 		ErrNumberRange: {"1e131072", "-10E+131071", "0e1073741823", "0e99999999999999999999", "1e-99999999999999999999", "1.0e-16383", "0e-16384",
 			strings.Repeat("9", 131073), "0." + strings.Repeat("0", 16384)},
@@ -24,6 +27,18 @@ func TestCheck(t *testing.T) {
 				}
 				if _, err := Canonical(text); err != nil {
 					t.Errorf("%.40s is not readable: %v", doc, err)
+				}
+			}
+		}
+	}
+}
+
+func TestAcceptedNumbersHaveNoExponent(t *testing.T) {
+	for _, mantissa := range []string{"0", "-0.00", "1", "-12.50", "0.001", strings.Repeat("7", 1500)} {
+		for _, around := range []int{-maxDigits, 0, maxDigits} {
+			for e := around - 8; e <= around+8; e++ {
+				if got, err := new(Parser).Append(nil, fmt.Appendf(nil, "%se%d", mantissa, e)); err == nil && bytes.ContainsRune(got, 'e') {
+					t.Errorf("%.20se%d is not expanded", mantissa, e)
 				}
 			}
 		}

@@ -162,7 +162,8 @@ func Members(o Object) Object {
 // maxDigits bounds the expansion of a number in exponent notation, such as 1e100000.
 const maxDigits = 1000
 
-// number formats n like a PostgreSQL numeric. A number that would exceed maxDigits is unchanged.
+// number formats n like a PostgreSQL numeric. A number that would exceed maxDigits is unchanged;
+// Check rejects it in new input.
 func number(n json.Number) string {
 	// Parsing expands the number, which takes milliseconds for an exponent that is clearly too large.
 	if mantissa, exponent, ok := strings.Cut(strings.ToLower(n.String()), "e"); ok && strings.ContainsAny(mantissa, "123456789") {

@@ -1,5 +1,7 @@
 package schema
 
+import "fmt"
+
 // WholeRecordPath is the Field.Path of a column that stores the entire record.
 const WholeRecordPath = "$"
 
@@ -17,4 +19,14 @@ func (s *Schema) DocumentColumn() *Field {
 		}
 	}
 	return only
+}
+
+// CheckCSV returns an error if a column stores whole records, because CSV would leave it NULL.
+func (s *Schema) CheckCSV() error {
+	for i := range s.Fields {
+		if f := &s.Fields[i]; f.Path == WholeRecordPath {
+			return fmt.Errorf("column %q stores whole JSON records, which CSV cannot provide", f.Name)
+		}
+	}
+	return nil
 }

@@ -2,7 +2,6 @@ package pushed
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -58,8 +57,8 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	read.Fields = slices.Clone(read.Fields)
 	switch spec.format {
 	case "csv":
-		if i := slices.IndexFunc(read.Fields, func(f schema.Field) bool { return f.Path == schema.WholeRecordPath }); i >= 0 {
-			return nil, fmt.Errorf("column %q stores whole JSON records, which CSV cannot provide", read.Fields[i].Name)
+		if err := read.CheckCSV(); err != nil {
+			return nil, err
 		}
 		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: spec.header, Delimiter: ',', ListDelimiter: ';', Quote: '"'}
 	case "json", "ndjson":

@@ -70,6 +70,11 @@ func Check(t *schema.Table) error {
 	if err := checkTreatedColumns(t); err != nil {
 		return err
 	}
+	if streamed && cfg.Stream.Decoder == "csv" { // not in the decoder, so that existing tables keep consuming
+		if err := s.CheckCSV(); err != nil {
+			return err
+		}
+	}
 	if text := cfg.Ingestion.Avro.ReaderSchema; text != "" {
 		if _, err := avroschema.ParseReader(text); err != nil {
 			return fmt.Errorf("ingestionConfig.avroConfig.readerSchema: %w", err)

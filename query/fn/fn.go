@@ -67,6 +67,9 @@ type Func struct {
 	Set     bool
 	SetCols []SetCol // names and types of the columns a set function returns
 	EvalSet func(ctx *Context, args []column.Value) (*column.Batch, error)
+	// AppendSet is optional for a strict set-returning function with one string argument and one
+	// column. It appends the rows of EvalSet, at most len(arg), to out without allocating a batch.
+	AppendSet func(out *column.Vector, arg []byte) error
 }
 
 // SetCol is a column of a set-returning function.

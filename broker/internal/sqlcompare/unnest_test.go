@@ -15,6 +15,7 @@ func TestLateralFunctions(t *testing.T) {
 	for range 60 {
 		call := oneOf(r, "generate_series(1, id % 4)", "generate_series(1, CASE id WHEN 2 THEN 9000 WHEN 3 THEN 2 END)",
 			"unnest(ARRAY[id, NULL])", "unnest(string_to_array(raw, ','))", "jsonb_array_elements(jsonb_build_array(doc, id))",
+			`json_array_elements_text(CASE WHEN id % 5 > 0 THEN '[' || repeat('"a", null, ', CASE id WHEN 2 THEN 5000 ELSE id % 99 END) || '1]' END::json)`,
 			"jsonb_object_keys(CASE jsonb_typeof(doc) WHEN 'object' THEN doc END)") + " WITH ORDINALITY e(v, n)"
 		query := oneOf(r, "SELECT id, doc->'a', v, n FROM docs, %s WHERE %s", "SELECT count(*), count(v) FROM docs JOIN %s ON %s",
 			"SELECT (SELECT sum(n) FROM docs, %s WHERE %s AND id < x) FROM generate_series(1, 4) x")

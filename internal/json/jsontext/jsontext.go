@@ -137,8 +137,9 @@ func Unquote(b []byte) []byte {
 // Field returns the value of key, or nil. The last duplicate wins.
 func Field(b []byte, key string) []byte {
 	var found []byte
+	escaped := bytes.IndexByte(b, '\\') >= 0
 	EachMember(b, func(k, v []byte) bool {
-		if string(Unquote(k)) == key {
+		if escaped && string(Unquote(k)) == key || !escaped && len(k) == len(key)+2 && string(k[1:len(k)-1]) == key {
 			found = v
 		}
 		return true

@@ -374,18 +374,8 @@ func jsonHasOf(b []byte, keys []string, all bool) bool {
 // registerJSONSets registers the functions that return a row per member or element.
 func registerJSONSets(r *fn.Registry, t string) {
 	typ := pgtype.MustType(t)
-	items := func(asText bool, out schema.Type) fn.SetFunc {
-		return func(_ *fn.Context, args []column.Value) (*column.Batch, error) {
-			v := column.New(out, 3) // most arrays are short
-			v.Data = slices.Grow(v.Data, len(args[0].B))
-			if !args[0].Null && !jsontext.EachItem(args[0].B, func(b []byte) bool { appendItem(v, b, asText); return true }) {
-				return nil, sqlerr.New(sqlerr.InvalidParameter, "cannot extract elements from %s", article(textio.JSONKind(args[0].B)))
-			}
-			return fn.OneColumn(v), nil
-		}
-	}
-	r.Set(t+"_array_elements("+t+") setof (value "+t+")", items(false, typ))
-	r.Set(t+"_array_elements_text("+t+") setof (value text)", items(true, schema.Text))
+	registerElements(r, t+"_array_elements("+t+") setof (value "+t+")", typ)
+	registerElements(r, t+"_array_elements_text("+t+") setof (value text)", schema.Text)
 	members := func(asText bool, out schema.Type) fn.SetFunc {
 		return func(_ *fn.Context, args []column.Value) (*column.Batch, error) {
 			keys, vals := column.New(schema.Text, 0), column.New(out, 0)
@@ -414,6 +404,27 @@ func registerJSONSets(r *fn.Registry, t string) {
 		kernel.Concat(keys, b.Cols[0])
 		return fn.OneColumn(keys), nil
 	})
+}
+
+// registerElements registers a function that returns the elements of an array as type out.
+func registerElements(r *fn.Registry, signature string, out schema.Type) {
+	asText := out == schema.Text
+	appendSet := func(v *column.Vector, array []byte) error {
+		if !jsontext.EachItem(array, func(b []byte) bool { appendItem(v, b, asText); return true }) {
+			return sqlerr.New(sqlerr.InvalidParameter, "cannot extract elements from %s", article(textio.JSONKind(array)))
+		}
+		return nil
+	}
+	f := r.Set(signature, func(_ *fn.Context, args []column.Value) (*column.Batch, error) {
+		v := column.New(out, 3) // most arrays are short
+		if v.Data = slices.Grow(v.Data, len(args[0].B)); !args[0].Null {
+			if err := appendSet(v, args[0].B); err != nil {
+				return nil, err
+			}
+		}
+		return fn.OneColumn(v), nil
+	})
+	f.AppendSet = appendSet
 }
 
 func article(kind string) string {

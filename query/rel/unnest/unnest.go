@@ -62,6 +62,9 @@ func (j *Join) Build(b flow.Builder) (_ flow.Operator, err error) {
 	if op.left, err = b.Build(j.left); err != nil {
 		return nil, err
 	}
+	for _, t := range flow.TypesOf(j.Scan.Out) {
+		op.right = append(op.right, column.New(t, 0))
+	}
 	op.args, err = b.CompileAll(j.args)
 	return op, err
 }
@@ -85,6 +88,7 @@ type operator struct {
 	held    int64        // bytes reserved for set
 
 	pos      []uint32
+	right    []*column.Vector // the function's columns of out
 	repeated flow.Gatherer
 	out      column.Batch
 }
@@ -109,20 +113,19 @@ func (op *operator) dropSet() {
 
 // Next implements flow.Operator.
 func (op *operator) Next() (*column.Batch, error) {
-	var right []*column.Vector
-	for _, t := range flow.TypesOf(op.scan.Out) {
-		right = append(right, column.New(t, len(op.pos)))
+	for i, v := range op.right {
+		v.Reset(op.scan.Out[i].Type)
 	}
 	for op.pos = op.pos[:0]; len(op.pos) < flow.BatchRows; {
 		switch {
 		case op.emitted < op.set.N:
-			op.emitRow(right)
+			op.emitRow()
 		case op.next < op.batch.N:
-			if err := op.call(); err != nil {
+			if err := op.expand(); err != nil {
 				return nil, err
 			}
 		case len(op.pos) > 0:
-			return op.output(right), nil
+			return op.output(), nil
 		default:
 			if err := op.q.Check(); err != nil {
 				return nil, err
@@ -137,7 +140,38 @@ func (op *operator) Next() (*column.Batch, error) {
 			}
 		}
 	}
-	return op.output(right), nil
+	return op.output(), nil
+}
+
+// expand appends the results of the next left rows directly to the output, while they are certain to
+// fit. If the first may not, or the function has no AppendSet, it uses call.
+func (op *operator) expand() error {
+	appendSet := op.scan.Call.Fn.AppendSet
+	if appendSet == nil || op.vectors == nil {
+		return op.call()
+	}
+	arg, values, first := op.vectors[0], op.right[0], op.next
+	for ; op.next < op.batch.N; op.next++ {
+		if arg.IsNull(op.next) {
+			continue
+		}
+		text := arg.Bytes(op.next)
+		if values.N+len(text) > flow.BatchRows {
+			break
+		}
+		if err := appendSet(values, text); err != nil {
+			return err
+		}
+		for i := range values.N - len(op.pos) {
+			if op.pos = append(op.pos, uint32(op.next)); op.scan.Ordinality {
+				op.right[1].Append(column.IntValue(schema.Int64, int64(i+1)))
+			}
+		}
+	}
+	if op.next == first {
+		return op.call()
+	}
+	return op.q.Check()
 }
 
 // call calls the function for the next left row.
@@ -169,18 +203,18 @@ func (op *operator) call() (err error) {
 	return op.q.Mem.Reserve(op.held)
 }
 
-func (op *operator) emitRow(right []*column.Vector) {
+func (op *operator) emitRow() {
 	for i, v := range op.set.Cols {
-		right[i].AppendFrom(v, op.emitted)
+		op.right[i].AppendFrom(v, op.emitted)
 	}
 	if op.emitted++; op.scan.Ordinality {
-		right[len(right)-1].Append(column.IntValue(schema.Int64, int64(op.emitted)))
+		op.right[len(op.right)-1].Append(column.IntValue(schema.Int64, int64(op.emitted)))
 	}
 	op.pos = append(op.pos, uint32(op.next-1))
 }
 
-func (op *operator) output(right []*column.Vector) *column.Batch {
+func (op *operator) output() *column.Batch {
 	left := op.repeated.Take(&op.batch, op.pos)
-	op.out = column.Batch{N: left.N, Cols: append(append(op.out.Cols[:0], left.Cols...), right...)}
+	op.out = column.Batch{N: left.N, Cols: append(append(op.out.Cols[:0], left.Cols...), op.right...)}
 	return &op.out
 }

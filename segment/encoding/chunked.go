@@ -184,22 +184,90 @@ func appendValues(dst *column.Vector, k *chunk, lo, hi int) error {
 // Gather appends the values of docs, which ascend, to dst. Decoded chunks are
 // shared through a small cache.
 func (c *Chunked) Gather(docs []uint32, dst *column.Vector) error {
-	var k *chunk
 	scratch := chunkPool.Get().(*chunk)
 	defer chunkPool.Put(scratch)
-	for _, doc := range docs {
-		if k == nil || int(doc) >= c.end(k.number) {
-			var err error
-			if k, err = c.cached(c.find(doc), scratch); err != nil {
-				return err
-			}
+	for len(docs) > 0 {
+		i, n := c.find(docs[0]), 1
+		for end := c.end(i); n < len(docs) && int(docs[n]) < end; {
+			n++
 		}
-		v := k.value(int(doc - c.entries[k.number].First))
-		if uint64(len(dst.Data))+uint64(len(v)) > math.MaxUint32 {
-			return segment.Unsupportedf("more than 4 GiB of text in one block of rows")
+		var err error
+		if c.bypassesCache(i) {
+			err = c.gatherUncached(i, docs[:n], scratch, dst)
+		} else {
+			err = c.gatherCached(i, docs[:n], dst)
 		}
-		dst.AppendBytes(v)
+		if err != nil {
+			return err
+		}
+		docs = docs[n:]
 	}
+	return nil
+}
+
+// bypassesCache reports whether chunk i is one of many small or mostly empty chunks. They would flood
+// the cache, and cost more to allocate than to decode.
+func (c *Chunked) bypassesCache(i int) bool {
+	e := &c.entries[i]
+	return e.Raw < chunkTarget/4 && (len(c.entries) > cacheSlots/8 || c.end(i)-int(e.First) == chunkMaxRows)
+}
+
+func (c *Chunked) gatherCached(i int, docs []uint32, dst *column.Vector) error {
+	k, err := c.cached(i)
+	for j := 0; j < len(docs) && err == nil; j++ {
+		err = appendValue(dst, k.value(int(docs[j]-c.entries[i].First)))
+	}
+	return err
+}
+
+// gatherUncached computes only the offsets of docs, because most rows of a sparse column are empty.
+func (c *Chunked) gatherUncached(i int, docs []uint32, scratch *chunk, dst *column.Vector) error {
+	e := &c.entries[i]
+	raw, err := Codec(e.Codec).decompress(scratch.data[:0], c.body[e.Offset:e.Offset+uint64(e.Bytes)], int(e.Raw))
+	if err != nil {
+		return err
+	}
+	scratch.data = raw
+	rows, at := c.end(i)-int(e.First), 0
+	pos := uint64(rows * int(e.LenWidth))
+	for _, doc := range docs {
+		row := int(doc - e.First)
+		pos, at = pos+sumLengths(raw, at, row, e.LenWidth), row
+		end := pos + uint64(readLength(raw, row, e.LenWidth))
+		if end > uint64(len(raw)) {
+			break // reported below
+		}
+		if err := appendValue(dst, raw[pos:end]); err != nil {
+			return err
+		}
+	}
+	if pos+sumLengths(raw, at, rows, e.LenWidth) != uint64(len(raw)) {
+		return segment.Corruptf("value lengths in chunk %d do not match its size", i)
+	}
+	return nil
+}
+
+// sumLengths returns the total length of values [from, to) of a decompressed chunk.
+func sumLengths(raw []byte, from, to int, width uint8) (sum uint64) {
+	const evenBytes, lanes = 0x00ff00ff00ff00ff, 0x0001000100010001
+	for ; width == 1 && from < to && from+8 <= len(raw); from += 8 {
+		w := binary.LittleEndian.Uint64(raw[from:])
+		if to-from < 8 {
+			w &= 1<<(8*uint(to-from)) - 1
+		}
+		sum += (w&evenBytes + w>>8&evenBytes) * lanes >> 48 // the top lane receives the sum of all four
+	}
+	for ; from < to; from++ {
+		sum += uint64(readLength(raw, from, width))
+	}
+	return sum
+}
+
+func appendValue(dst *column.Vector, v []byte) error {
+	if uint64(len(dst.Data))+uint64(len(v)) > math.MaxUint32 {
+		return segment.Unsupportedf("more than 4 GiB of text in one block of rows")
+	}
+	dst.AppendBytes(v)
 	return nil
 }
 
@@ -218,12 +286,8 @@ var (
 	nextColumn atomic.Uint64
 )
 
-// cached returns chunk i. If a column has many small chunks, they would flood the cache and cost more
-// to allocate than to decode, so they are decoded into scratch.
-func (c *Chunked) cached(i int, scratch *chunk) (*chunk, error) {
-	if len(c.entries) > cacheSlots/8 && c.entries[i].Raw < chunkTarget/4 {
-		return scratch, c.decode(i, scratch)
-	}
+// cached returns chunk i from the cache, decoding it if necessary.
+func (c *Chunked) cached(i int) (*chunk, error) {
 	slot := &chunkCache[(c.id*31+uint64(i))%cacheSlots]
 	if k := slot.Load(); k != nil && k.column == c.id && k.number == i {
 		return k, nil

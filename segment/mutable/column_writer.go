@@ -376,6 +376,11 @@ func idBounds(ids []uint32) (lo, hi uint32) {
 // maxDictBytes is the dictionary size beyond which a column switches to raw encoding.
 const maxDictBytes = 256 << 20
 
+// warmUpBlocks is the number of blocks over which storage.warmsUp lowers the allowed share of new
+// values from all to half. In the first blocks, most values of a column such as a user ID are new even
+// though they repeat later. Unique values still lose their dictionary after one block.
+const warmUpBlocks = 16
+
 // chooseEncoding switches to raw encoding if more than half of the last block's values were new, or
 // the dictionary is too large. Columns with an inverted index or a forced dictionary never switch.
 func (w *columnWriter) chooseEncoding(last *part) {
@@ -388,7 +393,11 @@ func (w *columnWriter) chooseEncoding(last *part) {
 	if w.storage.dictionary || w.inverted {
 		return
 	}
-	if 2*fresh <= given && w.dict.packedBytes() <= maxDictBytes {
+	allowed := given / 2
+	if w.storage.warmsUp {
+		allowed = max(allowed, given-given*len(w.closed)/(2*warmUpBlocks))
+	}
+	if fresh <= allowed && w.dict.packedBytes() <= maxDictBytes {
 		return
 	}
 	w.raw = w.newRaw()

@@ -161,6 +161,7 @@ func timeColumn(t *schema.Table) uint32 {
 type storage struct {
 	dictionary   bool // forced, regardless of cardinality
 	noDictionary bool
+	warmsUp      bool // see warmUpBlocks
 	inverted     bool
 	sorted       bool   // only sealed segments are sorted
 	codec        string // applies only to sealed segments

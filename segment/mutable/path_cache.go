@@ -220,7 +220,8 @@ func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from int)
 		if err != nil {
 			return err
 		}
-		w.storage.dictionary = false // every type starts with a dictionary, but may abandon it
+		w.storage.dictionary = false                // every type starts with a dictionary, but may abandon it
+		w.storage.warmsUp = t == segment.JSONString // a large dictionary here does not slow down ingestion
 		nulls := column.New(w.typ, 0)
 		extendWithNulls(nulls, min(from, extractRows))
 		for at := 0; at < from; at += extractRows {

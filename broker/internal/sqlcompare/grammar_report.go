@@ -114,7 +114,7 @@ func (g *grammar) elementReport() *Syntax {
 	if key == "" {
 		return seq("SELECT count(*)", from)
 	}
-	return seq("SELECT ", key, ", count(*)", from, " GROUP BY ", key, oneOf(g.r, "", " HAVING count(*) > 1"))
+	return seq("SELECT ", key, ", count(*)", from, " GROUP BY ", key, oneOf(g.r, "", " HAVING count(*) > 1", " HAVING max(e.i) > 1"))
 }
 
 // dimensionReport aggregates one table by the text columns of another.

@@ -96,6 +96,9 @@ const (
 	// CountBeforeUnnest groups the rows of a table before jsonb_array_elements expands them. The
 	// only aggregate is count(*), and the query has no other input, subquery or volatile function.
 	CountBeforeUnnest
+	// SkipNullArrays filters out NULLs in the scan of a JSON value that a set-returning function
+	// expands. The table and the function are joined by an inner join.
+	SkipNullArrays
 	// FlattenJoins merges inner joins into the surrounding product. The join is no ASOF join
 	// and its condition is not volatile.
 	FlattenJoins
@@ -216,6 +219,7 @@ var ruleNames = map[Set]string{
 	WrapSubquery:          "wrap_subquery",
 	PushJSONPath:          "push_json_path",
 	CountBeforeUnnest:     "count_before_unnest",
+	SkipNullArrays:        "skip_null_arrays",
 	FlattenJoins:          "flatten_joins",
 	ReduceOuterJoin:       "reduce_outer_join",
 	LeftToAntiJoin:        "left_to_anti_join",

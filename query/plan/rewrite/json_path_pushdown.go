@@ -34,6 +34,11 @@ func PushJSONPaths(q *logical.Query, d fn.Dialect, rules optrule.Config) {
 			u.countBeforeUnnest(nested)
 		}
 	}
+	if rules.Enabled(optrule.SkipNullArrays) {
+		for _, nested := range allQueries(q) {
+			skipNullArrays(nested, rules)
+		}
+	}
 }
 
 func pushPaths(q *logical.Query) {

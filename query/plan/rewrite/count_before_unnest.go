@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
@@ -56,6 +57,13 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 	counted, _ := u.preAggregate(&out, &c, []partialAgg{{aggs[0], "sum"}})
 	out.From.Items[0] = &logical.RelItem{Rel: counted}
 	*b = out
+	for _, item := range items[1:] {
+		rel := item.(*logical.RelItem).Rel
+		if v, ok := rel.Call.Args[0].(*logical.ColumnVar); ok && v.Rel == table && v.Typ == schema.JSONB {
+			call, text := *rel.Call, counted.Ref(slices.IndexFunc(columns, v.Equal), -1)
+			call.Args, rel.Call = []plan.Expr{&plan.Call{Fn: relabelJSONB, Args: []plan.Expr{text}, Typ: schema.JSONB}}, &call
+		}
+	}
 	replace := func(e plan.Expr) plan.Expr {
 		v, ok := e.(*logical.ColumnVar)
 		if !ok || v.Rel != table {
@@ -71,6 +79,14 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 	}
 	q.EachSlot(func(e *plan.Expr) { *e = plan.Rewrite(*e, replace) })
 }
+
+// relabelJSONB reverts a cast from jsonb to text without parsing. It is not registered, so it can occur
+// only in the arguments of a function scan, which always runs on the broker.
+var relabelJSONB = func() *fn.Func {
+	f := &fn.Func{Name: "as_jsonb", Args: []schema.Type{schema.Text}, Ret: schema.JSONB, Volatility: fn.Immutable}
+	f.Eval = fn.Rowwise(f, func(c *fn.Call, i int) error { return c.PutBytes(c.Bytes(0, i)) })
+	return f
+}()
 
 // unnestedTable returns the first item if it is a stored table and all other items expand JSON
 // arrays. Otherwise it returns nil.

@@ -95,6 +95,7 @@ const (
 	PushJSONPath
 	// CountBeforeUnnest groups the rows of a table before jsonb_array_elements expands them. The
 	// only aggregate is count(*), and the query has no other input, subquery or volatile function.
+	// It reads no members of the elements.
 	CountBeforeUnnest
 	// SkipNullArrays filters out NULLs in the scan of a JSON value that a set-returning function
 	// expands. The table and the function are joined by an inner join.

@@ -28,7 +28,7 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 	}
 	items, where := logical.Flatten(b.From.Items, b.From.Where, u.rules)
 	table := unnestedTable(items)
-	if table == nil {
+	if table == nil || readsElementMembers(q) {
 		return
 	}
 	c := correlation{items: items[:1], inside: logical.RelSet{table: true}}
@@ -103,6 +103,18 @@ func unnestedTable(items []logical.FromItem) *logical.Relation {
 		return r.Rel
 	}
 	return nil
+}
+
+// readsElementMembers reports whether q applies a path operator to an expanded element. Unlike arrays
+// of scalars, arrays of objects are usually distinct, and grouping them costs as much as expanding them.
+func readsElementMembers(q *logical.Query) (found bool) {
+	logical.EachQueryExpr(q, func(e plan.Expr) {
+		if call, ok := e.(*plan.Call); ok && slices.Contains(pathOperators, call.Fn.Name) {
+			v, ok := call.Args[0].(*logical.ColumnVar)
+			found = found || ok && v.Rel.Call != nil
+		}
+	})
+	return found
 }
 
 // groupableColumns returns the columns of table that q reads. ok is false if there are none, if q

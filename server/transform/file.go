@@ -45,6 +45,9 @@ func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Opti
 	if in.Format == file.Pinot && privacy.RedactsRejected(t.Config) {
 		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments cannot be loaded into a table with privacyConfigs", fileerr.ErrUnsupported)}
 	}
+	if err := t.Schema.CheckCSV(); err != nil && in.Format == file.CSV {
+		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: %w", fileerr.ErrMismatch, err)}
+	}
 	if opt = FileOptions(t, opt); !ChangesFiles(t) || in.Format == file.Pinot {
 		return file.Open(ctx, in, t.Schema, opt)
 	}

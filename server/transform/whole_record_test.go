@@ -1,9 +1,11 @@
 package transform
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -12,5 +14,8 @@ func TestWholeRecordColumnRejectsCSV(t *testing.T) {
 	tab.Schema.Fields[1].Path, tab.Config.Stream.Decoder = schema.WholeRecordPath, "csv"
 	if err := Check(tab); err == nil || !strings.Contains(err.Error(), "CSV cannot provide") {
 		t.Errorf("got %v", err)
+	}
+	if got, err := loadText(t, tab, "a.csv", "id\n1\n"); !errors.Is(err, fileerr.ErrMismatch) {
+		t.Errorf("a CSV file: got %q, %v", got, err)
 	}
 }

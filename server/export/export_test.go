@@ -196,7 +196,7 @@ func TestTextForms(t *testing.T) {
 			fmt.Sscan(x, &v)
 			b.Cols[1].Append(column.FloatValue(schema.Float64, v))
 		}
-		b.Cols[2].AppendString(`{"k":[1]}`)
+		b.Cols[2].AppendString("{\"k\":\n[1]}")
 		b.Cols[2].AppendString(`"text"`)
 		seg := segmentOf(t, schema.NewTable(1, 1, "t", schema.Offline, s, &schema.TableConfig{}), b)
 		var out strings.Builder
@@ -207,8 +207,8 @@ func TestTextForms(t *testing.T) {
 			t.Errorf("got %q, want %q", out.String(), want)
 		}
 	}
-	f(CSV, "a,f,d\n\"say \"\"x\"\"\",1.5,\"{\"\"k\"\":[1]}\"\n,NaN,\"\"\"text\"\"\"\n")
-	f(JSON, "{\"a\":\"say \\\"x\\\"\",\"f\":1.5,\"d\":{\"k\":[1]}}\n{\"f\":\"NaN\",\"d\":\"text\"}\n")
+	f(CSV, "a,f,d\n\"say \"\"x\"\"\",1.5,\"{\"\"k\"\":\n[1]}\"\n,NaN,\"\"\"text\"\"\"\n")
+	f(JSON, "{\"a\":\"say \\\"x\\\"\",\"f\":1.5,\"d\":{\"k\": [1]}}\n{\"f\":\"NaN\",\"d\":\"text\"}\n")
 }
 
 func TestWriteErrors(t *testing.T) {

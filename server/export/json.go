@@ -72,7 +72,13 @@ func (j *jsonWriter) scalar(v *column.Vector, i int) {
 		j.line = hex.AppendEncode(j.line, v.Bytes(i))
 		j.line = append(j.line, '"')
 	case bare(v, i):
+		start := len(j.line)
 		j.line = text(j.line, v, i)
+		for k, c := range j.line[start:] {
+			if c == '\n' || c == '\r' { // whitespace in a json value must not end the line
+				j.line[start+k] = ' '
+			}
+		}
 	default:
 		j.buf = text(j.buf[:0], v, i)
 		j.line = decode.AppendQuoted(j.line, j.buf)

@@ -171,7 +171,14 @@ func (p *pipeline) unnest(at int, several bool) (done bool) {
 	if p.filter == nil {
 		p.rejectFailedRows(nil)
 	}
-	l.decode(l.array.vec)
+	if l.decode(l.array.vec); l.out.TooLarge {
+		if several {
+			return false
+		}
+		p.reject(0, l.name+": the record's nested arrays are too large to unnest")
+		clear(l.records) // an empty record produces no row
+		l.elements.Decode(l.records, &l.out)
+	}
 	for _, x := range l.out.Rejected {
 		p.reject(p.origin[x.Record], x.Reason)
 	}

@@ -16,6 +16,7 @@ func TestJSONBInput(t *testing.T) {
 		for _, sql := range []string{
 			"SELECT '" + value + "'::jsonb", "SELECT raw::text::jsonb FROM docs", "INSERT INTO docs (doc) VALUES ('" + value + "')",
 			"INSERT INTO docs (doc) SELECT raw FROM docs", "UPDATE docs SET doc = jsonb_build_array(raw)", "UPDATE docs SET list = ARRAY[raw::jsonb]",
+			"SELECT '" + value + "'::json::jsonb", "SELECT raw::jsonb FROM docs", "SELECT array_agg(raw)::jsonb[] FROM docs",
 			"CREATE TABLE copied AS SELECT raw::jsonb FROM docs", "ALTER TABLE docs ALTER raw TYPE jsonb",
 		} {
 			if err := checkAnswer(conn, sql, "ERROR "+code); err != nil {
@@ -28,4 +29,7 @@ func TestJSONBInput(t *testing.T) {
 		rowsRequest{table: "docs", body: `{"doc":` + value + "}"}.expect(t, n, "422 ", "doc: ")
 		awaitAnswer(t, conn, "SELECT jsonb_typeof(raw), raw @> '[]' FROM docs", "array|t")
 	}
+	script(t, conn, "TRUNCATE docs", `INSERT INTO docs VALUES (1, '{"a" : [1e2,"x"]}'), (2, NULL)`)
+	awaitAnswer(t, conn, "SELECT (raw -> 'a')::jsonb, (raw -> 'a' -> 1)::jsonb FROM docs WHERE raw::jsonb ? 'a'", `[100, "x"]|"x"`)
+	awaitAnswer(t, conn, "SELECT (array_agg(raw ORDER BY id)::jsonb[])[1] FROM docs", `{"a": [100, "x"]}`)
 }

@@ -322,7 +322,7 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (plan.Expr, error) {
 	if x.Pinot() {
 		return x.PinotCast(a, x.source().PinotTypeOf(t, c.TypeName), loc)
 	}
-	return x.Coerce(a, t, true, loc)
+	return x.ExplicitCast(a, t, loc)
 }
 
 func (x *exprBinder) caseExpr(c *pg.CaseExpr) (plan.Expr, error) {

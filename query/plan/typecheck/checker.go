@@ -131,6 +131,17 @@ func (tc *Checker) Coerce(e plan.Expr, t schema.Type, explicit bool, loc int) (p
 	return &plan.Cast{Arg: e, Typ: t}, nil
 }
 
+// ExplicitCast binds CAST(e AS t). As in PostgreSQL, a cast from json to jsonb uses the input function
+// of jsonb, which rejects some values. The implicit conversion accepts every value.
+func (tc *Checker) ExplicitCast(e plan.Expr, t schema.Type, loc int) (plan.Expr, error) {
+	if from := e.Type(); from.ID == schema.TypeJSON && t.ID == schema.TypeJSONB && from.List == t.List {
+		text := from
+		text.ID = schema.TypeText
+		e = &plan.Cast{Arg: logical.AsValue(e), Typ: text}
+	}
+	return tc.Coerce(e, t, true, loc)
+}
+
 // coerceArray casts the elements of ARRAY[…].
 func (tc *Checker) coerceArray(a *plan.Array, t schema.Type, loc int) (plan.Expr, error) {
 	out := &plan.Array{Typ: t, Elems: make([]plan.Expr, len(a.Elems))}

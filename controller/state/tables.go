@@ -4,9 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
 	"google.golang.org/protobuf/proto"
-
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
@@ -127,7 +125,7 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	tab := &pb.Table{
 		Id: t.nextTableID, Name: in.Name, Type: in.Type,
 		SchemaJson: sch.Json, ConfigJson: in.ConfigJson, Secrets: in.Secrets, SchemaVersion: 1,
-		CreatedMicros: t.cmd.TimeMicros, Pending: in.Pending, Temporal: in.Temporal, LastBucket: in.LastBucket,
+		CreatedMicros: t.cmd.TimeMicros, Pending: in.Pending, Temporal: in.Temporal, LastBucket: in.LastBucket, VerbatimJson: in.VerbatimJson,
 	}
 	if other == nil {
 		bindColumns(tab, c.Columns, nil)

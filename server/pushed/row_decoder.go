@@ -2,7 +2,6 @@ package pushed
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -54,11 +53,12 @@ func (d *rowDecoder) release() { d.pool().Put(d) }
 func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	t, cfg, read := spec.table, *spec.table.Config, *spec.input
 	cfg.Stream, cfg.Ingestion.Privacy = &schema.StreamConfig{Decoder: "json"}, nil
+	cfg.CompactJSON = false
 	read.Fields = slices.Clone(read.Fields)
 	switch spec.format {
 	case "csv":
-		if i := slices.IndexFunc(read.Fields, func(f schema.Field) bool { return f.Path == schema.WholeRecordPath }); i >= 0 {
-			return nil, fmt.Errorf("column %q stores whole JSON records, which CSV cannot provide", read.Fields[i].Name)
+		if err := read.CheckCSV(); err != nil {
+			return nil, err
 		}
 		cfg.Stream.Decoder, cfg.Stream.Format = "csv", schema.RecordFormat{Header: spec.header, Delimiter: ',', ListDelimiter: ';', Quote: '"'}
 	case "json", "ndjson":
@@ -83,7 +83,6 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	opt := transform.Options(t)
 	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes) // The time column can have a default.
 	opt.ParseSQL = parseSQL
-	opt.VerbatimJSON = len(cfg.Ingestion.Transforms) == 0 && cfg.Ingestion.Filter == "" // Expressions see the same text as in a stream.
 	d.Decoder, err = transform.NewDecoder(&cfg, &read, opt)
 	return d, err
 }

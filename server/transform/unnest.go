@@ -130,9 +130,10 @@ func (c *compiler) finishLevels() {
 		}
 	}
 	c.p.read.Fields = c.p.levels[0].fields
+	opt := decode.Options{Lenient: c.opt.Lenient, Strict: c.opt.Strict, UncheckedJSONB: c.opt.UncheckedJSONB, VerbatimJSON: c.opt.VerbatimJSON}
 	for _, l := range c.p.levels[1:] {
 		var err error
-		if l.elements, err = decode.NewJSON(&schema.Schema{Fields: l.fields}, decode.Options{Lenient: c.opt.Lenient, Strict: c.opt.Strict, UncheckedJSONB: c.opt.UncheckedJSONB}); err != nil {
+		if l.elements, err = decode.NewJSON(&schema.Schema{Fields: l.fields}, opt); err != nil {
 			c.errs = append(c.errs, err)
 		}
 	}
@@ -170,7 +171,14 @@ func (p *pipeline) unnest(at int, several bool) (done bool) {
 	if p.filter == nil {
 		p.rejectFailedRows(nil)
 	}
-	l.decode(l.array.vec)
+	if l.decode(l.array.vec); l.out.TooLarge {
+		if several {
+			return false
+		}
+		p.reject(0, l.name+": the record's nested arrays are too large to unnest")
+		clear(l.records) // an empty record produces no row
+		l.elements.Decode(l.records, &l.out)
+	}
 	for _, x := range l.out.Rejected {
 		p.reject(p.origin[x.Record], x.Reason)
 	}

@@ -9,9 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-
 	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -89,7 +87,7 @@ const WithIdempotentExpiry = 8
 const WithUnnestedRereads = 8
 
 // WithRecordFormats is the version whose servers read Glue and compressed records, resolve Avro
-// schemas, store unknown fields and ingest jsonb from any stream.
+// schemas, store unknown fields, ingest jsonb from any stream and keep the whitespace in json.
 const WithRecordFormats = 8
 
 // commands maps each command to the version that introduced it, followed by the versions that
@@ -335,6 +333,8 @@ var fields = map[protoreflect.FullName]uint32{
 
 	"alluvium.v1.Table.last_bucket": WithBuckets,
 	"alluvium.v1.WriteBlock.bucket": WithBuckets,
+
+	"alluvium.v1.Table.verbatim_json": WithRecordFormats,
 
 	"alluvium.v1.SnapshotRecord.lock_lease": WithLocks,
 	"alluvium.v1.CommitWrites.lock_owner":   WithLocks,

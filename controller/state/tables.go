@@ -4,7 +4,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
 	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"

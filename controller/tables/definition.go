@@ -16,7 +16,9 @@ import (
 	"log/slog"
 	"strings"
 	"time"
+
 	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"

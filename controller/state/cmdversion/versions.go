@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
 	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"

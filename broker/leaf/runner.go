@@ -74,6 +74,8 @@ type Stats struct {
 	// Erased has a message for each temporal table that was read at a time before an ERASE, so that
 	// rows may be missing.
 	Erased []string
+	// ClampedTables holds the IDs of the tables whose retention horizon may have limited the result.
+	ClampedTables []uint32
 	// TagWarnings has a message for each input of a query at a tag that the tag does not cover.
 	TagWarnings []string
 	// Leaves holds the lines of EXPLAIN ANALYZE, per leaf.

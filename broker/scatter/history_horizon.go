@@ -2,6 +2,7 @@ package scatter
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -55,9 +56,21 @@ func (r *runner) applyHorizon(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.
 	default:
 		t.Known = known
 	}
+	if !t.System.AsOf || known != plan.Always {
+		r.noteClamped(leaf.Table.ID)
+	}
 	out := *leaf
 	out.Temporal = &t
 	return &out, nil
+}
+
+// noteClamped records that a table's horizon may hide versions or shorten their periods.
+func (r *runner) noteClamped(table uint32) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Contains(r.clamped, table) {
+		r.clamped = append(r.clamped, table)
+	}
 }
 
 // retainedValidTime returns the valid time that is retained at the requested commits. It moves the

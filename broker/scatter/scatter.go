@@ -162,6 +162,7 @@ type runner struct {
 	missing   []string
 	stopped   []string
 	erased    []string                // warnings about reads that predate an ERASE
+	clamped   []uint32                // see leaf.Stats.ClampedTables
 	lines     map[*plan.Leaf][]string // EXPLAIN ANALYZE output by leaf; nil unless tracing
 
 	charged         []string  // tables that were charged for this query
@@ -191,7 +192,7 @@ func (r *runner) Stats() leaf.Stats {
 	defer r.mu.Unlock()
 	out := leaf.Stats{
 		Leaf: r.stats, ServersQueried: len(r.servers), ServersResponded: len(r.responded), PrunedByBroker: r.pruned,
-		Missing: slices.Clone(r.missing), Stopped: r.stopped, Erased: r.erased, Leaves: maps.Clone(r.lines),
+		Missing: slices.Clone(r.missing), Stopped: r.stopped, Erased: r.erased, ClampedTables: slices.Clip(r.clamped), Leaves: maps.Clone(r.lines),
 		Tables: slices.Clip(r.charged), Commit: r.commit, AllTemporal: r.commit > 0 && !r.readNonTemporal,
 	}
 	if len(r.missing) == 0 {

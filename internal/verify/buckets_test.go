@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/security/attestation"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -113,6 +115,20 @@ func testBucketForgeries(t *testing.T, authentic *forger) {
 	}
 }
 
+// falseReceipt returns a correctly signed receipt whose result lacks a row.
+func (c *cluster) falseReceipt(query string) []byte {
+	var signed attestation.SignedReceipt
+	var r attestation.Receipt
+	keys := attestation.PublicKeys{}
+	check(keys.Add(c.publicKey))
+	check(json.Unmarshal(c.receipt(query), &signed))
+	check(signed.Open(keys, &r))
+	signed.Result.Rows = signed.Result.Rows[1:]
+	r.ResultHash, signed.ClampedTables = signed.Result.Hash(), r.Tables
+	signed.Envelope = must(attestation.Sign(c.t.Context(), must(attestation.ParsePrivateKey(must(os.ReadFile(c.keyFile)))), &r))
+	return must(json.Marshal(signed))
+}
+
 // TestRemovalFromBuckets expires and erases the same history in tables with different numbers of
 // buckets, and verifies them and their clones online and offline.
 func TestRemovalFromBuckets(t *testing.T) {
@@ -142,6 +158,8 @@ func testRemovalFromBuckets(t *testing.T, buckets int) {
 		want error
 	}{
 		{c.receipt("SELECT * FROM t"), nil},
+		{c.falseReceipt("SELECT * FROM t"), ErrResultMismatch},
+		{c.receipt("SELECT *, _sys_from FROM t"), nil},
 		{c.receipt("SELECT * FROM HISTORY(t)"), ErrExpired},
 		{c.receipt("SELECT * FROM t FOR SYSTEM_TIME ALL"), ErrExpired},
 	}

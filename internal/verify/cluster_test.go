@@ -31,6 +31,7 @@ type cluster struct {
 	node      *node.Node
 	deep      string // directory
 	publicKey []byte // PEM
+	keyFile   string
 	conn      *pgconn.PgConn
 	notices   []string
 }
@@ -55,7 +56,7 @@ func newKey(t *testing.T) (file string, public []byte) {
 func startCluster(t *testing.T) *cluster {
 	const anyPort = "127.0.0.1:0"
 	keyFile, public := newKey(t)
-	c := &cluster{t: t, deep: t.TempDir(), publicKey: public}
+	c := &cluster{t: t, deep: t.TempDir(), publicKey: public, keyFile: keyFile}
 	c.node = must(node.StartStandalone(context.Background(), node.Config{
 		DataDir: t.TempDir(), DeepStore: "file://" + c.deep, SigningKey: "file:" + keyFile, AdminPassword: password,
 		ControllerAddr: anyPort, ControllerGRPCAddr: anyPort, RaftAddr: anyPort, BrokerAddr: anyPort, PGAddr: anyPort, ServerAddr: anyPort, ServerHTTPAddr: anyPort,

@@ -37,20 +37,24 @@ import (
 // checkResult recomputes the result of the receipt. claimed is the result in its file, or nil.
 func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result) error {
 	r := v.report.Receipt
-	result, err := v.recompute(ctx)
+	again, err := v.recompute(ctx)
 	var failed *pgconn.PgError
 	switch {
 	case errors.As(err, &failed) && (failed.Code == sqlerr.PastForgotten || strings.HasPrefix(failed.Code, "22")): // missing rows can cause a data exception
 	case err != nil:
 		return fmt.Errorf("could not recompute the result: %w", err)
-	case result.Hash() == r.ResultHash:
+	case again.Result.Hash() == r.ResultHash:
 		return nil
-	case claimed != nil && result.Equivalent(claimed):
+	case claimed != nil && again.Result.Equivalent(claimed):
 		v.report.Rounded = true
 		return nil
 	}
 	// A later removal explains the difference, but only if it is signed.
-	expired, erased := v.laterRemoval(func(x *pb.Removal) bool { return !x.Erased }), v.laterRemoval((*pb.Removal).GetErased)
+	clamped := r.Tables // a failed query does not report which horizons it reached
+	if err == nil {
+		clamped = again.ClampedTables
+	}
+	expired, erased := v.laterRemoval(clamped, func(x *pb.Removal) bool { return !x.Erased }), v.laterRemoval(r.Tables, (*pb.Removal).GetErased)
 	switch {
 	case failed != nil && failed.Code == sqlerr.PastForgotten:
 		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: %s", ErrExpired, failed.Message))
@@ -61,16 +65,16 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrResultMismatch, err)
 	}
-	return fmt.Errorf("%w: its hash is %s instead of %s", ErrResultMismatch, result.Hash(), r.ResultHash)
+	return fmt.Errorf("%w: its hash is %s instead of %s", ErrResultMismatch, again.Result.Hash(), r.ResultHash)
 }
 
 // laterRemoval returns the last commit after the receipt that has a matching removal from one of the
-// receipt's tables, or 0.
-func (v *verifier) laterRemoval(matches func(*pb.Removal) bool) (commit uint64) {
+// tables, or 0.
+func (v *verifier) laterRemoval(tables []uint32, matches func(*pb.Removal) bool) (commit uint64) {
 	r := v.report.Receipt
 	for _, c := range v.commits[r.Head:] {
 		for _, tc := range c.Tables {
-			if tc.Removal != nil && matches(tc.Removal) && slices.Contains(r.Tables, tc.TableId) {
+			if tc.Removal != nil && matches(tc.Removal) && slices.Contains(tables, tc.TableId) {
 				commit = c.Number
 			}
 		}
@@ -82,7 +86,7 @@ func (v *verifier) laterRemoval(matches func(*pb.Removal) bool) (commit uint64) 
 const loadTimeout = 10 * time.Minute
 
 // recompute runs the statement of the receipt on a temporary node.
-func (v *verifier) recompute(ctx context.Context) (*attestation.Result, error) {
+func (v *verifier) recompute(ctx context.Context) (*attestation.SignedReceipt, error) {
 	const anyPort = "127.0.0.1:0"
 	keyFile := filepath.Join(v.dir, "key.pem")
 	cfg := node.Config{
@@ -129,7 +133,7 @@ func generateKey(path string) (*ecdsa.PrivateKey, error) {
 	return key, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600)
 }
 
-func queryReceipt(ctx context.Context, url string, r *attestation.Receipt) (*attestation.Result, error) {
+func queryReceipt(ctx context.Context, url string, r *attestation.Receipt) (*attestation.SignedReceipt, error) {
 	conn, err := pgconn.Connect(ctx, url)
 	if err != nil {
 		return nil, err
@@ -146,7 +150,7 @@ func queryReceipt(ctx context.Context, url string, r *attestation.Receipt) (*att
 	}
 	var again attestation.SignedReceipt
 	err = json.Unmarshal(res.Rows[0][0], &again)
-	return again.Result, err
+	return &again, err
 }
 
 // exportState writes the state of the temporary node. The archived state is untrusted, so the node

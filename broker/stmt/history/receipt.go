@@ -68,7 +68,7 @@ func issueReceipt(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if err != nil {
 		return sqlerr.New(sqlerr.SystemError, "could not sign the receipt: %w", err)
 	}
-	text, err := json.Marshal(attestation.SignedReceipt{Envelope: signed, Result: result})
+	text, err := json.Marshal(attestation.SignedReceipt{Envelope: signed, Result: result, ClampedTables: r.Runner.Stats().ClampedTables})
 	if err != nil {
 		return err
 	}

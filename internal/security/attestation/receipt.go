@@ -37,6 +37,9 @@ func (*Receipt) documentType() string { return "alluvium receipt 1" }
 type SignedReceipt struct {
 	Envelope
 	Result *Result `json:"result,omitempty"`
+	// ClampedTables holds the IDs of the tables whose retention horizon may have limited the result.
+	// It is not signed, so a verifier uses it only from its own recomputation.
+	ClampedTables []uint32 `json:"clampedTables,omitempty"`
 }
 
 // Result is the result of a query in PostgreSQL's text format. A nil value is NULL.

@@ -40,6 +40,8 @@ type Options struct {
 	SystemTime, ValidTime *plan.TimeClause
 	// Present, if not 0, overrides the latest commit of temporal tables.
 	Present uint64
+	// ForReceipt rejects reads of raw events, whose result Present does not determine.
+	ForReceipt bool
 	// CatchUp, if not nil, must be called before the query reads the cluster state. It waits for
 	// commits from other brokers.
 	CatchUp func() error

@@ -98,6 +98,8 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	switch {
 	case l.positions:
 		return l.routeConsuming(st)
+	case l.r.opt.ForReceipt && (l.leaf.Temporal == nil || readsExpiredEvents(l.leaf.Temporal)):
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the raw events of table %q cannot be read as of a commit", l.leaf.Table.Name)
 	case l.leaf.Temporal != nil:
 		return l.routeTemporal(ctx, st)
 	}

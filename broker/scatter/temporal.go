@@ -128,6 +128,11 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 	return &out, nil
 }
 
+// readsExpiredEvents reports whether t selects the raw events that EXPIRE would remove.
+func readsExpiredEvents(t *plan.Temporal) bool {
+	return t.Clauses.System != nil && t.Clauses.System.Kind == sql.TimeForgotten
+}
+
 // noteErased records a warning if ERASE has removed rows of t after the given commit.
 func (r *runner) noteErased(t *schema.Table, st *clusterview.State, commit uint64) {
 	known := st.Tables[t.ID]

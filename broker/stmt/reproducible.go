@@ -40,7 +40,7 @@ func (env *Env) ReadReproducibly(r *Execution, commit uint64) (restore func()) {
 	r.FnCtx = &ctx
 	r.Runner = env.NewRunner(leaf.Options{
 		QueryID: r.Running.ID, User: env.Authz.User, NoExchange: true, MemoryLimit: k.MemoryLimit, Settings: servers,
-		SystemTime: k.SystemTime, ValidTime: k.ValidTime, Present: commit, Roles: env.Authz.Payer().Roles, Tab: r.Charge,
+		SystemTime: k.SystemTime, ValidTime: k.ValidTime, Present: commit, ForReceipt: true, Roles: env.Authz.Payer().Roles, Tab: r.Charge,
 	})
 	return func() { r.FnCtx = outer }
 }

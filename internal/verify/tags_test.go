@@ -95,6 +95,7 @@ func TestPublishedFigureCannotChange(t *testing.T) {
 		RECEIPT FOR SELECT * FROM made, pg_class => 55000
 		RECEIPT FOR SELECT id, random() FROM made => 55000
 		RECEIPT FOR SELECT id, current_date FROM made => 55000
+		RECEIPT FOR SELECT * FROM made FOR SYSTEM_TIME EVENTS => 55000
 		RECEIPT FOR SELECT 1 => 55000
 		RECEIPT FOR DELETE FROM made => 42601
 		RECEIPT AT VERSION 999 FOR SELECT * FROM made => TM005

@@ -83,7 +83,7 @@ func (g *group) colocate(r *Rules) bool {
 			if slices.Contains(it.at, s) {
 				continue
 			}
-			if incoming[s].weight += it.weight; !g.canAccept(s, &incoming[s]) {
+			if incoming[s].weight += it.weight - it.remoteWeight; !g.canAccept(s, &incoming[s]) {
 				return false
 			}
 		}

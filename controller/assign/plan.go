@@ -2,6 +2,7 @@ package assign
 
 import (
 	"slices"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -73,8 +74,8 @@ type item struct {
 	weight    int64
 	// remoteWeight is the part of a unit's weight that is in a remote tier and needs no disk space.
 	remoteWeight int64
-	remote bool // needs no local disk space
-	fixed bool // excluded from balancing
+	remote       bool // needs no local disk space
+	fixed        bool // excluded from balancing
 	// postponed is true for a unit that is fixed only until a segment is built.
 	postponed bool
 	// lost lists the lost servers that had a replica. They stay assigned until there is a

@@ -65,16 +65,14 @@ func (t *Table) evict(match func(indexKey, *indexed) bool) {
 	}
 }
 
-// evictReplaced frees the indexes of the segments that were merged or reordered into the segment p,
+// evictReplaced frees the indexes of the segments that were merged or rewritten into the segment p,
 // which has the given number of rows. Small indexes stay, because an incremental update of a cached
-// result reads them.
+// result reads them. The caller must have pinned p.
 func (t *Table) evictReplaced(p indexKey, rows uint32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.evict(func(old indexKey, x *indexed) bool {
-		merged := p.first < old.first && old.first < p.first+uint64(rows)
-		reordered := p.first == old.first && old.of == nil
-		return (merged || reordered) && t.alloc.Maps(x.keys.Mem.Bytes())
+		return p.first <= old.first && old.first < p.first+uint64(rows) && t.alloc.Maps(x.keys.Mem.Bytes())
 	})
 }
 

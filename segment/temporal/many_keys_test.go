@@ -1,6 +1,7 @@
 package temporal
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"strconv"
@@ -88,7 +89,7 @@ func benchmarkManyKeys(b *testing.B, m *offheap.Memory, cols Columns, segs []seg
 		})
 	}
 	resolve := func(q Query) error {
-		t.DropResults()
+		t.results = nil
 		q.Seen, q.UnderPressure = seen, alwaysSpill
 		_, err := t.Resolve(segs, &q)
 		return err
@@ -108,4 +109,26 @@ func benchmarkManyKeys(b *testing.B, m *offheap.Memory, cols Columns, segs []seg
 	run("as of", func() error { return resolve(Query{Valid: At(1)}) })
 	run("as of, clipped", func() error { return resolve(Query{Valid: At(1), Clip: true}) })
 	run("all valid time", func() error { return resolve(Query{Valid: Always}) })
+}
+
+// Each key must be in exactly one batch, with all its events, however batches are grouped in passes.
+func TestBatchesPartitionKeys(t *testing.T) {
+	const keys, periods = 1000, 3
+	cols, segs, seen := manyKeys(t, keys, periods, schema.Int32)
+	table := NewTable(cols)
+	for _, table.batch = range []int{1, 7, 90, 100, keyBatchEvents} {
+		r, n := table.newResolver(&Query{Seen: seen, Valid: Always}), 0
+		err := errors.Join(r.openAll(segs), r.eachBatch(func(events []event) error {
+			for _, e := range events {
+				if int(e.key) != n/periods || len(events)%periods != 0 {
+					return fmt.Errorf("key %d in a batch of %d events", e.key, len(events))
+				}
+				n++
+			}
+			return nil
+		}))
+		if r.close(); err != nil || n != keys*periods {
+			t.Errorf("batch size %d: %d events: %v", table.batch, n, err)
+		}
+	}
 }

@@ -121,3 +121,28 @@ func TestCoverSet(t *testing.T) {
 		}
 	}
 }
+
+// No cache evicts a Table with mapped arrays, so the Table must free obsolete and small indexes itself.
+func TestMappedTableFreesIndexes(t *testing.T) {
+	const rows = 1000
+	cols, segs, _ := manyKeys(t, rows, 1, schema.Int32)
+	_, small, _ := manyKeys(t, 10, 1, schema.Int32)
+	m := tinyMemory(t, 0)
+	m.MinMapped = rows
+	table := NewTableIn(m, cols)
+	defer table.Release()
+	index := func(seg segment.Segment, first uint64) {
+		r := table.newResolver(&Query{})
+		defer r.close()
+		if _, err := r.index(seg, indexKey{first, new(segment.Identity)}, true, seg.NumDocs()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	index(segs[0], 0)
+	mapped, heap := table.MappedBytes(), table.Bytes()
+	index(segs[0], 0) // as after a rewrite by expiry
+	index(small[0], rows)
+	if table.Shrink(); table.MappedBytes() != mapped || table.Bytes() != heap {
+		t.Errorf("%d mapped and %d heap bytes, want %d and %d", table.MappedBytes(), table.Bytes(), mapped, heap)
+	}
+}

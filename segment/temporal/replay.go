@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
 // The number of events that are replayed at once, and the memory of one.
@@ -178,22 +179,21 @@ func (r *resolver) eachBatch(f func([]event) error) error {
 		})
 	}
 	docs := r.rows()
-	if err := r.reserveTemporary(2 * int64(min(docs, 2*batchEvents)) * eventBytes); err != nil {
+	batches := docs/(r.t.batch*(batchEvents/keyBatchEvents)) + 1
+	width, perPass := r.keys/batches+1, (batches-1)/maxKeyPasses+1
+	listed := offheap.BytesOf[uint32](docs / batches * perPass)
+	if err := r.reserveTemporary(2*int64(min(docs, 2*batchEvents))*eventBytes + listed); err != nil {
 		return err
 	}
-	batches := uint64(docs/batchEvents + 1)
-	for b := range batches {
-		lo, hi := uint32(uint64(r.keys)*b/batches), uint32(uint64(r.keys)*(b+1)/batches)
-		events := make([]event, 0, docs/int(batches))
-		for i := len(r.sources) - 1; i >= 0; i-- { // the oldest first
-			var list []uint32
-			for d, k := range r.sources[i].keys {
-				if lo <= k && k < hi {
-					list = append(list, uint32(d))
-				}
+	lists := make([][][]uint32, len(r.sources))
+	for b := 0; b*width < r.keys; b++ {
+		events := make([]event, 0, docs/batches)
+		for i, s := range slices.Backward(r.sources) { // the oldest first
+			if b%perPass == 0 {
+				lists[i] = s.partitionByKey(uint32(b*width), uint32(width), perPass)
 			}
 			var err error
-			if events, err = r.load(events, i, list, nil); err != nil {
+			if events, err = r.load(events, i, lists[i][b%perPass], nil); err != nil {
 				return err
 			}
 		}
@@ -202,6 +202,23 @@ func (r *resolver) eachBatch(f func([]event) error) error {
 		}
 	}
 	return nil
+}
+
+// maxKeyPasses limits how often eachBatch scans the key IDs of all rows. Each pass lists the
+// documents of several batches, so fewer passes need more memory.
+const maxKeyPasses = 8
+
+// partitionByKey returns the ascending documents of n consecutive ranges of width key IDs, of which
+// the first starts at lo.
+func (s *source) partitionByKey(lo, width uint32, n int) [][]uint32 {
+	lists, total := make([][]uint32, n), uint64(width)*uint64(n)
+	for d, k := range s.keys {
+		if uint64(k)-uint64(lo) < total {
+			list := &lists[(k-lo)/width]
+			*list = append(*list, uint32(d))
+		}
+	}
+	return lists
 }
 
 // keyBatchEvents is the expected number of events in a batch of index lookups.

@@ -93,7 +93,7 @@ func (t *Table) Index(segs []segment.Segment, q *Query) error {
 func (t *Table) Bytes() int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n := t.alloc.HeapBytes()
+	n := t.alloc.HeapBytes() + offheap.BytesOf[indexed](len(t.indexes))
 	for _, x := range t.indexes {
 		n += x.overhead.Load()
 	}
@@ -106,11 +106,13 @@ func (t *Table) Bytes() int64 {
 // MappedBytes returns the bytes that the Table holds in its Memory.
 func (t *Table) MappedBytes() int64 { return t.alloc.MappedBytes() }
 
-// DropResults empties the result cache.
-func (t *Table) DropResults() {
+// Shrink frees the heap memory that is cheap to rebuild: cached results, and the indexes of small
+// segments that no query is using.
+func (t *Table) Shrink() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.results = nil
+	t.evict(func(_ indexKey, x *indexed) bool { return !t.alloc.Maps(x.keys.Mem.Bytes()) })
 }
 
 // resolver executes one query.

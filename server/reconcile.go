@@ -78,7 +78,7 @@ func (s *Server) reconcile(st *clusterview.State) {
 	s.dropUnassigned(st)
 	s.sealed.DeleteObjects(st)
 	s.sealed.EvictDecrypted(st)
-	s.temporals.Sweep(st)
+	s.temporals.Sweep(st, s.segments.All())
 	s.keys.AccountMemory()
 	s.consumers.SealLargest()
 	s.keys.Reconcile(st)

@@ -181,7 +181,7 @@ func (s *Server) Close() error {
 	s.consumers.Close()
 	s.segments.Close() // first, because segments pin the primary-key indexes
 	s.keys.Close()
-	s.temporals.Close()
+	s.temporals.Clear()
 	s.cache.Close()
 	return s.writes.Close()
 }

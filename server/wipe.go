@@ -23,9 +23,13 @@ func (s *Server) wipe(st *clusterview.State) {
 	}
 	s.sealed.SweepBefore(st, time.UnixMicro(job.CreatedMicros))
 	s.env.StartTask("wipe", func(context.Context) error {
+		if job.Number <= s.wiped.Load() {
+			return nil // the previous task has just completed the job
+		}
 		if err := s.writes.Wipe(st); err != nil {
 			return instance.StepFailed(metrics.StepDelete, err)
 		}
+		s.temporals.Clear() // key dictionaries keep the keys of removed rows, possibly in files
 		s.wiped.Store(job.Number)
 		s.env.RequestHeartbeat()
 		return nil

@@ -174,3 +174,11 @@ func (b Bucket) CommitRows(seq uint64) iter.Seq[CommitSpan] {
 
 // Rollbacks returns the bucket's rollbacks in ascending order.
 func (b Bucket) Rollbacks() []Rollback { return b.past().rollbacks }
+
+// LastErasure returns the latest ERASE commit that rewrote the bucket, or 0.
+func (b Bucket) LastErasure() uint64 {
+	if list := b.past().erasures; len(list) > 0 {
+		return list[len(list)-1]
+	}
+	return 0
+}

@@ -10,17 +10,15 @@ import (
 )
 
 // TestTemporalKeysSpill queries a table whose key index exceeds both the cache and the memory
-// limit, and checks that ERASE and DROP TABLE free the index.
+// limit, and checks that ERASE, a wipe and DROP TABLE free the index.
 func TestTemporalKeysSpill(t *testing.T) {
 	t.Parallel()
-	cfg := testConfig(t)
-	cfg.CacheBytes = 1 << 10
-	n := start(t, cfg)
-	conn := connect(t, n)
+	c := newBatchClusterWith(t, func(cfg *Config) { cfg.CacheBytes = 1 << 10 })
+	conn := c.connect()
 	awaitSpilled := func(want bool) {
 		t.Helper()
 		testutil.Eventually(t, func() error {
-			res, err := httpClient.Get("http://" + n.Addr("controller-addr") + "/metrics")
+			res, err := httpClient.Get("http://" + c.Addr("controller-addr") + "/metrics")
 			if err != nil {
 				return err
 			}
@@ -71,6 +69,10 @@ RESET memory_limit
 	}
 	awaitSpilled(false)
 	awaitAnswer(t, conn, "SELECT count(*) FROM px", "149999")
+	awaitSpilled(true)
+	c.do("POST", "/v1/wipe", nil, nil)
+	awaitSpilled(false)
+	awaitAnswer(t, conn, "SELECT count(*) FROM px WHERE k > 1", "149998")
 	awaitSpilled(true)
 	runScript(t, conn, "DROP TABLE px\n> DROP TABLE")
 	awaitSpilled(false)

@@ -50,7 +50,7 @@ func (s *temporalFilter) find(def *schema.Table, bucket schema.Bucket) *temporal
 	x := s.m[id]
 	if x == nil || !x.Retain() {
 		x = &temporalTable{cols: temporal.ColumnsOf(def)}
-		x.temporalIndex = s.cache.add(def.ID, x.cols, s.env.View.State().Head(), func() { s.drop(id, x) })
+		x.temporalIndex = s.cache.add(id, x.cols, s.env.View.State().Head(), func() { s.drop(id, x) })
 		if s.m == nil {
 			s.m = map[bucketKey]*temporalTable{}
 		}
@@ -91,11 +91,10 @@ func (s *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, e
 		return s.expirableRows(fctx, leaf, table, segs)
 	}
 	r, out := s.newRead(in, table)
-	defer func() {
-		for _, b := range r.buckets {
-			s.cache.release(b.index.temporalIndex, leaf.Table.Name)
-		}
-	}()
+	for _, b := range r.buckets {
+		b.index = s.find(leaf.Table, b.ID)
+	}
+	defer s.releaseIndexes(r)
 	if err := r.restrictKeys(out); err != nil {
 		return nil, nil, err
 	}
@@ -115,6 +114,27 @@ func (s *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, e
 		return nil, nil, fmt.Errorf("table %s: %w", leaf.Table.Name, err)
 	}
 	return out, r.visible(), nil
+}
+
+// releaseIndexes returns the indexes of r to the cache. A query that was routed before an ERASE may have
+// added the erased keys to an index that was created after it, so such an index is dropped.
+func (s *temporalFilter) releaseIndexes(r *temporalRead) {
+	st := s.env.View.State()
+	table := st.Tables[r.Leaf.Table.ID]
+	for _, b := range r.buckets {
+		if erasure := table.Bucket(b.ID).LastErasure(); erasure > 0 && anyRetiredBy(table, b.events, st.CommitMicros(erasure)) {
+			s.cache.drop(b.index.temporalIndex)
+		}
+		s.cache.release(b.index.temporalIndex, r.Leaf.Table.Name)
+	}
+}
+
+// anyRetiredBy reports whether one of segs was retired at or before a time in µs.
+func anyRetiredBy(t *clusterview.Table, segs []segment.Segment, micros int64) bool {
+	return slices.ContainsFunc(segs, func(seg segment.Segment) bool {
+		retired := t.Segment(seg.Metadata().Name).GetRetiredMicros()
+		return 0 < retired && retired <= micros
+	})
 }
 
 // temporalRead is the state of resolveTimes for one leaf.
@@ -151,7 +171,7 @@ func (s *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRe
 		if rowsIn(byBucket[bucket.ID]) == 0 {
 			continue
 		}
-		b := &bucketRead{Bucket: bucket, index: s.find(in.Leaf.Table, bucket.ID), query: q, events: byBucket[bucket.ID]}
+		b := &bucketRead{Bucket: bucket, query: q, events: byBucket[bucket.ID]}
 		s.setSystemTime(&b.query, bucket, asked.System, asked.Base)
 		if slices.ContainsFunc(b.events, isUncommitted) {
 			b.query.Seen = append(b.query.Seen, temporal.Rows{From: uncommittedSeq, To: math.MaxInt64})

@@ -9,16 +9,18 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/segment/temporal"
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 // TemporalCache owns the key indexes of a server's temporal tables, which share one memory budget.
 // Large arrays use up to three quarters of the budget and then spill to files. Heap memory gets the
 // rest, in an LRU cache. Eviction drops an index that is entirely on the heap, but only the cached
-// results of a larger one. It is safe for concurrent use.
+// results and small segments of a larger one. It is safe for concurrent use.
 //
 // Lock order: temporalFilter.mu, then mu. Eviction callbacks run without either.
 type TemporalCache struct {
@@ -36,7 +38,7 @@ type TemporalCache struct {
 // temporalIndex is an entry of a TemporalCache.
 type temporalIndex struct {
 	*temporal.Table
-	tableID uint32
+	id bucketKey
 	// created is the latest commit when the index was created.
 	created uint64
 	onDrop  func()
@@ -59,8 +61,8 @@ func NewTemporalCache(log *slog.Logger, limit int64, dir string) *TemporalCache 
 
 // add creates an empty index, which the caller must release. head is the latest commit. onDrop is
 // called when the index leaves the cache.
-func (c *TemporalCache) add(tableID uint32, cols temporal.Columns, head uint64, onDrop func()) *temporalIndex {
-	x := &temporalIndex{Table: temporal.NewTableIn(c.memory, cols), tableID: tableID, created: head, onDrop: onDrop, used: time.Now()}
+func (c *TemporalCache) add(id bucketKey, cols temporal.Columns, head uint64, onDrop func()) *temporalIndex {
+	x := &temporalIndex{Table: temporal.NewTableIn(c.memory, cols), id: id, created: head, onDrop: onDrop, used: time.Now()}
 	x.item = c.newItem(x)
 	x.Retain()
 	c.mu.Lock()
@@ -95,15 +97,19 @@ func (c *TemporalCache) release(x *temporalIndex, table string) {
 
 func (c *TemporalCache) evict(x *temporalIndex) {
 	if x.MappedBytes() == 0 {
-		c.dropIf(func(other *temporalIndex) bool { return other == x })
+		c.drop(x)
 		return
 	}
-	x.DropResults()
+	x.Shrink()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, ok := c.indexes[x]; ok {
 		x.item = c.newItem(x) // an evicted item cannot be inserted again
 	}
+}
+
+func (c *TemporalCache) drop(x *temporalIndex) {
+	c.dropIf(func(other *temporalIndex) bool { return other == x })
 }
 
 // dropIf removes the indexes that match. Running queries keep theirs until they release them.
@@ -127,17 +133,21 @@ func (c *TemporalCache) dropIf(match func(*temporalIndex) bool) {
 // temporalIdleTime is how long an unused index is kept. It outlasts the gap between daily jobs.
 const temporalIdleTime = 36 * time.Hour
 
-// Sweep drops idle indexes, those of dropped tables, and those that may contain keys that ERASE has
-// removed.
-func (c *TemporalCache) Sweep(st *clusterview.State) {
+// Sweep drops idle indexes, those of dropped tables, those of buckets without a segment in local,
+// and those that may contain keys that ERASE has removed.
+func (c *TemporalCache) Sweep(st *clusterview.State, local []*segstore.Handle) {
+	held := map[bucketKey]bool{}
+	for _, h := range local {
+		held[bucketKey{h.TableID, schema.BucketOfPartition(h.Partition)}] = true
+	}
 	c.dropIf(func(x *temporalIndex) bool {
-		t := st.Tables[x.tableID]
-		return t == nil || len(t.Erasures(x.created)) > 0 || time.Since(x.used) > temporalIdleTime
+		t := st.Tables[x.id.table]
+		return t == nil || !held[x.id] || t.Bucket(x.id.bucket).LastErasure() > x.created || time.Since(x.used) > temporalIdleTime
 	})
 }
 
-// Close drops all indexes.
-func (c *TemporalCache) Close() { c.dropIf(func(*temporalIndex) bool { return true }) }
+// Clear drops all indexes.
+func (c *TemporalCache) Clear() { c.dropIf(func(*temporalIndex) bool { return true }) }
 
 // Stats returns the cache's statistics, and the bytes in files, which the statistics exclude.
 func (c *TemporalCache) Stats() (stats cache.Stats, spilled int64) {

@@ -40,6 +40,8 @@ type Options struct {
 	SystemTime, ValidTime *plan.TimeClause
 	// Present, if not 0, overrides the latest commit of temporal tables.
 	Present uint64
+	// ForReceipt rejects reads of raw events, whose result Present does not determine.
+	ForReceipt bool
 	// CatchUp, if not nil, must be called before the query reads the cluster state. It waits for
 	// commits from other brokers.
 	CatchUp func() error
@@ -74,6 +76,8 @@ type Stats struct {
 	// Erased has a message for each temporal table that was read at a time before an ERASE, so that
 	// rows may be missing.
 	Erased []string
+	// ClampedTables holds the IDs of the tables whose retention horizon may have limited the result.
+	ClampedTables []uint32
 	// TagWarnings has a message for each input of a query at a tag that the tag does not cover.
 	TagWarnings []string
 	// Leaves holds the lines of EXPLAIN ANALYZE, per leaf.

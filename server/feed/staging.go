@@ -19,16 +19,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// stageTimeout limits one request with up to maxBlockBytes of blocks.
-const stageTimeout = 3 * time.Second
+const (
+	// stageTimeout limits one request with up to maxBlockBytes of blocks.
+	stageTimeout = 3 * time.Second
+	// retryTimePerByte extends stageTimeout once no replica has accepted a block. Otherwise a large
+	// request to a slow replica would time out on every retry, and the stream would never advance.
+	retryTimePerByte = time.Microsecond
+)
 
 // store makes blocks durable on the replicas of their buckets, and sets their Servers. Unlike a
 // broker, a feeder accepts a single copy while the other replicas are unavailable. It waits while a
 // bucket has no available replica.
 func (f *feeder) store(list []*pb.StageBlockRequest) error {
 	wait := retry.Backoff{Max: f.svc.ElectionInterval}
-	for {
-		err := f.replicate(list)
+	for timePerByte := time.Duration(0); ; timePerByte = retryTimePerByte {
+		err := f.replicate(list, timePerByte)
 		list = slices.DeleteFunc(list, func(b *pb.StageBlockRequest) bool { return len(b.Block.Servers) > 0 })
 		if len(list) == 0 || f.ctx.Err() != nil {
 			return context.Cause(f.ctx)
@@ -41,7 +46,7 @@ func (f *feeder) store(list []*pb.StageBlockRequest) error {
 
 // replicate sends blocks to all their servers concurrently, and replaces a server that fails with
 // another replica. It returns the errors of the servers that failed.
-func (f *feeder) replicate(list []*pb.StageBlockRequest) (failures error) {
+func (f *feeder) replicate(list []*pb.StageBlockRequest, timePerByte time.Duration) (failures error) {
 	failed := map[string]bool{}
 	for f.ctx.Err() == nil {
 		byServer := map[string][]*pb.StageBlockRequest{}
@@ -58,7 +63,7 @@ func (f *feeder) replicate(list []*pb.StageBlockRequest) (failures error) {
 		for id, blocks := range byServer {
 			result := new(error)
 			results[id] = result
-			safego.Go(&sending, func() error { return f.storeOn(id, blocks) }, func(err error) { *result = err })
+			safego.Go(&sending, func() error { return f.storeOn(id, blocks, timePerByte) }, func(err error) { *result = err })
 		}
 		sending.Wait()
 		for id, result := range results {
@@ -108,7 +113,7 @@ func (s *Service) localFirst(seg *pb.Segment) []string {
 	return order
 }
 
-func (f *feeder) storeOn(server string, list []*pb.StageBlockRequest) error {
+func (f *feeder) storeOn(server string, list []*pb.StageBlockRequest, timePerByte time.Duration) error {
 	if server == f.env.Instance.Id {
 		return f.svc.writes.Put(list)
 	}
@@ -118,13 +123,17 @@ func (f *feeder) storeOn(server string, list []*pb.StageBlockRequest) error {
 		for ; n < len(list) && size+len(list[n].Data) <= maxBlockBytes; n++ {
 			size += len(list[n].Data)
 		}
-		err, list = sendBlocks(f.ctx, client, list[:n]), list[n:]
+		err, list = sendBlocks(f.ctx, client, list[:n], timePerByte), list[n:]
 	}
 	return err
 }
 
-func sendBlocks(ctx context.Context, client pb.ServerClient, list []*pb.StageBlockRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, stageTimeout)
+func sendBlocks(ctx context.Context, client pb.ServerClient, list []*pb.StageBlockRequest, timePerByte time.Duration) error {
+	timeout := stageTimeout
+	for _, b := range list {
+		timeout += time.Duration(len(b.Data)) * timePerByte
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	_, err := client.StageBlocks(ctx, &pb.StageBlocksRequest{ProtocolVersion: api.ProtocolVersion, Blocks: list})
 	if status.Code(err) != codes.Unimplemented {

@@ -296,3 +296,25 @@ func TestFeedersWaitForUnreplicatedBucket(t *testing.T) {
 		awaitResult(t, f.conn, "SELECT count(*), count(DISTINCT partition) FROM system.ingestion_errors", "6 6\n")
 	})
 }
+
+// The rate limit applies to the table, not to each server. Every feeder records its own gaps.
+func TestFeedersShareRateLimitAndRecordGaps(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const records = 40 // per partition, which may read two per second
+		f := newSharedFeed(t, feedPartitions, versionedFeed+`, stream.on_gap = resume, "stream.topic.consumption.rate.limit" = '12'`)
+		f.first.stream.RandomizeBatches(1)
+		for i := range records * feedPartitions {
+			f.update(uint32(i%feedPartitions), i%feedPartitions)
+		}
+		time.Sleep(5 * time.Second)
+		if read := records - f.lag(); read > 16 {
+			t.Fatalf("every partition has committed at least %d records in 5 seconds", read)
+		}
+		for p := range uint32(feedPartitions) {
+			f.first.stream.Trim(p, records-keysPerGroup)
+		}
+		const keys = feedPartitions * keysPerGroup
+		awaitResult(t, f.conn, "SELECT count(*), min(n) FROM fed", fmt.Sprintln(keys, f.total-keys+1))
+		awaitResult(t, f.conn, "SELECT count(*), (sum(rows_lost) + (SELECT sum(rows) FROM system.commits))::bigint FROM system.ingestion_gaps", fmt.Sprintln(feedPartitions, f.total))
+	})
+}

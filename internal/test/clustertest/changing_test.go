@@ -40,7 +40,9 @@ func TestChangingRows(t *testing.T) {
 	for round := range scale(1, 20) {
 		tables, histories := []string{"orders"}, []*temporaltest.Table(nil)
 		for seed := uint64(6 * round); seed < uint64(6*round+6); seed++ {
-			h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, "replication = 2")
+			buckets := [...]int{1, 2, 5}[seed%3] // each count has a FORWARD table and one with periods
+			h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, "replication = 2", temporaltest.Buckets(buckets))
+			h.Keys = max(h.Keys, buckets)
 			tables, histories = append(tables, h.Name), append(histories, h)
 		}
 		for _, upset := range upsets(t, c, round, tables) {

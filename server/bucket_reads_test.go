@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -32,6 +33,8 @@ type bucketCluster struct {
 	conn  *pgx.Conn
 	// failing is the ID of the server that fails all fragments, if any.
 	failing atomic.Value
+	// interrupt, if set, is called in place of the next fragment that sends rows to servers, which fails.
+	interrupt atomic.Pointer[func()]
 	// finalized counts the fragments that finalized their groups.
 	finalized atomic.Int64
 }
@@ -59,6 +62,12 @@ type bucketServer struct {
 func (s *bucketServer) Execute(ctx context.Context, id string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	if s.c.failing.Load() == s.id {
 		return stats.Leaf{}, errors.New("connection refused")
+	}
+	if f.Send != nil {
+		if interrupt := s.c.interrupt.Swap(nil); interrupt != nil {
+			(*interrupt)()
+			return stats.Leaf{}, errors.New("connection refused")
+		}
 	}
 	if f.Pushdown != nil {
 		s.c.finalized.Add(1)
@@ -247,6 +256,36 @@ func TestBucketJoins(t *testing.T) {
 		some := c.rows(keys)
 		if len(some) == 0 || len(some) == len(all) || slices.ContainsFunc(some, func(row string) bool { return !slices.Contains(all, row) }) {
 			t.Errorf("a partial result has %d of %d keys, or part of a key", len(some), len(all))
+		}
+	})
+}
+
+// TestExchangeRetryKeepsSnapshot commits to two tables after a statement has read the first one, and
+// makes the exchange that reads the second one restart.
+func TestExchangeRetryKeepsSnapshot(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newBucketCluster(t)
+		writer := connectTo(t, c.first.ctl, c.Servers)
+		for _, table := range []string{"a", "b"} {
+			c.exec("CREATE TABLE "+table+" (k int) WITH (buckets = 3)", "INSERT INTO "+table+" SELECT generate_series(1, 9)")
+		}
+		c.exec("SET exchange = on", "SET result_cache = off")
+		const sql = "SELECT k, count(*) FROM b WHERE k >= (SELECT max(k) FROM a) GROUP BY k"
+		for _, write := range []string{"INSERT INTO a VALUES (10); INSERT INTO b VALUES (10)", "DELETE FROM a WHERE k > 5; DELETE FROM b WHERE k > 5"} {
+			want := c.rows(sql)
+			commit := func() {
+				if _, err := writer.Exec(t.Context(), "BEGIN; "+write+"; COMMIT"); err != nil {
+					t.Error(err)
+				}
+				time.Sleep(100 * time.Millisecond) // virtual time, in which the reader's broker sees the commit
+			}
+			c.interrupt.Store(&commit)
+			if got := c.rows(sql); !slices.Equal(got, want) {
+				t.Errorf("%s: got %q, want %q", write, got, want)
+			}
+			if c.interrupt.Load() != nil {
+				t.Fatal("the query has no exchange")
+			}
 		}
 	})
 }

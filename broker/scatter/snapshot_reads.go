@@ -96,11 +96,23 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 	if at := r.reading.Table(id); at != nil {
 		return at, false, nil
 	}
-	if !r.reading.PinBeforeRead && !slices.Contains(r.repeated, id) {
+	if !r.reading.PinBeforeRead && !slices.Contains(r.repeated, id) && !r.writtenSincePinned(leaf, st) {
 		return nil, false, nil
 	}
 	at, err = r.reading.Pin(id, func() (*snapshot.Table, error) { return r.positions(ctx, leaf.Table) })
 	return at, false, err
+}
+
+// writtenSincePinned reports whether st, the state of a retry, has commits to the leaf's table that the
+// statement's other leaves do not see, and a snapshot can exclude them. A temporal leaf needs no
+// snapshot, because it reads as of a commit number.
+func (r *runner) writtenSincePinned(leaf *plan.Leaf, st *clusterview.State) bool {
+	pinned := r.pinned()
+	then, now := pinned.Tables[leaf.Table.ID], st.Tables[leaf.Table.ID]
+	if then == now || then == nil || now == nil || leaf.Temporal != nil || streams(now) || now.History().GetFromIndex() > pinned.Index {
+		return false
+	}
+	return now.Written() != then.Written() || now.DeadIndex() != then.DeadIndex()
 }
 
 // explicitSnapshot returns the snapshot that the statement or session specified for a leaf, or nil.

@@ -19,6 +19,9 @@ type Fault struct {
 	Destructive bool
 	// Exclusive marks a fault that needs a healthy cluster and therefore has a round to itself.
 	Exclusive bool
+	// StallsIngestion marks a fault that keeps a server from reading its streams while it still
+	// answers queries.
+	StallsIngestion bool
 	// Inject starts the fault and returns the function that ends it. Neither may wait for the cluster
 	// to recover unless the fault is exclusive, because other faults can prevent that.
 	Inject func(victim string) (heal func())
@@ -29,6 +32,8 @@ type phase struct {
 	// available is true if at most one node has been faulty since the cluster last converged.
 	available bool
 	victim    string
+	// ingestionStalled is true if a replica may serve stale stream rows.
+	ingestionStalled bool
 	// strict is true if no statement may fail except by a conflict with another one.
 	strict bool
 	// since is when the latest fault began or ended.
@@ -128,7 +133,8 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	beginPhase := func() {
-		r.phase.Store(&phase{available: len(round) == 1, victim: round[0].victim, since: time.Now(), busy: busy})
+		r.phase.Store(&phase{available: len(round) == 1, victim: round[0].victim,
+			ingestionStalled: round[0].fault.StallsIngestion, since: time.Now(), busy: busy})
 	}
 	var elapsed time.Duration
 	for _, e := range events {

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 )
@@ -11,9 +12,26 @@ import (
 // number. A result is therefore determined by one position per partition, and the checkers verify
 // that it is exactly the result for some prefix of the partition.
 
-// maxBrokerSkew is how long a stream position that one broker has returned may remain invisible
+// flushTime is the age at which a stream segment is sealed.
+const flushTime = 20 * time.Second
+
+// maxBrokerSkew returns how long a stream position that one broker has returned may remain invisible
 // through another broker while at most one node is faulty.
-const maxBrokerSkew = 2 * time.Second
+//
+// Reads are monotonic only per broker, so the skew is the lag between replicas.
+func (p *phase) maxBrokerSkew() time.Duration {
+	const replicaLag = 2 * time.Second
+	switch {
+	case p.ingestionStalled:
+		// The victim keeps serving its rows until the other replica seals the segment.
+		return flushTime + replicaLag
+	case strings.HasPrefix(p.victim, "controller"):
+		// Until a leader accepts the segment's end, each replica stops after the batch that takes it
+		// past twice the flush threshold. Their batches differ.
+		return writeRecoveryTime
+	}
+	return replicaLag
+}
 
 // topic produces the records of one table and tracks the positions that reads have returned.
 type topic struct {
@@ -33,8 +51,8 @@ type observation struct {
 }
 
 func newTopic(cluster Cluster, cfg Config, table string, record func(partition int, seq int64) string) *topic {
-	options := fmt.Sprintf("%s, replication = 2, stream.flush_rows = %d, stream.flush_time = '20s'",
-		cluster.CreateTopic(table, cfg.Brokers), cfg.SegmentRows)
+	options := fmt.Sprintf("%s, replication = 2, stream.flush_rows = %d, stream.flush_time = '%v'",
+		cluster.CreateTopic(table, cfg.Brokers), cfg.SegmentRows, flushTime)
 	return &topic{cluster: cluster, table: table, options: options, record: record,
 		produced: make([]int64, cfg.Brokers), observed: make([][]observation, cfg.Brokers)}
 }
@@ -72,9 +90,9 @@ func (t *topic) checkPositions(c *client, started time.Time, positions map[int]i
 			return fmt.Errorf("partition %d has ingested only %d of %d records", partition, position, produced)
 		}
 		c.positions[partition] = position
-		if c.runner.phase.Load().promisesReads(c.broker) {
+		if p := c.runner.phase.Load(); p.promisesReads(c.broker) {
 			for i := len(history) - 1; i >= 0 && history[i].position > position; i-- {
-				if age := started.Sub(history[i].at); age > maxBrokerSkew {
+				if age := started.Sub(history[i].at); age > p.maxBrokerSkew() {
 					return violationf("partition %d is at record %d, but a read returned %d already %v earlier", partition, position, history[i].position, age)
 				}
 			}

@@ -41,7 +41,8 @@ func (m *Meter) watch() {
 		m.anon, m.peak = max(m.anon, s.Anon), max(m.peak, s.Now)
 		select {
 		case <-m.quit:
-			m.peak = max(m.peak, s.Peak)
+			s = Memory(m.pid) // the last sample may predate Stop
+			m.anon, m.peak = max(m.anon, s.Anon), max(m.peak, s.Peak)
 			return
 		case <-time.After(min(max(time.Since(start)/20, minSampleInterval), maxSampleInterval)):
 		}

@@ -107,10 +107,14 @@ func (s *stream) createTable(ctx context.Context, conn *pgx.Conn, buckets int) e
 // which is cheaper than count(*).
 func (s *stream) awaitIngested(ctx context.Context, conn *pgx.Conn) error {
 	var committed, visible int
-	for committed < s.rows {
+	for progress := time.Now(); committed < s.rows && time.Since(progress) < time.Minute; {
 		time.Sleep(100 * time.Millisecond)
+		before := committed
 		if err := conn.QueryRow(ctx, "SELECT coalesce(sum(rows), 0)::bigint FROM system.commits").Scan(&committed); err != nil {
 			return err
+		}
+		if committed > before {
+			progress = time.Now()
 		}
 	}
 	if err := conn.QueryRow(ctx, "SELECT count(*) FROM constituents").Scan(&visible); err != nil {

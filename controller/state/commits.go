@@ -108,7 +108,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 			}
 		}
 	}
-	if err := t.commits.CheckReads(t.entry(), info, t.Table); err != nil {
+	if err := t.commits.CheckReads(t.entry(), info, fromStream(c), t.Table); err != nil {
 		return false, err
 	}
 	t.newCommit.Author, t.newCommit.Message, t.newCommit.Token, t.newCommit.Streamed = info.Author, info.Message, info.Token, fromStream(c) && t.cmd.Version >= cmdversion.WithHorizons

@@ -208,13 +208,17 @@ func TestCommitKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	read := func(base uint64, want int, hashes ...uint32) {
+	check := func(w *pb.TableWrites, base uint64, want int, hashes []uint32) {
 		t.Helper()
 		info := &pb.CommitInfo{Base: base, Reads: []uint32{h.a}, ReadKeys: []*pb.CommitKeys{{TableId: h.a, Commit: base, Hashes: hashes}}}
 		got := &api.Error{}
-		if err := apply(info, &pb.TableWrites{TableId: h.a}); err != nil && !errors.As(err, &got) || got.Code != want {
+		if err := apply(info, w); err != nil && !errors.As(err, &got) || got.Code != want {
 			t.Errorf("read of %v at commit %d: %v, want code %d", hashes, base, err, want)
 		}
+	}
+	read := func(base uint64, want int, hashes ...uint32) {
+		t.Helper()
+		check(&pb.TableWrites{TableId: h.a}, base, want, hashes)
 	}
 	const unsure = clusterstate.CodeKeysMayConflict
 	write(h.a, 0, 1, 5)
@@ -240,4 +244,24 @@ func TestCommitKeys(t *testing.T) {
 	read(100, 0, 2)
 	version--
 	read(100, http.StatusConflict, 2)
+	version++
+
+	// Feeders conflict with SQL and with truncations, but not with each other's rows.
+	partition := uint32(0)
+	feed := func(base, rollback uint64, want int, hashes ...uint32) {
+		t.Helper()
+		partition++
+		w := h.writes(h.a, 1, "x")
+		w.Rollback, w.Fed = rollback, []*pb.FedRange{{To: &pb.FedPartition{Partition: partition}}}
+		check(w, base, want, hashes)
+	}
+	head := h.st.CommitLog().Head()
+	feed(head, 0, 0, 2)
+	feed(head, 0, 0, 2)
+	feed(head, 0, 0)
+	read(head, unsure, 2)
+	feed(head-1, 0, unsure, 7)
+	feed(head-1, 0, unsure)
+	feed(head, clusterstate.RollbackToEmpty, 0)
+	feed(head, 0, unsure, 2)
 }

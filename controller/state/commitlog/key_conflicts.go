@@ -77,7 +77,11 @@ func writtenKeys(c *pb.CommitWrites, table uint32) (hashes []uint32) {
 }
 
 // CheckReads fails if a commit may have changed what a transaction read from temporal tables.
-func (l *Log) CheckReads(e logentry.Entry, info *pb.CommitInfo, table func(id uint32) *pb.Table) error {
+//
+// A commit from a stream (streamed) does not conflict with rows from that stream. The offset check
+// orders the records of one partition, and different partitions have no order. Otherwise feeders would
+// reject each other's commits whenever one of them has too many keys to list.
+func (l *Log) CheckReads(e logentry.Entry, info *pb.CommitInfo, streamed bool, table func(id uint32) *pb.Table) error {
 	const message = "table %q was modified concurrently by commit %d"
 	for _, id := range info.Reads {
 		i := slices.IndexFunc(info.ReadKeys, func(k *pb.CommitKeys) bool { return k.TableId == id })
@@ -85,7 +89,7 @@ func (l *Log) CheckReads(e logentry.Entry, info *pb.CommitInfo, table func(id ui
 		case last <= info.Base:
 		case i < 0 || e.Command.Version < cmdversion.WithCommitKeys:
 			return apierr.Conflict(message, table(id).GetName(), last)
-		case l.mayConflict(info.ReadKeys[i], last):
+		case l.mayConflict(info.ReadKeys[i], last, streamed):
 			return api.Errorf(clusterstate.CodeKeysMayConflict, message, table(id).GetName(), last)
 		}
 	}
@@ -93,16 +97,20 @@ func (l *Log) CheckReads(e logentry.Entry, info *pb.CommitInfo, table func(id ui
 }
 
 // mayConflict reports whether a commit in (read.Commit, last] may have changed one of the keys.
-func (l *Log) mayConflict(read *pb.CommitKeys, last uint64) bool {
+func (l *Log) mayConflict(read *pb.CommitKeys, last uint64, streamed bool) bool {
 	for n := last; n > read.Commit; n-- {
 		c := l.Commit(n)
-		if c == nil || l.head-n >= keyWindow || len(read.Hashes) == 0 {
+		if c == nil || l.head-n >= keyWindow {
 			return true
 		}
-		if !slices.ContainsFunc(c.Tables, func(t *pb.TableCommit) bool { return t.TableId == read.TableId && !onlyExpires(t) }) {
+		relevant := func(t *pb.TableCommit) bool {
+			sameStream := streamed && c.Streamed && t.Rollback == 0
+			return t.TableId == read.TableId && !onlyExpires(t) && !sameStream
+		}
+		if !slices.ContainsFunc(c.Tables, relevant) {
 			continue
 		}
-		if written, ok := l.keys.Get(keysID(n, read.TableId)); !ok || intersects(written.Hashes, read.Hashes) {
+		if written, ok := l.keys.Get(keysID(n, read.TableId)); !ok || len(read.Hashes) == 0 || intersects(written.Hashes, read.Hashes) {
 			return true
 		}
 	}

@@ -36,6 +36,7 @@ func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emi
 	if f.feed.leases.unreachable(replicas[0]) {
 		replicas = append(replicas[1:], replicas[0])
 	}
+	begun := time.Now()
 	var err error
 	for _, id := range replicas {
 		if id == f.env.Instance.Id {
@@ -47,7 +48,7 @@ func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emi
 			return nil
 		}
 	}
-	f.feed.status.recordCommitFailure(f.svc.FailoverAfter)
+	f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
 	return fmt.Errorf("could not read the values that change events omit: %w", err)
 }
 

@@ -164,6 +164,7 @@ func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 		if err := cmp.Or(f.ctx.Err(), f.checkStaged(c.Tables[0].Blocks)); err != nil {
 			return 0, err
 		}
+		begun := time.Now()
 		// The end of the session does not cancel the call, because the next holder of the partitions
 		// has to start after this commit.
 		ctx, cancel := context.WithTimeout(f.feed.Ctx, instance.ProposeTimeout)
@@ -173,7 +174,7 @@ func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 		if err == nil {
 			return res.Index, nil
 		}
-		f.feed.status.recordCommitFailure(f.svc.FailoverAfter)
+		f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
 		if f.ctx.Err() != nil || errors.As(err, &refused) && !errors.Is(err, api.ErrUnavailable) {
 			return 0, fmt.Errorf("commit: %w", err)
 		}

@@ -33,12 +33,13 @@ const (
 func (f *feeder) store(list []*pb.StageBlockRequest) error {
 	wait := retry.Backoff{Max: f.svc.ElectionInterval}
 	for timePerByte := time.Duration(0); ; timePerByte = retryTimePerByte {
+		begun := time.Now()
 		err := f.replicate(list, timePerByte)
 		list = slices.DeleteFunc(list, func(b *pb.StageBlockRequest) bool { return len(b.Block.Servers) > 0 })
 		if len(list) == 0 || f.ctx.Err() != nil {
 			return context.Cause(f.ctx)
 		}
-		f.feed.status.recordCommitFailure(f.svc.FailoverAfter)
+		f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
 		f.feed.status.recordError(errors.Join(fmt.Errorf("no replica of bucket %d accepts rows", list[0].Block.Bucket), err))
 		retry.Sleep(f.ctx, wait.Next())
 	}

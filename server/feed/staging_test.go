@@ -47,3 +47,22 @@ func TestRetryWaitsForSlowReplica(t *testing.T) {
 		}
 	})
 }
+
+// A retry and a remote query can both take longer than failoverAfter to time out.
+func TestSlowFailuresImpairFeeder(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		var s feedStatus
+		fail := func() (impaired bool) {
+			begun := time.Now()
+			time.Sleep(failoverAfter + time.Second)
+			s.recordCommitFailure(begun, failoverAfter)
+			return s.cannotCommit(failoverAfter)
+		}
+		if first, second := fail(), fail(); first || !second {
+			t.Errorf("impaired after one failure: %t, after two: %t", first, second)
+		}
+		if time.Sleep(failoverAfter); fail() {
+			t.Error("old failures still count")
+		}
+	})
+}

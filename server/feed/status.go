@@ -96,11 +96,12 @@ func (s *feedStatus) retain(fd *Feed, keep func(partition uint32) bool) {
 	}
 }
 
-// recordCommitFailure records a failed attempt to stage or commit rows.
-func (s *feedStatus) recordCommitFailure(timeout time.Duration) {
+// recordCommitFailure records a failed attempt to stage or commit rows. The attempt continues a
+// series of failures if it began within timeout of the last one, however long it took.
+func (s *feedStatus) recordCommitFailure(begun time.Time, timeout time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.lastFailure) >= timeout {
+	if begun.Sub(s.lastFailure) >= timeout {
 		s.firstFailure = time.Now()
 	}
 	s.lastFailure = time.Now()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -201,4 +203,46 @@ func testUnopenableSegmentIsVisible(t *testing.T) {
 	if c.srv.segments.Get(seg.Name) != nil || c.srv.consumers.Consumer(seg.Name) != nil {
 		t.Error("the segment still has a handle or a consumer")
 	}
+}
+
+// The controller rejects the work of a former replica. That is a failure only if the segment has not moved.
+func TestMoveDuringSegmentTaskIsNotAFailure(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		servers := startServers(t, 2, 1, func(c *cluster) { c.makeTable(1, 100, "") })
+		servers[0].serveController()
+		var seg *pb.Segment
+		eventually(t, "a server serves the segment", func() bool {
+			for s := range servers[0].ctl.State().Segments() {
+				seg = s
+			}
+			return len(seg.GetServing()) > 0
+		})
+		from, to := servers[0], servers[1]
+		if seg.Replicas[0] != from.id {
+			from, to = to, from
+		}
+		env := from.srv.env
+		eventually(t, "the consumer has started", func() bool {
+			return from.srv.consumers.Consumer(seg.Name) != nil && !env.Tasks.Busy(seg.Name)
+		})
+		failures := prometheus.NewRegistry()
+		failures.MustRegister(env.Metrics.StepErrors.WithLabelValues(metrics.StepCommit))
+		for _, moves := range []bool{false, true} {
+			var rejection gate
+			reject := rejection.hold(t)
+			env.Tasks.Clear(seg.Name)
+			env.StartSegmentTask(seg, func(context.Context) error {
+				rejection.RLock()
+				return instance.StepFailed(metrics.StepCommit, api.ErrFenced)
+			})
+			if moves {
+				from.place([]string{to.id}, 0, func(*pb.Segment) bool { return true })
+			}
+			reject()
+			time.Sleep(instance.ViewLag + 2*time.Second)
+			if got, err := failures.Gather(); err != nil || got[0].Metric[0].Counter.GetValue() != 1 {
+				t.Fatalf("moved: %t, failures: %v, %v", moves, got, err)
+			}
+		}
+	})
 }

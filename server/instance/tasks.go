@@ -175,12 +175,18 @@ func (e *Env) StartTask(name string, f func(context.Context) error) {
 
 // StartSegmentTask is StartTask for work that is only needed while the segment exists. DROP TABLE,
 // TRUNCATE or a merge can delete the segment at any step of the work, and the resulting error is
-// not a failure.
+// not a failure. Neither is a rejection because the segment has moved to other servers.
 func (e *Env) StartSegmentTask(seg *pb.Segment, f func(context.Context) error) {
 	e.StartTask(seg.Name, func(ctx context.Context) error {
 		err := f(ctx)
 		if err == nil || StepOf(err) == metrics.StepDelete {
 			return err
+		}
+		// Success is not backed off, so the view must show the move. Otherwise the task would restart.
+		moved := func(now *pb.Segment) bool { return now == nil || !e.Assigned(now) }
+		if errors.Is(err, api.ErrFenced) && e.Assigned(seg) && e.awaitSegment(ctx, seg, moved) {
+			e.Log.Info("segment moved to other servers during an operation", "segment", seg.Name, "step", StepOf(err))
+			return nil
 		}
 		deleted := func(now *pb.Segment) bool { return now == nil }
 		// The controller can know of the deletion before this server's view does.

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -316,5 +317,49 @@ func TestFeedersShareRateLimitAndRecordGaps(t *testing.T) {
 		const keys = feedPartitions * keysPerGroup
 		awaitResult(t, f.conn, "SELECT count(*), min(n) FROM fed", fmt.Sprintln(keys, f.total-keys+1))
 		awaitResult(t, f.conn, "SELECT count(*), (sum(rows_lost) + (SELECT sum(rows) FROM system.commits))::bigint FROM system.ingestion_gaps", fmt.Sprintln(feedPartitions, f.total))
+	})
+}
+
+// unreadableDisk fails reads of the files that it has created while failing is set.
+type unreadableDisk struct {
+	vfs.FS
+	failing atomic.Bool
+}
+
+func (d *unreadableDisk) Create(name string) (vfs.File, error) {
+	f, err := d.FS.Create(name)
+	return unreadableFile{f, &d.failing}, err
+}
+
+type unreadableFile struct {
+	vfs.File
+	failing *atomic.Bool
+}
+
+func (f unreadableFile) ReadAt(p []byte, at int64) (int, error) {
+	if f.failing.Load() {
+		return 0, vfs.ErrInjected
+	}
+	return f.File.ReadAt(p, at)
+}
+
+// All feeders wait while the only replica of a bucket stores blocks but does not append them.
+func TestFeedersWaitForStalledConsumer(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := newSharedFeed(t, feedPartitions, "WITH SYSTEM VERSIONING WITH (replication = 1")
+		c, disk := f.servers[2], &unreadableDisk{FS: vfs.OS}
+		f.stop(c)
+		c.fs, c.tune = disk, func(s *Server) { s.feeds.MaxUnappendedRows = 0 }
+		f.start(c)
+		f.awaitLeases(feedPartitions, f.servers...)
+		disk.failing.Store(true)
+		f.produce(4*time.Second, time.Minute)
+		before := f.first.ctl.State().CommitLog().Head()
+		f.produce(2*time.Second, time.Minute)
+		if commits := f.first.ctl.State().CommitLog().Head() - before; commits > 0 {
+			t.Errorf("%d commits while the consumer was stalled", commits)
+		}
+		disk.failing.Store(false)
+		f.checkRows(feedPartitions * keysPerGroup)
 	})
 }

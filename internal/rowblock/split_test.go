@@ -91,3 +91,24 @@ func TestSplitterMatchesBucketsOf(t *testing.T) {
 		}
 	}
 }
+
+// The fast path for decimals must not copy a wide numeric without its digits.
+func TestSplitAndConcatPreserveWideNumerics(t *testing.T) {
+	numerics := func(texts ...string) Runs {
+		v := column.New(schema.Numeric, 0)
+		for _, s := range texts {
+			n, err := column.ParseNumeric(s)
+			if err != nil {
+				t.Fatal(err)
+			}
+			v.AppendNumeric(n)
+		}
+		return Runs{{N: v.N, Values: v}}
+	}
+	wide := fmt.Sprintf("1%050d", 7)
+	pieces := new(Splitter).Split(Concat(numerics("1.5"), numerics("2", wide), numerics("3")), []int{0}, 1)
+	got, want := pieces[0][0].Values, numerics("1.5", "2", wide, "3")[0].Values
+	if !slices.Equal(got.Decimals, want.Decimals) || !slices.Equal(got.Data, want.Data) || !got.Wide() {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -27,6 +27,7 @@ type rule struct {
 
 var rules = []rule{
 	{"internal/json/jsontext", nil},
+	{"internal/json/jsonnum", nil},
 	{"internal/fulltext", nil},
 	{"internal/geo", nil},
 	{"query/fn/geofn/h3", nil},
@@ -83,7 +84,7 @@ var rules = []rule{
 
 	// The interfaces that queries and storage share.
 	{"segment", []string{"internal/schema", "internal/column", "internal/sqlerr", "internal/json/jsonmatch", "internal/fulltext", "internal/geo"}},
-	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsonb", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
+	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsonb", "internal/json/jsontext", "internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
 
 	{"internal/hive", nil},
 	{"internal/csvtext", nil},
@@ -103,7 +104,7 @@ var rules = []rule{
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column", "internal/resource"}},
-	{"query/", []string{"query/...", "segment", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
+	{"query/", []string{"query/...", "segment", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
 
 	{"api", []string{"api/pb", "internal/security/auth", "internal/security/certs"}},
 	{"api/clusterstate", []string{"api/pb", "internal/schema/...", "internal/security/redact"}},

@@ -24,8 +24,8 @@ func documentSegment(t *testing.T, first int, format uint32) segment.Segment {
 		if i%1000 == 7 {
 			rare = `, "rare": "x"`
 		}
-		docs.AppendString(fmt.Sprintf(`{"k": "v%d", "n": %d, "z": %d, "mix": %s%s, "from%d": "w%d"}`,
-			i%5, i, min(i, 1), []string{"1", `"1"`, `{"a": 2}`}[i%3], rare, first, i%2))
+		docs.AppendString(fmt.Sprintf(`{"k": "v%d", "n": %d, "p": %v, "z": %d, "mix": %s%s, "from%d": "w%d"}`,
+			i%5, i, float64(i)/4, min(i, 1), []string{"1", `"1"`, `{"a": 2}`}[i%3], rare, first, i%2))
 	}
 	table := &schema.Table{ID: 1, Name: "t", Schema: &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSONB}}}}
 	fs, name := vfs.NewMem(), fmt.Sprint("docs", first)
@@ -54,6 +54,7 @@ func TestSubColumns(t *testing.T) {
 	doc := &plan.ColRef{Name: "doc", Typ: schema.JSONB}
 	member := func(key string) plan.Expr { return op("->>", doc, column.TextValue(key)) }
 	n := &plan.Cast{Arg: member("n"), Typ: schema.Int32}
+	price := &plan.Cast{Arg: member("p"), Typ: schema.Numeric}
 
 	// The first condition removes only the row for which the second divides by zero.
 	quotient := op("/", n, column.IntValue(schema.Int32, 1)).(*plan.Call)
@@ -80,6 +81,8 @@ func TestSubColumns(t *testing.T) {
 		{op(">", n, column.IntValue(schema.Int32, 5990)), member("k"), "pruned"},
 		{op("=", member("mix"), column.TextValue("1")), member("mix"), "(doc.mix text, doc.mix bigint, doc.mix assembled)"},
 		{op(">", n, column.IntValue(schema.Int32, 5)), conditional, "doc.from0 text"},
+		{op(">", price, column.DecimalValue(column.DecimalFromInt64(14905, 1))), price, "pruned"},
+		{op(">", n, column.IntValue(schema.Int32, 5)), price, "doc.p double precision, doc.p bigint"},
 		{guarded, n, "(doc.z bigint, doc.n bigint)"},
 		{op("?", doc, column.TextValue("rare")), member("rare"), "(doc.rare assembled, doc.$remainder bytea)"},
 		{op("@>", doc, column.BytesValue(schema.JSONB, []byte(`{"n": 5, "mix": {"a": 2}}`))), doc, "(doc.n bigint, doc.mix.a bigint, all of doc)"},

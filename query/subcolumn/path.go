@@ -44,6 +44,8 @@ type path struct {
 	lookedUp bool
 	types    typeSet
 	columns  [segment.NumJSONTypes]uint32
+	floats   uint32
+	scales   uint32
 }
 
 func (p *path) child(key string) *path {
@@ -166,7 +168,7 @@ func (r *rewriter) types(p *path) typeSet {
 	if r.err = err; err != nil || !ok {
 		return p.types
 	}
-	p.types, p.columns = 0, found.Columns
+	p.types, p.columns, p.floats, p.scales = 0, found.Columns, found.Floats, found.Scales
 	for t, n := range found.Counts {
 		if n > 0 {
 			p.types |= 1 << t
@@ -180,7 +182,11 @@ func (r *rewriter) stored(p *path, types typeSet) *segment.ColumnMeta {
 	if types &= r.types(p); bits.OnesCount8(uint8(types)) != 1 {
 		return nil
 	}
-	id := p.columns[bits.TrailingZeros8(uint8(types))]
+	return r.subColumn(p.columns[bits.TrailingZeros8(uint8(types))])
+}
+
+// subColumn returns the metadata of a sub-column, or nil if id is 0.
+func (r *rewriter) subColumn(id uint32) *segment.ColumnMeta {
 	if id == 0 {
 		return nil
 	}
@@ -271,17 +277,29 @@ func (r *rewriter) nullTest(e *plan.IsNull) plan.Expr {
 	return &plan.Not{Arg: r.exists(p)}
 }
 
-// cast reads a cast of a path directly from a typed sub-column, if the cast cannot fail.
+// cast reads a cast of a path directly from a typed sub-column.
 func (r *rewriter) cast(e *plan.Cast) plan.Expr {
+	p, types := r.castOperand(e)
+	if p == nil {
+		return nil
+	}
+	if out := r.number(p, types, e.Typ); out != nil {
+		return out
+	}
+	return r.converted(p, r.stored(p, types), e.Typ)
+}
+
+// castOperand returns the path that e casts, or nil, and the types of the values that it converts.
+func (r *rewriter) castOperand(e *plan.Cast) (*path, typeSet) {
 	p, asText := r.extraction(e.Arg)
 	if p == nil || p.isVerbatim() && !asText {
-		return nil
+		return nil, 0
 	}
 	types := r.types(p)
 	if asText { // casting a jsonb null is an error
 		types &^= nullType
 	}
-	return r.converted(p, r.stored(p, types), e.Typ)
+	return p, types
 }
 
 // converted reads sub-column m, which may be nil, as type to. It applies only if the result equals

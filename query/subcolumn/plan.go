@@ -222,6 +222,9 @@ func (r *rewriter) call(e *plan.Call) plan.Expr {
 		}
 		return &plan.Case{Whens: []plan.When{{Cond: r.exists(p), Then: result}}, Typ: e.Typ}
 	}
+	if out := r.numberComparison(e); out != nil {
+		return out
+	}
 	return r.pinotExtraction(e)
 }
 

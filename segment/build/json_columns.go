@@ -127,6 +127,8 @@ func spread(sub *shred.SubColumn, n int) *data {
 	switch src.Kind() {
 	case schema.KindInt64:
 		v.Int64s = spreadValues(src.Int64s, sub.Rows, n)
+	case schema.KindFloat64:
+		v.Float64s = spreadValues(src.Float64s, sub.Rows, n)
 	case schema.KindBool:
 		v.Bools = spreadValues(src.Bools, sub.Rows, n)
 	default:

@@ -21,6 +21,10 @@ func appendJSONPaths(d *shred.Directory) []byte {
 				w.uvarint(uint64(p.Columns[t]))
 			}
 		}
+		if p.Counts[segment.JSONNumber] > 0 {
+			w.uvarint(uint64(p.Floats))
+			w.uvarint(uint64(p.Scales))
+		}
 	}
 	return w.b
 }
@@ -45,6 +49,9 @@ func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 				p.Columns[t] = r.uint32v()
 			}
 		}
+		if p.Counts[segment.JSONNumber] > 0 {
+			p.Floats, p.Scales = r.uint32v(), r.uint32v()
+		}
 	}
 	return d
 }
@@ -61,6 +68,9 @@ func validSubColumns(c *segment.ColumnMeta, byID map[uint32]*segment.ColumnMeta)
 		return sub != nil && sub.Type == t && sub.JSON == nil
 	}
 	for i := range d.Paths {
+		if p := &d.Paths[i]; p.Floats|p.Scales != 0 && (!valid(p.Floats, schema.Float64) || !valid(p.Scales, schema.Int64)) {
+			return false
+		}
 		for t := range segment.JSONObject {
 			if p := &d.Paths[i]; p.Counts[t] > 0 && !valid(p.Columns[t], t.ColumnType()) &&
 				(i > 0 || d.Verbatim == 0 || p.Columns[t] != 0) {

@@ -22,6 +22,13 @@ const (
 	missing = segment.NumJSONTypes
 )
 
+// A path has one writer per JSON type other than object, followed by these.
+const (
+	floatsWriter = segment.JSONObject + iota
+	scalesWriter
+	numWriters
+)
+
 // pathCache holds the sub-columns of the JSON paths that queries have used. Readers derive it from
 // the documents, so the writer, the journal and the sealed file do not depend on it.
 type pathCache struct {
@@ -34,13 +41,16 @@ type pathCache struct {
 type cachedPath struct {
 	parent  uint32
 	keys    []string
-	firstID uint32 // the sub-column of type t has id firstID + t
+	firstID uint32 // writers[t] has id firstID + t
 
 	lock    chan struct{} // a mutex whose waiters can be canceled; guards the fields below
 	types   []segment.JSONType
 	counts  [missing + 1]uint32
-	writers [segment.JSONObject]*columnWriter // nil until the type occurs
+	writers [numWriters]*columnWriter // nil until the type occurs
 	held    int64
+	// numberRows is the length of the floats and scales. They stop growing when inexact is set.
+	numberRows int
+	inexact    bool
 	// broken is true after an eviction, an incomplete append, or a value that cannot be stored.
 	broken bool
 }
@@ -60,7 +70,7 @@ func (c *pathCache) path(parent uint32, keys []string) *cachedPath {
 	} else if slot = slices.IndexFunc(c.paths, c.tryEvict); slot < 0 {
 		return nil
 	}
-	id := segment.FirstSubColumnID + uint32(slot)*uint32(segment.NumJSONTypes)
+	id := segment.FirstSubColumnID + uint32(slot)*uint32(numWriters)
 	c.paths[slot] = &cachedPath{parent: parent, keys: slices.Clone(keys), firstID: id, lock: make(chan struct{}, 1)}
 	return c.paths[slot]
 }
@@ -109,14 +119,20 @@ func (v viewPaths) Lookup(ctx context.Context, keys []string) (segment.JSONPath,
 		counts[t]--
 	}
 	copy(out.Counts[:], counts[:])
-	for t, w := range p.writers {
-		if counts[t] == 0 {
-			continue
-		}
-		out.Columns[t] = w.id
+	publish := func(w *columnWriter, present uint32) uint32 {
 		if _, ok := v.st.subColumns.Load(w.id); !ok {
-			v.st.subColumns.Store(w.id, p.snapshot(w, v.st.rows, counts[t]))
+			v.st.subColumns.Store(w.id, p.snapshot(w, v.st.rows, present))
 		}
+		return w.id
+	}
+	for t := range segment.JSONObject {
+		if counts[t] > 0 {
+			out.Columns[t] = publish(p.writers[t], counts[t])
+		}
+	}
+	if counts[segment.JSONNumber] > 0 && !p.inexact {
+		n := counts[segment.JSONInt] + counts[segment.JSONNumber]
+		out.Floats, out.Scales = publish(p.writers[floatsWriter], n), publish(p.writers[scalesWriter], n)
 	}
 	return out, true, nil
 }
@@ -163,7 +179,10 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 		p.broken = true // stays set after a panic
 		ok := p.extract(docs.st.typ, &batch, &values)
 		for t := range segment.JSONObject {
-			ok = ok && (p.counts[t] == 0 || p.append(t, &values[t], from) == nil)
+			ok = ok && (p.counts[t] == 0 || p.append(t, &values[t], from, len(p.types)) == nil)
+		}
+		if ok && p.counts[segment.JSONNumber] > 0 && !p.inexact {
+			p.inexact = !p.appendNumbers(&values)
 		}
 		p.broken = !ok
 		held := int64(cap(p.types))
@@ -205,18 +224,45 @@ func (p *cachedPath) extract(typ schema.Type, docs *column.Vector, values *[segm
 	return true
 }
 
+// appendNumbers extends the floats and scales to all extracted rows, and reports whether it could.
+// It reads the sub-columns, because any number of integers may precede the first fraction.
+func (p *cachedPath) appendNumbers(scratch *[segment.JSONObject]column.Vector) bool {
+	for from := p.numberRows; from < len(p.types); from = p.numberRows {
+		to := min(from+extractRows-from%extractRows, len(p.types))
+		for _, t := range []segment.JSONType{segment.JSONInt, segment.JSONNumber} {
+			if w := p.writers[t]; w != nil && p.snapshot(w, uint32(len(p.types)), p.counts[t]).Read(uint32(from), to-from, &scratch[t]) != nil {
+				return false
+			}
+		}
+		floats, scales := column.New(schema.Float64, to-from), column.New(schema.Int64, to-from)
+		for i, t := range p.types[from:to] {
+			if t != segment.JSONInt && t != segment.JSONNumber {
+				floats.AppendNull()
+				scales.AppendNull()
+			} else if !shred.AppendNumber(floats, scales, &scratch[t], i) {
+				return false
+			}
+		}
+		if p.append(floatsWriter, floats, from, to) != nil || p.append(scalesWriter, scales, from, to) != nil {
+			return false
+		}
+		p.numberRows = to
+	}
+	return true
+}
+
 func extendWithNulls(v *column.Vector, n int) {
 	for v.N < n {
 		v.AppendNull()
 	}
 }
 
-// append writes the extracted rows, which start at row from, to the sub-column of type t.
-func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from int) error {
+// append writes values, padded with NULLs, as rows [from, to) of writers[t].
+func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from, to int) error {
 	scratch := scratches.Get().(*[segment.BlockRows]uint32)
 	defer scratches.Put(scratch)
 	if p.writers[t] == nil {
-		w, err := newColumnWriter(&schema.Field{ID: p.firstID + uint32(t), Type: t.ColumnType()}, storage{dictionary: true})
+		w, err := newColumnWriter(&schema.Field{ID: p.firstID + uint32(t), Type: values.Type}, storage{dictionary: true})
 		if err != nil {
 			return err
 		}
@@ -229,7 +275,7 @@ func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from int)
 		}
 		p.writers[t] = w
 	}
-	extendWithNulls(values, len(p.types)-from)
+	extendWithNulls(values, to-from)
 	padNulls(values)
 	rows := column.Encoded{N: values.N, Values: values}
 	if err := p.writers[t].check(&rows, rows.N); err != nil {

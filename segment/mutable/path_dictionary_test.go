@@ -19,7 +19,7 @@ func TestCachedPathKeepsDictionaryOfRepeatingStrings(t *testing.T) {
 				v.AppendString(strconv.Itoa(r.IntN(distinct)))
 				p.types = append(p.types, segment.JSONString)
 			}
-			if err := p.append(segment.JSONString, v, from); err != nil {
+			if err := p.append(segment.JSONString, v, from, len(p.types)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -30,7 +30,7 @@ type SubColumn struct {
 	ID uint32
 	// Name is a suffix for the name of the jsonb column. It serves only diagnostics.
 	Name string
-	// Path is nil for the shapes and the remainder.
+	// Path is nil for the shapes, the remainder and scales, which are never indexed.
 	Path *Path
 	// Rows lists the rows that have a value, in order. Values has one element for each.
 	Rows   []uint32
@@ -64,7 +64,7 @@ func Split(docs *column.Vector, nulls column.Bitmap, forced [][]string, firstID 
 			return nil, nil
 		}
 	}
-	return s.dir, s.finish(firstID)
+	return s.dir, s.finish(firstID, yield)
 }
 
 // selectPaths returns the tree of the forced paths and the most frequent paths of a sample.
@@ -208,7 +208,7 @@ func (s *splitter) object(n *pathNode, i int) int {
 var typeNames = [segment.JSONObject]string{"string", "integer", "boolean", "null", "number", "array"}
 
 // finish assigns the column ids and completes the directory.
-func (s *splitter) finish(firstID uint32) (columns []*SubColumn) {
+func (s *splitter) finish(firstID uint32, yield func()) (columns []*SubColumn) {
 	add := func(c *SubColumn) uint32 {
 		c.ID = firstID + uint32(len(columns))
 		columns = append(columns, c)
@@ -222,11 +222,17 @@ func (s *splitter) finish(firstID uint32) (columns []*SubColumn) {
 	}
 	for i, n := range s.nodes {
 		p := &s.dir.Paths[i]
+		prefix := "." + strings.Join(p.Keys, ".") + "$"
 		for t, c := range n.columns {
 			if c != nil {
-				c.Path, c.Name = p, "."+strings.Join(p.Keys, ".")+"$"+typeNames[t]
+				c.Path, c.Name = p, prefix+typeNames[t]
 				p.Counts[t], p.Columns[t] = uint32(len(c.Rows)), add(c)
 			}
+		}
+		yield()
+		if floats, scales := mergeNumbers(n.columns[segment.JSONInt], n.columns[segment.JSONNumber]); floats != nil {
+			floats.Path, floats.Name, scales.Name = p, prefix+"float", prefix+"scale"
+			p.Floats, p.Scales = add(floats), add(scales)
 		}
 	}
 	return columns

@@ -94,5 +94,5 @@ func Copy(docs *column.Vector, nulls column.Bitmap, id, firstID uint32, yield fu
 			w.document(s.nodes[0], docs.Bytes(row))
 		}
 	}
-	return s.dir, s.finish(firstID)
+	return s.dir, s.finish(firstID, yield)
 }

@@ -23,6 +23,7 @@ var (
 		{"0", "1", "2", "-7", "10"},
 		{"1", "3000000000", "9223372036854775807", "-9223372036854775808", "9007199254740993"},
 		{"1.0", "1.50", "2.5", "1e2", "-0", "1", "92233720368547758070"},
+		{"3", "3.50", "3.5", "-0.001", "0.00", "12345.6"},
 		{"true", "false"},
 		{"[]", `["a", "b"]`, `["b"]`, `[["b"]]`, "[1, 2]", "[ 1,2]", "[1.0, 2]", `[{"a": 1}, {"a": "b", "b": [1]}]`, `[[1], null]`},
 		{"null", "{}"},
@@ -173,9 +174,11 @@ func (s *documentShape) verbatimQuery(r *rand.Rand) string {
 	}
 }
 
+var documentColumns = []Column{{"id", schema.Int32}, {"doc", schema.JSONB}, {"raw", schema.Text}, {"verbatim", schema.JSON}}
+
 // randomDocuments returns a table with each document as jsonb, text and json, and its rows by segment.
 func randomDocuments(r *rand.Rand, shape *documentShape) (table Table, parts [][][]string) {
-	table = Table{Name: "docs", Cols: []Column{{"id", schema.Int32}, {"doc", schema.JSONB}, {"raw", schema.Text}, {"verbatim", schema.JSON}}}
+	table = Table{Name: "docs", Cols: documentColumns}
 	for range 3 {
 		shape.drift(r)
 		var part [][]string
@@ -223,6 +226,66 @@ func TestJSONPaths(t *testing.T) {
 	}
 	if failed > queries/3 {
 		t.Errorf("%d of %d queries raised an error, which tests too little", failed, queries)
+	}
+}
+
+// randomNumbers generate the values of one path in one segment.
+var randomNumbers = []func(r *rand.Rand) string{
+	func(r *rand.Rand) string { return fmt.Sprintf("%.2f", r.Float64()*5) },
+	func(r *rand.Rand) string { return fmt.Sprintf("%.*f", r.IntN(4), float64(r.IntN(40)-20)/1.6) },
+	func(r *rand.Rand) string { return fmt.Sprint(r.Float64()*360 - 180) },
+	func(r *rand.Rand) string { return fmt.Sprintf("0.%020d", r.IntN(1000)) },
+	func(r *rand.Rand) string {
+		return oneOf(r, "0.1", "0.10", "3", "null", "9007199254740992", "0.30000000000000004")
+	},
+	func(r *rand.Rand) string { return oneOf(r, "0.1", "3.50", `"2.5"`) },
+	func(r *rand.Rand) string { return oneOf(r, "0.1", "0.10000000000000001", "9007199254740993", "1e-2") },
+}
+
+// TestJSONPathsWithFractions is like TestJSONPaths for casts and comparisons of fractional numbers.
+func TestJSONPathsWithFractions(t *testing.T) {
+	var theirs engine
+	if *dsn != "" {
+		theirs = openPostgres(t, *dsn)
+	}
+	for round := range testutil.Scale[uint64](4, 30) {
+		t.Run(fmt.Sprint("seed=", *seed+round), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(*seed+round, 44))
+			table, parts := Table{Name: "docs", Cols: documentColumns}, make([][][]string, 3)
+			var constants []string
+			for i := range parts {
+				next, otherKey := oneOf(r, randomNumbers...), oneOf(r, "a", "b")
+				for range 50 {
+					value := next(r)
+					doc := fmt.Sprintf("{%q: %s}", oneOf(r, "a", otherKey), value)
+					row := []string{fmt.Sprint(len(table.Rows)), doc, doc, doc}
+					table.Rows, parts[i], constants = append(table.Rows, row), append(parts[i], row), append(constants, strings.Trim(value, `"`))
+				}
+			}
+			ours := openDocuments(t, table, parts)
+			if theirs != nil {
+				mustRun(t, theirs, "SET search_path = pg_temp", table.DDL())
+			}
+			for i := 0; i < 40 && !t.Failed(); i++ {
+				if i == 30 {
+					ours.c.MergeSealed(t, table.Name)
+				}
+				query := strings.NewReplacer(
+					"«x»", oneOf(r, "(DOC->>'a')::", "(DOC->>'a')::", "(DOC->'a')::")+oneOf(r, "numeric", "numeric", "float8", "numeric(18,1)"),
+					"«op»", oneOf(r, "=", "<>", "<", "<=", ">", ">=", "BETWEEN 0.1 AND"),
+					"«k»", oneOf(r, constants...)+oneOf(r, "", "", " + 1e-17", " + 'NaN'::numeric"),
+				).Replace(oneOf(r,
+					"SELECT id, «x»::text, («x» * 2)::text, «x» «op» «k», DOC->>'a', DOC FROM docs",
+					"SELECT sum((DOC->>'a')::numeric)::text, avg((DOC->>'a')::numeric)::text FROM docs WHERE «x» «op» «k»",
+					"SELECT id % 7, sum((DOC->>'a')::numeric)::text, max(«x»)::float8, count(DISTINCT «x») FROM docs GROUP BY 1",
+					"SELECT id FROM docs WHERE NOT («x» «op» «k»)",
+					"SELECT min(id), count(*) FROM docs GROUP BY «x»",
+					"SELECT id FROM docs ORDER BY «x», id LIMIT 5",
+				))
+				comparePaths(t, ours, theirs, query, "doc", "jsonb")
+				comparePaths(t, ours, theirs, query, "verbatim", "json")
+			}
+		})
 	}
 }
 

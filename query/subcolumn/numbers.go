@@ -1,0 +1,95 @@
+package subcolumn
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsonnum"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// floats returns the float8 sub-column of p if it holds all values of the given types, or nil.
+func (r *rewriter) floats(p *path, types typeSet) *segment.ColumnMeta {
+	if p == nil || types&^numberTypes != 0 {
+		return nil
+	}
+	return r.subColumn(p.floats)
+}
+
+// minRepeats is the number of rows per distinct number from which a numeric expression is evaluated
+// on the dictionary of the numbers' text.
+const minRepeats = 256
+
+// number reads the values of the given types at p, some of which have a fraction, as type to.
+func (r *rewriter) number(p *path, types typeSet, to schema.Type) plan.Expr {
+	floats := r.floats(p, types)
+	switch {
+	case floats != nil && to == schema.Float64:
+		return r.input(p, floats)
+	case floats == nil || to.ID != schema.TypeNumeric || to.List:
+		return nil
+	}
+	scales, text := r.subColumn(p.scales), r.stored(p, types)
+	if scales == nil || text != nil && text.Cardinality > 0 && text.Cardinality <= r.meta.NumDocs/minRepeats {
+		return nil
+	}
+	var out plan.Expr
+	if scale := scales.Max; scales.HasRange && scales.Min.I == scale.I && uint64(scale.I) <= schema.MaxInt64Precision {
+		out = apply(asNumeric(schema.ScaledNumeric(uint8(scale.I))), r.input(p, floats), &plan.Const{Value: scale})
+	} else {
+		out = apply(asNumeric(schema.Numeric), r.input(p, floats), r.input(p, scales))
+	}
+	if out.Type() != to {
+		out = &plan.Cast{Arg: out, Typ: to}
+	}
+	return out
+}
+
+// asNumeric returns the function that restores numbers of type t from their floats and scales.
+func asNumeric(t schema.Type) *fn.Func {
+	f, scaled := &fn.Func{Name: "as_numeric", Ret: t, Volatility: fn.Immutable}, t.IsScaled()
+	f.Eval = func(_ *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
+		out.Reset(t)
+		out.Resize(n)
+		floats, scales := args[0], args[1]
+		for i := range n {
+			// The clamp covers NULL rows, whose values are undefined, and corrupt files.
+			scale := min(uint8(scales.Int64s[position(scales, i)]), jsonnum.MaxScale)
+			if coef := jsonnum.Coefficient(floats.Float64s[position(floats, i)], int(scale)); scaled {
+				out.Int64s[i] = coef
+			} else {
+				out.Decimals[i] = column.DecimalFromInt64(coef, scale)
+			}
+		}
+		return nil
+	}
+	return f
+}
+
+func position(v *column.Vector, row int) int {
+	if v.Const {
+		return 0
+	}
+	return row
+}
+
+// numberComparison rewrites path::numeric op constant to a comparison of floats, which can use
+// pruning and indexes. It is exact, because jsonnum.Parse accepts both operands.
+func (r *rewriter) numberComparison(e *plan.Call) plan.Expr {
+	if !plan.IsComparison(e.Fn.Name) {
+		return nil
+	}
+	cast, isCast := e.Args[0].(*plan.Cast)
+	k, isConst := e.Args[1].(*plan.Const)
+	if !isCast || !isConst || cast.Typ != schema.Numeric || k.Value.Null {
+		return nil
+	}
+	p, types := r.castOperand(cast)
+	f, _, ok := jsonnum.Parse([]byte(textio.FormatValue(nil, k.Value)))
+	if m := r.floats(p, types); m != nil && ok {
+		return operator(e.Fn.Name, r.input(p, m), column.FloatValue(schema.Float64, f))
+	}
+	return nil
+}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/shred"
@@ -42,6 +43,7 @@ type cachedPath struct {
 	parent  uint32
 	keys    []string
 	firstID uint32 // writers[t] has id firstID + t
+	indexed bool   // the table has an index on the path
 
 	lock    chan struct{} // a mutex whose waiters can be canceled; guards the fields below
 	types   []segment.JSONType
@@ -56,7 +58,7 @@ type cachedPath struct {
 }
 
 // path finds or adds a path. It returns nil if the cache is full.
-func (c *pathCache) path(parent uint32, keys []string) *cachedPath {
+func (c *pathCache) path(parent uint32, keys []string, indexed bool) *cachedPath {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.paths {
@@ -71,7 +73,7 @@ func (c *pathCache) path(parent uint32, keys []string) *cachedPath {
 		return nil
 	}
 	id := segment.FirstSubColumnID + uint32(slot)*uint32(numWriters)
-	c.paths[slot] = &cachedPath{parent: parent, keys: slices.Clone(keys), firstID: id, lock: make(chan struct{}, 1)}
+	c.paths[slot] = &cachedPath{parent: parent, keys: slices.Clone(keys), firstID: id, indexed: indexed, lock: make(chan struct{}, 1)}
 	return c.paths[slot]
 }
 
@@ -101,7 +103,7 @@ type viewPaths struct {
 // Lookup implements segment.JSONPaths.
 func (v viewPaths) Lookup(ctx context.Context, keys []string) (segment.JSONPath, bool, error) {
 	out, cache := segment.JSONPath{Keys: keys}, &v.st.seg.paths
-	p := cache.path(v.st.cols[v.i].id, keys)
+	p := cache.path(v.st.cols[v.i].id, keys, v.isIndexed(keys))
 	if p == nil {
 		return out, false, nil
 	}
@@ -137,6 +139,15 @@ func (v viewPaths) Lookup(ctx context.Context, keys []string) (segment.JSONPath,
 	return out, true, nil
 }
 
+// isIndexed reports whether the config with which the segment was created has an index on a path.
+func (v viewPaths) isIndexed(keys []string) bool {
+	cfg := v.st.seg.cfg.Table.Config
+	return cfg != nil && slices.ContainsFunc(cfg.Indexing.JSONPaths[v.st.cols[v.i].name], func(path string) bool {
+		indexed, err := jsonmatch.ParseKeys(path)
+		return err == nil && slices.Equal(indexed, keys)
+	})
+}
+
 // Open implements segment.JSONPaths.
 func (v viewPaths) Open(seg segment.Segment, keys []string) segment.JSONReader {
 	return shred.OpenText(seg, v.st.cols[v.i].id, keys)
@@ -159,6 +170,10 @@ func (p *cachedPath) snapshot(w *columnWriter, rows, present uint32) *Column {
 	// A newer view has advanced the cache. As in a masked segment, the dictionary and the bounds
 	// then cover values that no visible row has.
 	st.nulls = rows - present
+	if int(rows) < len(st.closed)*segment.BlockRows { // posting lists would include invisible rows
+		info := *st.columnInfo
+		info.inverted, st.columnInfo = false, &info
+	}
 	c := newColumn(&st, rows)
 	c.Meta().Truncated = true
 	return c
@@ -262,7 +277,9 @@ func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from, to 
 	scratch := scratches.Get().(*[segment.BlockRows]uint32)
 	defer scratches.Put(scratch)
 	if p.writers[t] == nil {
-		w, err := newColumnWriter(&schema.Field{ID: p.firstID + uint32(t), Type: values.Type}, storage{dictionary: true})
+		// Integers and floats get a range index, which only sealed segments have.
+		st := storage{dictionary: true, inverted: p.indexed && !values.Type.IsNumeric()}
+		w, err := newColumnWriter(&schema.Field{ID: p.firstID + uint32(t), Type: values.Type}, st)
 		if err != nil {
 			return err
 		}

@@ -304,6 +304,42 @@ func TestSeveralBlocks(t *testing.T) {
 	}
 }
 
+// Older views must not see the postings of rows that a newer view has extracted.
+func TestConsumingPathIndex(t *testing.T) {
+	indexed := *table
+	indexed.Config = &schema.TableConfig{Indexing: schema.IndexingConfig{JSONPaths: map[string][]string{"doc": {"$.a"}}}}
+	for _, distinct := range []int{3, 500, 40_000} { // bitmaps, row lists and chains
+		const first = 2000
+		docs := make([]string, 2*segment.BlockRows+100)
+		for i := range docs[first:] {
+			docs[first+i] = fmt.Sprintf(`{"a": "%d"}`, i%distinct)
+		}
+		s := must(mutable.New(mutable.Config{Table: &indexed}))
+		var views []*mutable.View
+		for part := range slices.Chunk(docs, 50_000) {
+			views = append(views, appendDocs(s, part))
+		}
+		for _, view := range slices.Backward(views) {
+			path, _, err := view.Metadata().Column(1).JSON.Lookup(t.Context(), []string{"a"})
+			check(err)
+			index := must(view.Column(path.Columns[segment.JSONString])).Inverted()
+			if index == nil {
+				if view == views[len(views)-1] {
+					t.Fatal("the path has no index")
+				}
+				continue
+			}
+			var want []uint32
+			for row := uint32(first); row < view.NumDocs(); row += uint32(distinct) {
+				want = append(want, row)
+			}
+			if got := must(index.Postings(0)).ToArray(); !slices.Equal(got, want) {
+				t.Errorf("%d values, %d rows: got %d postings, want %d", distinct, view.NumDocs(), len(got), len(want))
+			}
+		}
+	}
+}
+
 func TestUnboundedKeysAndDepth(t *testing.T) {
 	var wide []string
 	for i := range 100_000 {

@@ -51,7 +51,7 @@ type JSONPath struct {
 	Columns [NumJSONTypes]uint32
 	// Floats and Scales are the ids of a float8 and a bigint sub-column that together represent every
 	// JSONInt and JSONNumber of the path exactly (package jsonnum). Both are 0 if the path has no
-	// JSONNumber, or has a number without such a representation.
+	// JSONNumber, or has a number without such a representation. If set, Columns[JSONNumber] may be 0.
 	Floats, Scales uint32
 }
 

@@ -10,9 +10,7 @@ func TestReadAheadCountsSubColumns(t *testing.T) {
 	m := documentSegment(t, 0, segment.FormatShredded).Metadata()
 	var want int64
 	for _, c := range m.Columns {
-		if c.Name != "$doc.p$float" && c.Name != "$doc.p$scale" { // documents are assembled from the text
-			want += int64(c.Bytes)
-		}
+		want += int64(c.Bytes)
 	}
 	if got := storedBytes(m, m.Column(1)); got != want {
 		t.Errorf("got %d bytes, want %d", got, want)

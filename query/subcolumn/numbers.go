@@ -47,6 +47,22 @@ func (r *rewriter) number(p *path, types typeSet, to schema.Type) plan.Expr {
 	return out
 }
 
+// numberText prints the values of the given types at p as text or jsonb, if all are numbers and no
+// single sub-column has their text.
+func (r *rewriter) numberText(p *path, types typeSet, t schema.Type) plan.Expr {
+	if types == 0 || r.stored(p, types) != nil {
+		return nil
+	}
+	floats, scales := r.floats(p, types), r.subColumn(p.scales)
+	if floats == nil || scales == nil {
+		return nil
+	}
+	return apply(newFunc("number_as_"+t.String(), t, func(c *fn.Call, i int) error {
+		var buf [32]byte
+		return c.PutBytes(jsonnum.Append(buf[:0], c.Float64(0, i), c.Int64(1, i)))
+	}), r.input(p, floats), r.input(p, scales))
+}
+
 // asNumeric returns the function that restores numbers of type t from their floats and scales.
 func asNumeric(t schema.Type) *fn.Func {
 	f, scaled := &fn.Func{Name: "as_numeric", Ret: t, Volatility: fn.Immutable}, t.IsScaled()

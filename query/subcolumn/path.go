@@ -212,6 +212,9 @@ func (r *rewriter) valueOfTypes(p *path, types typeSet) plan.Expr {
 	if types &= r.types(p); types == 0 {
 		return null(schema.JSONB)
 	}
+	if out := r.numberText(p, types, schema.JSONB); out != nil {
+		return out
+	}
 	m := r.stored(p, types)
 	if m != nil && m.Type == schema.JSONB {
 		return r.input(p, m)
@@ -230,6 +233,9 @@ func (r *rewriter) valueAt(p *path, steps []string) plan.Expr {
 // text returns the value at a non-empty path as ->> does.
 func (r *rewriter) text(p *path) plan.Expr {
 	types := r.types(p) &^ nullType
+	if out := r.numberText(p, types, schema.Text); out != nil {
+		return out
+	}
 	switch m := r.stored(p, types); {
 	case types == 0:
 		return null(schema.Text)
@@ -250,7 +256,7 @@ func (r *rewriter) exists(p *path) plan.Expr {
 	var columns []*segment.ColumnMeta
 	for t := range segment.NumJSONTypes {
 		if r.types(p)&(1<<t) != 0 {
-			columns = append(columns, r.stored(p, 1<<t))
+			columns = append(columns, cmp.Or(r.stored(p, 1<<t), r.floats(p, 1<<t)))
 		}
 	}
 	if slices.Contains(columns, nil) {

@@ -73,6 +73,7 @@ func validSubColumns(c *segment.ColumnMeta, byID map[uint32]*segment.ColumnMeta)
 		}
 		for t := range segment.JSONObject {
 			if p := &d.Paths[i]; p.Counts[t] > 0 && !valid(p.Columns[t], t.ColumnType()) &&
+				(t != segment.JSONNumber || d.Verbatim != 0 || !p.OmitsText()) &&
 				(i > 0 || d.Verbatim == 0 || p.Columns[t] != 0) {
 				return false
 			}

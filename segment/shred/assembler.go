@@ -25,6 +25,8 @@ type assembly struct {
 	spans  [][]byte  // per row, the part of its shape that describes the root path
 	inputs []*cursor // by operation; opRare has the remainder
 	used   []uint16  // the operations whose inputs have rows
+
+	floats, scales cursor // for loadNumbers
 }
 
 var assemblies = sync.Pool{New: func() any { return new(assembly) }}
@@ -128,7 +130,12 @@ func (a *assembler) load(w *assembly, docs []uint32, sequential bool) error {
 	}
 	for _, op := range w.used {
 		id := a.dir.Remainder
-		if path, t := splitOp(op); op != opRare {
+		if path, t := splitOp(op); t == segment.JSONNumber && a.dir.Paths[path].OmitsText() {
+			if err := w.loadNumbers(w.inputs[op], a.seg, &a.dir.Paths[path], sequential); err != nil {
+				return err
+			}
+			continue
+		} else if op != opRare {
 			id = a.dir.Paths[path].Columns[t]
 		}
 		if id == 0 {

@@ -108,6 +108,9 @@ func (d *Directory) Inputs(keys []string) (ids []uint32) {
 		return ids
 	}
 	for i := at; i < d.Paths[at].end; i++ {
+		if p := &d.Paths[i]; p.OmitsText() {
+			ids = append(ids, p.Floats, p.Scales)
+		}
 		for _, id := range d.Paths[i].Columns {
 			if id != 0 {
 				ids = append(ids, id)

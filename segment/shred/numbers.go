@@ -1,11 +1,13 @@
 package shred
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonnum"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // AppendNumber appends row i of a JSONInt or JSONNumber sub-column to floats and scales. It returns
@@ -46,4 +48,32 @@ func mergeNumbers(integers, others *SubColumn) (floats, scales *SubColumn) {
 		rows = append(rows, src.Rows[at])
 	}
 	return &SubColumn{Rows: rows, Values: f}, &SubColumn{Rows: rows, Values: s}
+}
+
+// isRepetitive reports whether numbers repeat enough for their text to be a cheap dictionary.
+func isRepetitive(numbers []float64) bool {
+	const minRepeats = 8
+	limit, seen := len(numbers)/minRepeats, map[float64]struct{}{}
+	for i := 0; i < len(numbers) && len(seen) <= limit; i++ {
+		seen[numbers[i]] = struct{}{}
+	}
+	return len(seen) <= limit
+}
+
+// OmitsText reports whether the JSONNumber values of p are stored only as floats and scales.
+func (p *Path) OmitsText() bool { return p.Floats != 0 && p.Columns[segment.JSONNumber] == 0 }
+
+// loadNumbers is cursor.load for the JSONNumber values of a path that omits their text.
+func (w *assembly) loadNumbers(c *cursor, seg segment.Segment, p *Path, sequential bool) error {
+	w.floats.docs, w.scales.docs = c.docs, c.docs
+	if err := cmp.Or(w.floats.load(seg, p.Floats, sequential), w.scales.load(seg, p.Scales, sequential)); err != nil {
+		return err
+	}
+	c.at, c.isRange = 0, false
+	c.values.Reset(schema.JSONB)
+	for range c.docs {
+		c.values.Data = jsonnum.Append(c.values.Data, w.floats.values.Float64s[w.floats.next()], w.scales.values.Int64s[w.scales.next()])
+		c.values.AppendBytes(nil)
+	}
+	return nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func numberText(f float64, scale int) string {
-	return column.DecimalFromInt64(jsonnum.Coefficient(f, scale), uint8(scale)).String()
+	return string(jsonnum.Append(nil, f, int64(scale)))
 }
 
 func TestParseNumber(t *testing.T) {
@@ -67,6 +67,11 @@ func TestFloatsAndScales(t *testing.T) {
 	older := appendDocs(s, docs[500:len(docs)-700])
 	expect(appendDocs(s, docs[len(docs)-700:]), true)
 	expect(older, true)
-	expect(seal(t, docs, config()), true)
+	sealed := seal(t, docs, config())
+	expect(sealed, true)
+	checkReader(t, must(remote(t, sealed.Raw()).Column(1)), docs)
+	if path, _, _ := sealed.Metadata().Column(1).JSON.Lookup(t.Context(), keys); path.Columns[segment.JSONNumber] != 0 {
+		t.Error("distinct numbers kept their text")
+	}
 	expect(appendDocs(s, []string{`{"a": 9007199254740993}`}), false)
 }

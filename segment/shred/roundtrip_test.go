@@ -210,7 +210,7 @@ func checkPath(t *testing.T, seg segment.Segment, keys, want []string) {
 		if stats.Counts[typ] != count || ok && path.Counts[typ] != count {
 			t.Fatalf("%q has %d values of type %d; got %v and %v", keys, count, typ, path, stats)
 		}
-		if ok && count > 0 && typ != segment.JSONObject {
+		if ok && count > 0 && typ != segment.JSONObject && (typ != segment.JSONNumber || path.Floats == 0 || path.Columns[typ] != 0) {
 			col := must(seg.Column(path.Columns[typ]))
 			if checkReader(t, col, typed); col.Meta().Nulls != seg.NumDocs()-count {
 				t.Fatalf("%q, type %d: %d NULLs", keys, typ, col.Meta().Nulls)

@@ -45,6 +45,7 @@ type SubColumn struct {
 func Split(docs *column.Vector, nulls column.Bitmap, forced [][]string, firstID uint32, yield func()) (*Directory, []*SubColumn) {
 	s := splitter{
 		dir:       new(Directory),
+		forced:    forced,
 		shapes:    &SubColumn{Name: "$shape", Values: column.New(schema.Bytea, docs.N)},
 		remainder: &SubColumn{Name: "$remainder", Values: column.New(schema.Bytea, 0)},
 	}
@@ -103,6 +104,7 @@ type splitter struct {
 	dir               *Directory
 	nodes             []*pathNode // parallel to dir.Paths
 	shapes, remainder *SubColumn  // nil for Copy
+	forced            [][]string
 	row               uint32
 	doc               []byte
 }
@@ -223,16 +225,22 @@ func (s *splitter) finish(firstID uint32, yield func()) (columns []*SubColumn) {
 	for i, n := range s.nodes {
 		p := &s.dir.Paths[i]
 		prefix := "." + strings.Join(p.Keys, ".") + "$"
+		yield()
+		if floats, scales := mergeNumbers(n.columns[segment.JSONInt], n.columns[segment.JSONNumber]); floats != nil {
+			floats.Path, floats.Name, scales.Name = p, prefix+"float", prefix+"scale"
+			p.Floats, p.Scales = add(floats), add(scales)
+			// A json column cannot assemble the text, and an index needs it for @> and ->>.
+			forced := slices.ContainsFunc(s.forced, func(keys []string) bool { return slices.Equal(keys, p.Keys) })
+			if s.dir.Verbatim == 0 && !forced && !isRepetitive(floats.Values.Float64s) {
+				p.Counts[segment.JSONNumber] = uint32(len(n.columns[segment.JSONNumber].Rows))
+				n.columns[segment.JSONNumber] = nil
+			}
+		}
 		for t, c := range n.columns {
 			if c != nil {
 				c.Path, c.Name = p, prefix+typeNames[t]
 				p.Counts[t], p.Columns[t] = uint32(len(c.Rows)), add(c)
 			}
-		}
-		yield()
-		if floats, scales := mergeNumbers(n.columns[segment.JSONInt], n.columns[segment.JSONNumber]); floats != nil {
-			floats.Path, floats.Name, scales.Name = p, prefix+"float", prefix+"scale"
-			p.Floats, p.Scales = add(floats), add(scales)
 		}
 	}
 	return columns

@@ -279,6 +279,7 @@ func TestJSONPathsWithFractions(t *testing.T) {
 					"SELECT sum((DOC->>'a')::numeric)::text, avg((DOC->>'a')::numeric)::text FROM docs WHERE «x» «op» «k»",
 					"SELECT id % 7, sum((DOC->>'a')::numeric)::text, max(«x»)::float8, count(DISTINCT «x») FROM docs GROUP BY 1",
 					"SELECT id FROM docs WHERE NOT («x» «op» «k»)",
+					"SELECT id, DOC->'a', DOC->'b' IS NULL, DOC->>'a' = '3', (DOC->>'a')::real FROM docs WHERE DOC->>'a' IS NOT NULL",
 					"SELECT min(id), count(*) FROM docs GROUP BY «x»",
 					"SELECT id FROM docs ORDER BY «x», id LIMIT 5",
 				))

@@ -4,6 +4,7 @@ package jsonnum
 import (
 	"bytes"
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -43,6 +44,22 @@ func Coefficient(f float64, scale int) int64 {
 		coef *= 10
 	}
 	return coef
+}
+
+// Append appends the text that Parse accepted. It clamps scale, which may come from a corrupt file.
+func Append(dst []byte, f float64, scale int64) []byte {
+	n := int(min(uint64(scale), MaxScale))
+	if f < 0 {
+		dst = append(dst, '-')
+	}
+	start := len(dst)
+	if dst = strconv.AppendInt(dst, Coefficient(math.Abs(f), n), 10); n == 0 {
+		return dst
+	}
+	for len(dst)-start <= n {
+		dst = slices.Insert(dst, start, '0')
+	}
+	return slices.Insert(dst, len(dst)-n, '.')
 }
 
 // parseDecimal parses a JSON number with at most 18 significant digits and no exponent.

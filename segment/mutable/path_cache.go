@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/json/jsonmatch"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/shred"
@@ -22,6 +23,13 @@ const (
 	missing = segment.NumJSONTypes
 )
 
+// A path has one writer per JSON type other than object, followed by these.
+const (
+	floatsWriter = segment.JSONObject + iota
+	scalesWriter
+	numWriters
+)
+
 // pathCache holds the sub-columns of the JSON paths that queries have used. Readers derive it from
 // the documents, so the writer, the journal and the sealed file do not depend on it.
 type pathCache struct {
@@ -34,19 +42,23 @@ type pathCache struct {
 type cachedPath struct {
 	parent  uint32
 	keys    []string
-	firstID uint32 // the sub-column of type t has id firstID + t
+	firstID uint32 // writers[t] has id firstID + t
+	indexed bool   // the table has an index on the path
 
 	lock    chan struct{} // a mutex whose waiters can be canceled; guards the fields below
 	types   []segment.JSONType
 	counts  [missing + 1]uint32
-	writers [segment.JSONObject]*columnWriter // nil until the type occurs
+	writers [numWriters]*columnWriter // nil until the type occurs
 	held    int64
+	// numberRows is the length of the floats and scales. They stop growing when inexact is set.
+	numberRows int
+	inexact    bool
 	// broken is true after an eviction, an incomplete append, or a value that cannot be stored.
 	broken bool
 }
 
 // path finds or adds a path. It returns nil if the cache is full.
-func (c *pathCache) path(parent uint32, keys []string) *cachedPath {
+func (c *pathCache) path(parent uint32, keys []string, indexed bool) *cachedPath {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.paths {
@@ -60,8 +72,8 @@ func (c *pathCache) path(parent uint32, keys []string) *cachedPath {
 	} else if slot = slices.IndexFunc(c.paths, c.tryEvict); slot < 0 {
 		return nil
 	}
-	id := segment.FirstSubColumnID + uint32(slot)*uint32(segment.NumJSONTypes)
-	c.paths[slot] = &cachedPath{parent: parent, keys: slices.Clone(keys), firstID: id, lock: make(chan struct{}, 1)}
+	id := segment.FirstSubColumnID + uint32(slot)*uint32(numWriters)
+	c.paths[slot] = &cachedPath{parent: parent, keys: slices.Clone(keys), firstID: id, indexed: indexed, lock: make(chan struct{}, 1)}
 	return c.paths[slot]
 }
 
@@ -91,7 +103,7 @@ type viewPaths struct {
 // Lookup implements segment.JSONPaths.
 func (v viewPaths) Lookup(ctx context.Context, keys []string) (segment.JSONPath, bool, error) {
 	out, cache := segment.JSONPath{Keys: keys}, &v.st.seg.paths
-	p := cache.path(v.st.cols[v.i].id, keys)
+	p := cache.path(v.st.cols[v.i].id, keys, v.isIndexed(keys))
 	if p == nil {
 		return out, false, nil
 	}
@@ -109,16 +121,31 @@ func (v viewPaths) Lookup(ctx context.Context, keys []string) (segment.JSONPath,
 		counts[t]--
 	}
 	copy(out.Counts[:], counts[:])
-	for t, w := range p.writers {
-		if counts[t] == 0 {
-			continue
-		}
-		out.Columns[t] = w.id
+	publish := func(w *columnWriter, present uint32) uint32 {
 		if _, ok := v.st.subColumns.Load(w.id); !ok {
-			v.st.subColumns.Store(w.id, p.snapshot(w, v.st.rows, counts[t]))
+			v.st.subColumns.Store(w.id, p.snapshot(w, v.st.rows, present))
+		}
+		return w.id
+	}
+	for t := range segment.JSONObject {
+		if counts[t] > 0 {
+			out.Columns[t] = publish(p.writers[t], counts[t])
 		}
 	}
+	if counts[segment.JSONNumber] > 0 && !p.inexact {
+		n := counts[segment.JSONInt] + counts[segment.JSONNumber]
+		out.Floats, out.Scales = publish(p.writers[floatsWriter], n), publish(p.writers[scalesWriter], n)
+	}
 	return out, true, nil
+}
+
+// isIndexed reports whether the config with which the segment was created has an index on a path.
+func (v viewPaths) isIndexed(keys []string) bool {
+	cfg := v.st.seg.cfg.Table.Config
+	return cfg != nil && slices.ContainsFunc(cfg.Indexing.JSONPaths[v.st.cols[v.i].name], func(path string) bool {
+		indexed, err := jsonmatch.ParseKeys(path)
+		return err == nil && slices.Equal(indexed, keys)
+	})
 }
 
 // Open implements segment.JSONPaths.
@@ -143,6 +170,10 @@ func (p *cachedPath) snapshot(w *columnWriter, rows, present uint32) *Column {
 	// A newer view has advanced the cache. As in a masked segment, the dictionary and the bounds
 	// then cover values that no visible row has.
 	st.nulls = rows - present
+	if int(rows) < len(st.closed)*segment.BlockRows { // posting lists would include invisible rows
+		info := *st.columnInfo
+		info.inverted, st.columnInfo = false, &info
+	}
 	c := newColumn(&st, rows)
 	c.Meta().Truncated = true
 	return c
@@ -163,7 +194,10 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 		p.broken = true // stays set after a panic
 		ok := p.extract(docs.st.typ, &batch, &values)
 		for t := range segment.JSONObject {
-			ok = ok && (p.counts[t] == 0 || p.append(t, &values[t], from) == nil)
+			ok = ok && (p.counts[t] == 0 || p.append(t, &values[t], from, len(p.types)) == nil)
+		}
+		if ok && p.counts[segment.JSONNumber] > 0 && !p.inexact {
+			p.inexact = !p.appendNumbers(&values)
 		}
 		p.broken = !ok
 		held := int64(cap(p.types))
@@ -205,18 +239,47 @@ func (p *cachedPath) extract(typ schema.Type, docs *column.Vector, values *[segm
 	return true
 }
 
+// appendNumbers extends the floats and scales to all extracted rows, and reports whether it could.
+// It reads the sub-columns, because any number of integers may precede the first fraction.
+func (p *cachedPath) appendNumbers(scratch *[segment.JSONObject]column.Vector) bool {
+	for from := p.numberRows; from < len(p.types); from = p.numberRows {
+		to := min(from+extractRows-from%extractRows, len(p.types))
+		for _, t := range []segment.JSONType{segment.JSONInt, segment.JSONNumber} {
+			if w := p.writers[t]; w != nil && p.snapshot(w, uint32(len(p.types)), p.counts[t]).Read(uint32(from), to-from, &scratch[t]) != nil {
+				return false
+			}
+		}
+		floats, scales := column.New(schema.Float64, to-from), column.New(schema.Int64, to-from)
+		for i, t := range p.types[from:to] {
+			if t != segment.JSONInt && t != segment.JSONNumber {
+				floats.AppendNull()
+				scales.AppendNull()
+			} else if !shred.AppendNumber(floats, scales, &scratch[t], i) {
+				return false
+			}
+		}
+		if p.append(floatsWriter, floats, from, to) != nil || p.append(scalesWriter, scales, from, to) != nil {
+			return false
+		}
+		p.numberRows = to
+	}
+	return true
+}
+
 func extendWithNulls(v *column.Vector, n int) {
 	for v.N < n {
 		v.AppendNull()
 	}
 }
 
-// append writes the extracted rows, which start at row from, to the sub-column of type t.
-func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from int) error {
+// append writes values, padded with NULLs, as rows [from, to) of writers[t].
+func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from, to int) error {
 	scratch := scratches.Get().(*[segment.BlockRows]uint32)
 	defer scratches.Put(scratch)
 	if p.writers[t] == nil {
-		w, err := newColumnWriter(&schema.Field{ID: p.firstID + uint32(t), Type: t.ColumnType()}, storage{dictionary: true})
+		// Integers and floats get a range index, which only sealed segments have.
+		st := storage{dictionary: true, inverted: p.indexed && !values.Type.IsNumeric()}
+		w, err := newColumnWriter(&schema.Field{ID: p.firstID + uint32(t), Type: values.Type}, st)
 		if err != nil {
 			return err
 		}
@@ -229,7 +292,7 @@ func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from int)
 		}
 		p.writers[t] = w
 	}
-	extendWithNulls(values, len(p.types)-from)
+	extendWithNulls(values, to-from)
 	padNulls(values)
 	rows := column.Encoded{N: values.N, Values: values}
 	if err := p.writers[t].check(&rows, rows.N); err != nil {

@@ -108,6 +108,9 @@ func (d *Directory) Inputs(keys []string) (ids []uint32) {
 		return ids
 	}
 	for i := at; i < d.Paths[at].end; i++ {
+		if p := &d.Paths[i]; p.OmitsText() {
+			ids = append(ids, p.Floats, p.Scales)
+		}
 		for _, id := range d.Paths[i].Columns {
 			if id != 0 {
 				ids = append(ids, id)
@@ -122,6 +125,7 @@ func (d *Directory) SubColumns() []uint32 {
 	ids := []uint32{d.Shapes, d.Remainder}
 	for i := range d.Paths {
 		ids = append(ids, d.Paths[i].Columns[:]...)
+		ids = append(ids, d.Paths[i].Floats, d.Paths[i].Scales)
 	}
 	return slices.DeleteFunc(ids, func(id uint32) bool { return id == 0 })
 }

@@ -13,4 +13,4 @@ from alluvium_autoscaling import Cluster
 def handler(event, context):
     """The entry point of the function. It is idempotent."""
     documents = [{"source": f"document {i}", "document": d} for i, d in enumerate(json.loads(os.environ["ALLUVIUM_DOCUMENTS"]), 1)]
-    return Cluster.of_environment().call("POST", "/v1/apply", {"documents": documents})
+    return Cluster.from_environment().call("POST", "/v1/apply", {"documents": documents})

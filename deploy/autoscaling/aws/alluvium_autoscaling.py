@@ -10,7 +10,7 @@ It handles three types of event:
 A drain can outlast the Lambda timeout. In that case, the function records a lifecycle heartbeat
 and reinvokes itself with the same event. It also waits while no controller is reachable or no
 other server can host the segments, for example while a replacement is starting. After the timeout
-in PATIENCE, it lets the instance terminate and raises an error.
+in TIMEOUTS, it lets the instance terminate and raises an error.
 
 It is configured with environment variables:
 
@@ -31,14 +31,14 @@ import urllib.parse
 import urllib.request
 
 # The time that an invocation reserves for reinvoking itself, and the poll interval, in seconds.
-RESERVE = 120
-PERIOD = 5
+REINVOKE_MARGIN = 120
+POLL_INTERVAL = 5
 # The timeout of each lifecycle transition in seconds, and its result after the timeout. Lambda stops
 # a function that invokes itself after about 16 invocations, which is four hours.
-PATIENCE = {"LAUNCHING": (20 * 60, "ABANDON"), "TERMINATING": (3 * 3600, "CONTINUE")}
+TIMEOUTS = {"LAUNCHING": (20 * 60, "ABANDON"), "TERMINATING": (3 * 3600, "CONTINUE")}
 
 
-class Refused(Exception):
+class ControllerError(Exception):
     """An HTTP error response from a controller."""
 
     def __init__(self, status, text):
@@ -57,31 +57,31 @@ class Cluster:
         self.headers = {"Authorization": "Basic " + token, "Accept": "application/json", "Content-Type": "application/json"}
 
     @classmethod
-    def of_environment(cls):
+    def from_environment(cls):
         import boto3  # provided by the Lambda runtime
 
         secret = boto3.client("secretsmanager").get_secret_value(SecretId=os.environ["ALLUVIUM_PASSWORD_SECRET"])
         return cls(os.environ["ALLUVIUM_CONTROLLERS"], os.environ.get("ALLUVIUM_USER", "admin"), secret["SecretString"])
 
     def call(self, method, path, body=None):
-        fault = None
+        error = None
         data = None if body is None else json.dumps(body).encode()
         for url in list(self.urls):
             request = urllib.request.Request(url + path, data, self.headers, method=method)
             try:
-                with urllib.request.urlopen(request, timeout=20) as answer:
+                with urllib.request.urlopen(request, timeout=20) as response:
                     self.urls.sort(key=url.__ne__)  # try this controller first next time
-                    return json.loads(answer.read() or b"null")
+                    return json.loads(response.read() or b"null")
             except urllib.error.HTTPError as e:
-                fault = Refused(e.code, e.read().decode(errors="replace"))
+                error = ControllerError(e.code, e.read().decode(errors="replace"))
                 if e.code < 500:
-                    raise fault from None
+                    raise error from None
             except (OSError, http.client.HTTPException) as e:  # unreachable, or died mid-response
-                fault = e
-        raise fault
+                error = e
+        raise error
 
     def instance(self, role, hosts):
-        """The registered instance of a role on a machine with one of these names, or None."""
+        """Returns the registered instance with this role whose host is in hosts, or None."""
         overview = self.call("GET", "/v1/overview")
         for instance in overview[role + "s"]:
             if instance["host"] in hosts:
@@ -95,7 +95,7 @@ class Cluster:
     def job(self, job):
         return self.call("GET", f"/v1/jobs/{urllib.parse.quote(job)}")
 
-    def drop(self, instance):
+    def unregister(self, instance):
         """Unregisters a drained server once it stops, because its address may be reused."""
         self.call("DELETE", f"/instances/{urllib.parse.quote(instance)}")
 
@@ -105,7 +105,7 @@ class Cluster:
 
 
 class Hook:
-    """Handles events; aws has the clients autoscaling, ec2 and lambda of boto3."""
+    """Handles events; aws maps "autoscaling", "ec2" and "lambda" to boto3 clients."""
 
     def __init__(self, cluster, groups, aws, sleep=time.sleep):
         self.cluster, self.groups, self.aws, self.sleep = cluster, groups, aws, sleep
@@ -122,33 +122,33 @@ class Hook:
         if group is None:
             raise ValueError(f"ALLUVIUM_GROUPS has no entry for {detail['AutoScalingGroupName']}")
         transition = detail["LifecycleTransition"].rpartition("_")[2]
-        step = self.leaves if transition == "TERMINATING" else self.joins
-        patience, verdict = PATIENCE[transition]
-        began = datetime.datetime.fromisoformat(event["time"].replace("Z", "+00:00")).timestamp()
+        step = self.advance_drain if transition == "TERMINATING" else self.check_registered
+        timeout, timeout_result = TIMEOUTS[transition]
+        start_time = datetime.datetime.fromisoformat(event["time"].replace("Z", "+00:00")).timestamp()
         hosts = self.hosts(detail["EC2InstanceId"])
-        while why := self.look(step, group, hosts):
-            if time.time() - began > patience:
-                self.aws["autoscaling"].complete_lifecycle_action(LifecycleActionResult=verdict, **self.action(detail))
-                raise TimeoutError(f"timed out waiting for {detail['EC2InstanceId']} after {patience} s: {why}")
-            if context.get_remaining_time_in_millis() < 1000 * (RESERVE + PERIOD):
-                return self.hand_on(event, detail, context)
-            self.sleep(PERIOD)
+        while reason := self.poll(step, group, hosts):
+            if time.time() - start_time > timeout:
+                self.aws["autoscaling"].complete_lifecycle_action(LifecycleActionResult=timeout_result, **self.action(detail))
+                raise TimeoutError(f"timed out waiting for {detail['EC2InstanceId']} after {timeout} s: {reason}")
+            if context.get_remaining_time_in_millis() < 1000 * (REINVOKE_MARGIN + POLL_INTERVAL):
+                return self.reinvoke(event, detail, context)
+            self.sleep(POLL_INTERVAL)
         self.aws["autoscaling"].complete_lifecycle_action(LifecycleActionResult="CONTINUE", **self.action(detail))
         return "completed"
 
     @staticmethod
-    def look(step, group, hosts):
+    def poll(step, group, hosts):
         """Polls once and returns the reason to keep waiting, or None. Raises permanent errors."""
         try:
             return step(group, hosts)
-        except Refused as e:
+        except ControllerError as e:
             if e.status < 500 and e.status not in (404, 409):
                 raise
             return str(e)
         except (OSError, http.client.HTTPException) as e:
             return f"could not reach any controller: {e}"
 
-    def leaves(self, group, hosts):
+    def advance_drain(self, group, hosts):
         """Advances the drain of a terminating instance. Returns the reason to wait, or None."""
         if group["role"] != "server":
             return None  # other roles shut down gracefully without a drain
@@ -161,23 +161,23 @@ class Hook:
             self.job = None  # the next poll starts a new job
         if job["status"] != "DONE":
             return f"the drain job is {job['status']} {job.get('error', '')}"
-        self.cluster.drop(instance["id"])
+        self.cluster.unregister(instance["id"])
         return None
 
-    def joins(self, group, hosts):
+    def check_registered(self, group, hosts):
         """Checks that a new instance has registered. Returns the reason to wait, or None."""
         instance = self.cluster.instance(group["role"], hosts)
         return None if instance and instance["alive"] else "the instance has not registered"
 
     def hosts(self, ec2_id):
-        """The names by which a machine may have registered."""
+        """Returns the host names and IP address under which an EC2 instance may have registered."""
         found = self.aws["ec2"].describe_instances(InstanceIds=[ec2_id])["Reservations"]
         machine = found[0]["Instances"][0] if found else {}
         names = {machine.get("PrivateIpAddress"), machine.get("PrivateDnsName")}
         names |= {n.split(".")[0] for n in names if n and not n[0].isdigit()}
         return {n for n in names if n}
 
-    def hand_on(self, event, detail, context):
+    def reinvoke(self, event, detail, context):
         self.aws["autoscaling"].record_lifecycle_action_heartbeat(**self.action(detail))
         self.aws["lambda"].invoke(
             FunctionName=context.invoked_function_arn, InvocationType="Event", Payload=json.dumps(event).encode())
@@ -185,17 +185,17 @@ class Hook:
 
     def resize(self, name):
         group = self.groups[name]
-        advice = self.cluster.desired(group["role"], group.get("tenant", "DefaultTenant"))
+        recommendation = self.cluster.desired(group["role"], group.get("tenant", "DefaultTenant"))
         found = self.aws["autoscaling"].describe_auto_scaling_groups(AutoScalingGroupNames=[name])["AutoScalingGroups"]
         if not found:
             raise ValueError(f"Auto Scaling group {name} does not exist")
         if any(p["ProcessName"] == "AlarmNotification" for p in found[0].get("SuspendedProcesses", [])):
             return {"group": name, "suspended": True}  # by an operator, or by a rolling update
-        least, most = found[0]["MinSize"], found[0]["MaxSize"]
-        wanted = max(least, min(most, advice["desired"]))
-        if wanted != found[0]["DesiredCapacity"]:
-            self.aws["autoscaling"].set_desired_capacity(AutoScalingGroupName=name, DesiredCapacity=wanted, HonorCooldown=False)
-        return {"group": name, "desired": wanted, "reasons": [r["text"] for r in advice["reasons"]]}
+        min_size, max_size = found[0]["MinSize"], found[0]["MaxSize"]
+        capacity = max(min_size, min(max_size, recommendation["desired"]))
+        if capacity != found[0]["DesiredCapacity"]:
+            self.aws["autoscaling"].set_desired_capacity(AutoScalingGroupName=name, DesiredCapacity=capacity, HonorCooldown=False)
+        return {"group": name, "desired": capacity, "reasons": [r["text"] for r in recommendation["reasons"]]}
 
     @staticmethod
     def action(detail):
@@ -207,4 +207,4 @@ def handler(event, context):
     import boto3  # provided by the Lambda runtime
 
     aws = {name: boto3.client(name) for name in ("autoscaling", "ec2", "lambda")}
-    return Hook(Cluster.of_environment(), json.loads(os.environ["ALLUVIUM_GROUPS"]), aws).handle(event, context)
+    return Hook(Cluster.from_environment(), json.loads(os.environ["ALLUVIUM_GROUPS"]), aws).handle(event, context)

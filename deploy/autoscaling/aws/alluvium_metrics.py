@@ -25,8 +25,8 @@ UNITS = {
 def scrape(address):
     """Returns a server's metrics, or an empty string on failure. ServersAlive reports outages."""
     try:
-        with urllib.request.urlopen(f"http://{address}/metrics", timeout=5) as answer:
-            return answer.read().decode()
+        with urllib.request.urlopen(f"http://{address}/metrics", timeout=5) as response:
+            return response.read().decode()
     except (OSError, http.client.HTTPException):
         return ""
 
@@ -61,23 +61,23 @@ def measure(cluster):
     problems += [f"{i['id']}: {part}: {state}" for group in alive.values() for i in group
                  for part, state in (i["health"] or {}).items() if state != "ok" and not part.startswith("instance ")]
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
-        texts = list(pool.map(scrape, [s["httpAddr"] for s in alive["servers"]]))
-    figures = {role.capitalize() + "Alive": len(group) for role, group in alive.items()} | {
+        scrapes = list(pool.map(scrape, [s["httpAddr"] for s in alive["servers"]]))
+    metric_values = {role.capitalize() + "Alive": len(group) for role, group in alive.items()} | {
         "Problems": len(problems),
         "DiskUsed": max((100 * s["diskUsedBytes"] / s["diskTotalBytes"] for s in alive["servers"] if s["diskTotalBytes"]), default=None),
         "Lag": max((t["lagMillis"] / 1000 for t in tables if t["lagMillis"] >= 0), default=None),
         "RowsPerSecond": sum(max(t["rowsPerSecond"], 0) for t in tables),
-        "UploadsPending": max(values("alluvium_server_uploads_pending", "".join(texts)), default=None),
-        "LossHorizon": min((horizon for text in texts for horizon in loss_horizons(text)), default=None),
+        "UploadsPending": max(values("alluvium_server_uploads_pending", "".join(scrapes)), default=None),
+        "LossHorizon": min((horizon for text in scrapes for horizon in loss_horizons(text)), default=None),
     }
-    return {name: value for name, value in figures.items() if value is not None}, problems
+    return {name: value for name, value in metric_values.items() if value is not None}, problems
 
 
 def handler(event, context):
     """The entry point of the function. If no controller responds, it fails and the missing data triggers an alarm."""
-    figures, problems = measure(Cluster.of_environment())
-    metrics = [{"Name": name, "Unit": UNITS[name]} for name in figures]
+    metric_values, problems = measure(Cluster.from_environment())
+    metrics = [{"Name": name, "Unit": UNITS[name]} for name in metric_values]
     print(json.dumps({
         "_aws": {"Timestamp": int(1000 * time.time()),
                  "CloudWatchMetrics": [{"Namespace": "Alluvium", "Dimensions": [["Cluster"]], "Metrics": metrics}]},
-        "Cluster": os.environ["ALLUVIUM_CLUSTER"], "unwell": problems[:50], **figures}))
+        "Cluster": os.environ["ALLUVIUM_CLUSTER"], "unwell": problems[:50], **metric_values}))

@@ -17,67 +17,67 @@ T = "segment/temporal"
 
 # pitfall, file, fix, replacement, package, test
 PITFALLS = [
-    ("system time from a clock", "controller/state/commitlog/log.go",
+    ("non-monotonic system time", "controller/state/commitlog/log.go",
      "max(e.Command.TimeMicros, last.GetTimeMicros()+1)", "e.Command.TimeMicros", "controller/state", "TestCommits"),
-    ("ends far away and stale keys have all rows read", T + "/lookup.go",
+    ("distant period ends and stale keys force a full scan", T + "/lookup.go",
      "*lookUpCost < rows", "*lookUpCost < 0", T, "TestFarEventsCostLittle"),
-    ("order within a commit lost by compaction", T + "/order.go",
+    ("compaction loses the order within a commit", T + "/order.go",
      "s.seqs != nil && !s.seqs.meta.Sorted", "false", T, "TestResolve"),
-    ("writing the same years again takes longer each time", T + "/fold.go",
+    ("rewriting the same periods takes quadratic time", T + "/fold.go",
      "lo := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to > from })",
      "lo := 0\nfor lo < len(f.cells) && f.cells[lo].to <= from {\nlo++\n}", T, "TestSamePeriodsAgain"),
-    ("ASOF JOIN over what was not resolved", T + "/asof_join.go",
+    ("ASOF JOIN reads unresolved events", T + "/asof_join.go",
      "if put {\n", "if !put {\ncontinue\n} else {\n", T, "TestResolve"),
-    ("a correction replaces whole rows", T + "/fold.go",
+    ("a partial correction replaces the whole period", T + "/fold.go",
      "if c.from < from {\n\t\t\tf.buf", "if false {\n\t\t\tf.buf", T, "TestResolve"),
-    ("a time that is forgotten gives a part", "broker/scatter/history_horizon.go",
+    ("reading expired history returns a partial result", "broker/scatter/history_horizon.go",
      "if !ok {\n\t\t\treturn known, expiredError(leaf, st, h, uint64(c))", "if !ok {\n\t\t\treturn known, nil", "internal/node", "TestTemporalForgets"),
-    ("retention by age, not by answers", T + "/expire.go",
+    ("retention ignores row visibility", T + "/expire.go",
      "f.decide(events, state, k)", "_ = state", T, "TestForgotten"),
-    ("maintenance drops what a tag needs", "server/expiry/expiry.go",
+    ("expiry drops rows pinned by a tag", "server/expiry/expiry.go",
      "range h.Pins {", "range h.Pins[:0] {", "internal/node", "TestTemporalForgets"),
-    ("the past with the columns of today", "internal/clusterview/state.go",
+    ("time travel uses the current schema", "internal/clusterview/state.go",
      "version := t.SchemaAt(commit)", "version := t.SchemaAt(1 << 62)", "internal/node", "TestTemporal"),
-    ("corrections all over the past are all read", T + "/zone_map.go",
+    ("scattered corrections defeat block pruning", T + "/zone_map.go",
      "if whole && t.scattered(begin, until) {", "if false {", T, "TestTimesOfBlocks"),
-    ("BETWEEN without its end", "broker/scatter/temporal.go",
+    ("BETWEEN excludes its upper bound", "broker/scatter/temporal.go",
      "r.To < math.MaxInt64 {\n\t\tr.To++", "r.To < math.MaxInt64 {\n\t\tr.To += 0", "internal/node", "TestTemporalModel"),
-    ("equal values make history", "broker/stmt/dml/on_conflict_versioned.go",
+    ("unchanged values create new versions", "broker/stmt/dml/on_conflict_versioned.go",
      "ins.action = skipUnchanged", "_ = skipUnchanged", "internal/node", "TestTemporal"),
-    ("compaction that ignores valid time", "segment/build/sort.go",
+    ("compaction ignores valid time", "segment/build/sort.go",
      "terms := b.cfg.Table.PartitionBy()", "terms := b.cfg.Table.PartitionBy()[:0]", "segment/build", "TestPartitionBy"),
-    ("a Delete goes before what it takes back", T + "/expire.go",
+    ("a tombstone expires before the rows that it deletes", T + "/expire.go",
      "case !f.firm[i] && !below.intersects(s):", "case !f.firm[i]:", T, "TestForgotten"),
-    ("rollback by moving a pointer", T + "/source.go",
+    ("rolled-back rows remain visible", T + "/source.go",
      "if len(s.seen) == 1 && s.seen[0] == (Rows{s.lo, s.hi + 1}) {", "if s.seqs == nil {", T, "TestResolve"),
 ]
 
 
-def outcome(path, cure, instead, package, test):
+def run_mutation(path, fix, replacement, package, test):
     """Returns None if the test fails without the fix, and otherwise an error message."""
     text = (ROOT / path).read_text()
-    if text.count(cure) != 1:
+    if text.count(fix) != 1:
         return f"{path} contains the fix {text.count(cure)} times"
-    with tempfile.TemporaryDirectory() as folder:
-        changed, overlay = pathlib.Path(folder, "changed.go"), pathlib.Path(folder, "overlay.json")
-        changed.write_text(text.replace(cure, instead))
-        overlay.write_text(json.dumps({"Replace": {str(ROOT / path): str(changed)}}))
-        limit = "20s" if test == "TestSamePeriodsAgain" else "10m"  # it passes within a second, or takes days
-        run = subprocess.run(["go", "test", "-vet=off", "-overlay", overlay, "-timeout", limit, "-run", f"^{test}$", "./" + package],
+    with tempfile.TemporaryDirectory() as temp_dir:
+        mutant, overlay = pathlib.Path(temp_dir, "changed.go"), pathlib.Path(temp_dir, "overlay.json")
+        mutant.write_text(text.replace(fix, replacement))
+        overlay.write_text(json.dumps({"Replace": {str(ROOT / path): str(mutant)}}))
+        timeout = "20s" if test == "TestSamePeriodsAgain" else "10m"  # it passes within a second, or takes days
+        run = subprocess.run(["go", "test", "-vet=off", "-overlay", overlay, "-timeout", timeout, "-run", f"^{test}$", "./" + package],
                              cwd=ROOT, capture_output=True, text=True)
-    said = run.stdout + run.stderr
-    if f"--- FAIL: {test}" in said or limit == "20s" and "test timed out" in said:
+    output = run.stdout + run.stderr
+    if f"--- FAIL: {test}" in output or timeout == "20s" and "test timed out" in output:
         return None
-    return f"{test} passes" if run.returncode == 0 else said[-2000:]
+    return f"{test} passes" if run.returncode == 0 else output[-2000:]
 
 
 def main():
     failed = False
     for name, *mutation in PITFALLS:
         if len(sys.argv) < 2 or sys.argv[1] in name:
-            wrong = outcome(*mutation)
-            print(f"{name}: {wrong or mutation[-1] + ' fails without the fix'}", flush=True)
-            failed = failed or wrong is not None
+            error = run_mutation(*mutation)
+            print(f"{name}: {error or mutation[-1] + ' fails without the fix'}", flush=True)
+            failed = failed or error is not None
     return int(failed)
 
 

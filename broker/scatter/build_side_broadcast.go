@@ -79,7 +79,7 @@ func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, erro
 	}
 }
 
-// encodeBuildSide encodes the rows of build side i that may match the part.
+// encodeBuildSide encodes the rows of build side i that may match rows in the segments of p.
 func (l *leafRun) encodeBuildSide(p *routing.Assignment, i int) ([]byte, error) {
 	t := l.leaf.Joins[i].Table
 	rows := t.Rows()

@@ -237,7 +237,7 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 		return nil, apierr.Invalid("table config: table type %s does not match the source table's type %s", d.Type, was.Type)
 	}
 	if (d.Config.Model() == schema.ModelTemporal) != m.Table.Temporal {
-		return nil, apierr.Invalid("table config: temporalConfig must be set if and only if the source table is temporal")
+		return nil, apierr.Invalid("table config: temporalConfig must be set if the source table is temporal, and omitted otherwise")
 	}
 	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Type, d.Config), tables.CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))
 }

@@ -283,7 +283,9 @@ func (r *rewriter) prefersJSONIndex(e plan.Expr) bool {
 			arg = e.Args[0]
 		}
 	}
-	if plan.Contains(arg, r.isIndexedVerbatim) { // rechecks are cheap, because nothing is assembled
+	// A json column stores each document verbatim, so rechecking an index match is cheap: the
+	// document does not have to be reassembled from sub-columns.
+	if plan.Contains(arg, r.isIndexedVerbatim) {
 		return true
 	}
 	var p *path

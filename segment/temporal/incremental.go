@@ -80,7 +80,9 @@ func (r *resolver) advance(base *cacheEntry, of []sourceKey) (*result, error) {
 	return resultOf(walks), nil
 }
 
-// walkKeys resolves the sorted keys over all valid time and adds their events to walks.
+// walkKeys visits each key's events newest first and finds the parts of their valid-time periods
+// that no newer event supersedes. It records them in walks, which has one entry per source. keys
+// must be sorted.
 func (r *resolver) walkKeys(keys []uint32, walks []walk) error {
 	events, err := r.eventsOf(keys, nil)
 	if err != nil {

@@ -160,7 +160,7 @@ func (c *TemporalCache) Stats() (stats cache.Stats, spilled int64) {
 // spillError gives a failure to spill key state its SQLSTATE, and returns other errors unchanged.
 func spillError(err error) error {
 	if errors.Is(err, offheap.ErrAllocation) {
-		return sqlerr.New(sqlerr.DiskFull, "key index of a temporal table: %w", err)
+		return sqlerr.New(sqlerr.DiskFull, "could not spill the key index of a temporal table to disk: %w", err)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ import (
 type Log struct {
 	commits sortedmap.Map[*pb.Commit]        // unarchived commits, by number
 	runs    sortedmap.Map[*pb.CommitRun]     // archived commits, by last number
-	packed  sortedmap.Map[*pb.CommitRecords] // inline records of runs, by first number
+	packed  sortedmap.Map[*pb.CommitRecords] // compressed commits of runs, by first commit number
 	keys    sortedmap.Map[*pb.CommitKeys]    // key hashes of recent commits, by number and table
 	tokens  sortedmap.Map[uint64]            // commit numbers by idempotency token
 	touched sortedmap.Map[uint64]            // latest commit by table ID

@@ -45,7 +45,9 @@ func (c *TimeCursor) advance() bool {
 type TimeIndex []TimeCursor
 
 // IndexTimes builds the index of a run.
-func IndexTimes(r *pb.CommitRun) TimeIndex { return buildIndex(newTimeCursor(r), (*TimeCursor).advance) }
+func IndexTimes(r *pb.CommitRun) TimeIndex {
+	return buildIndex(newTimeCursor(r), (*TimeCursor).advance)
+}
 
 // Search returns the first commit that satisfies a monotonic predicate, or zero.
 func (x TimeIndex) Search(reached func(PastCommit) bool) PastCommit {

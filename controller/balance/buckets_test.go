@@ -52,7 +52,7 @@ func TestEqualBucketsShareServers(t *testing.T) {
 				t.Fatalf("replication %d, %s: the buckets are not colocated:\n%v\n%v", replication, when, a, b)
 			}
 			for id := range s.servers {
-				if n := s.st.Held(second.Id, id).Consuming; int(n) > (16*replication+servers-1)/servers {
+				if n := s.st.Held(second.Id, id).Consuming; n > (16*replication+servers-1)/servers {
 					t.Fatalf("replication %d, %s: %s has %d buckets", replication, when, id, n)
 				}
 			}

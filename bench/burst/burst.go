@@ -10,6 +10,8 @@ import (
 	"io"
 	"os/exec"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -17,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/proc"
 	"github.com/alluviumdb/alluvium/bench/report"
 	"github.com/alluviumdb/alluvium/internal/demo"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // Env starts the processes that a benchmark needs.
@@ -66,25 +69,29 @@ func (o Options) check() error {
 // Each query runs this often, with a constant that differs between runs so that no cache has the result.
 const runs = 7
 
-const (
-	// aggregateQuery reads every row of the table, as of the latest commit.
-	aggregateQuery = `SELECT weight, count(*), sum(weight * (rate + %d)) FROM constituents FOR SYSTEM_TIME AS OF 'infinity' GROUP BY weight`
-	// reportQuery computes all index levels of one day.
-	reportQuery = `SELECT index_id, (sum(weight * (rate + %d)) / sum(weight))::numeric(8,4) AS level FROM constituents
-		FOR VALID_TIME AS OF '%s' GROUP BY index_id ORDER BY level DESC, index_id LIMIT 10`
-)
+// queries have the columns of the report. RUN stands for the number of the run, and DAY for its date.
+var queries = [...]string{
+	// Every row, as of the latest commit. The servers cache which rows are visible.
+	`SELECT weight, count(*), sum(weight * (rate + RUN)) FROM constituents FOR SYSTEM_TIME AS OF 'infinity' GROUP BY weight`,
+	// Every key, as of a day that has not been resolved before.
+	`SELECT weight, count(*), sum(weight * (rate + RUN)) FROM constituents FOR VALID_TIME AS OF 'DAY' GROUP BY weight`,
+	// The level of every index. The keys of an index are in many buckets, so every server has most groups.
+	`SELECT index_id, (sum(weight * (rate + RUN)) / sum(weight))::numeric(8,4) AS level FROM constituents
+		FOR VALID_TIME AS OF 'DAY' GROUP BY index_id ORDER BY level DESC, index_id LIMIT 10`,
+}
 
 // result holds the measurements of one cluster.
 type result struct {
-	servers, rows                int
-	seconds                      float64   // from CREATE TABLE until a query had counted the last row
-	cpu                          []float64 // seconds of each server in that time
-	peakBytes                    int64     // sum of the servers' peak resident memory
-	aggregate, report, freshness float64   // medians, in ms
+	servers, rows             int
+	seconds                   float64               // from CREATE TABLE until a query had counted the last row
+	cpu                       []float64             // seconds of each server in that time
+	peakBytes, anonymousBytes int64                 // sums of the servers' peak resident memory, with and without mapped files
+	queries                   [len(queries)]float64 // medians, in ms
+	freshness                 float64               // median, in ms
 }
 
 // Run measures, for each cluster size, how long a backlog takes to become queryable. It then times
-// two queries and the freshness of single records.
+// the queries and the freshness of single records.
 func Run(ctx context.Context, w io.Writer, env Env, o Options) error {
 	if err := o.check(); err != nil {
 		return err
@@ -100,8 +107,8 @@ func Run(ctx context.Context, w io.Writer, env Env, o Options) error {
 	}
 	header := fmt.Appendf(nil, "%s. %d rows with %d keys in %d buckets, from %d partitions of %s.\n"+
 		"Ratios in parentheses compare with linear scaling from the first row. Skew is the busiest server's CPU time over the mean.\n\n"+
-		"| Servers | Queryable after s | Rows/s | CPU µs per row | Skew | Full aggregation ms | One day by index ms | Freshness ms | Peak MiB |\n"+
-		"|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n", machine, s.rows, min(o.Indices, o.Records)*demo.Constituents, o.Buckets, o.Partitions, s.name)
+		"| Servers | Queryable after s | Rows/s | CPU µs per row | Skew | All rows ms | One day ms | One day by index ms | Freshness ms | Peak MiB (anonymous) |\n"+
+		"|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n", machine, s.rows, min(o.Indices, o.Records)*demo.Constituents, o.Buckets, o.Partitions, s.name)
 	if err := report.WriteAll(w, header); err != nil {
 		return err
 	}
@@ -124,10 +131,12 @@ func (r *result) row(first *result) []byte {
 	for _, seconds := range r.cpu {
 		cpu += seconds
 	}
-	return fmt.Appendf(nil, "| %d | %.1f | %s (%.2f) | %.2f | %.2f | %.0f (%.2f) | %.0f (%.2f) | %.0f | %d |\n",
-		r.servers, r.seconds, report.WithCommas(float64(r.rows)/r.seconds), share*first.seconds/r.seconds,
-		cpu*1e6/float64(r.rows), slices.Max(r.cpu)*float64(r.servers)/cpu,
-		r.aggregate, share*first.aggregate/r.aggregate, r.report, share*first.report/r.report, r.freshness, r.peakBytes>>20)
+	out := fmt.Appendf(nil, "| %d | %.1f | %s (%.2f) | %.2f | %.2f |", r.servers, r.seconds, report.WithCommas(float64(r.rows)/r.seconds),
+		share*first.seconds/r.seconds, cpu*1e6/float64(r.rows), slices.Max(r.cpu)*float64(r.servers)/cpu)
+	for i, millis := range r.queries {
+		out = fmt.Appendf(out, " %.0f (%.2f) |", millis, share*first.queries[i]/millis)
+	}
+	return fmt.Appendf(out, " %.0f | %d (%d) |\n", r.freshness, r.peakBytes>>20, r.anonymousBytes>>20)
 }
 
 func measure(ctx context.Context, env Env, s *stream, servers int, o Options) (*result, error) {
@@ -145,8 +154,9 @@ func measure(ctx context.Context, env Env, s *stream, servers int, o Options) (*
 	for _, server := range c.Servers() {
 		meter := proc.StartMeter(server.Process.Pid)
 		defer func() {
-			peak, _ := meter.Stop()
+			peak, anonymous := meter.Stop()
 			r.peakBytes += peak
+			r.anonymousBytes += anonymous
 		}()
 		r.cpu = append(r.cpu, -proc.CPUTime(server.Process.Pid).Seconds())
 	}
@@ -161,19 +171,32 @@ func measure(ctx context.Context, env Env, s *stream, servers int, o Options) (*
 	for i, server := range c.Servers() {
 		r.cpu[i] += proc.CPUTime(server.Process.Pid).Seconds()
 	}
+	awaitIdle(ctx, c.Servers())
 	return r, r.timeQueries(ctx, conn, s, max(o.Records/o.Indices, 1))
 }
 
+// awaitIdle waits, for at most a minute, until the servers have finished their background work. That
+// work would slow down the queries of small clusters most, and so flatter the scaling.
+func awaitIdle(ctx context.Context, servers []*exec.Cmd) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for _, server := range servers {
+		for busy := true; busy; {
+			before := proc.CPUTime(server.Process.Pid)
+			busy = retry.Sleep(ctx, 500*time.Millisecond) && proc.CPUTime(server.Process.Pid)-before > 40*time.Millisecond
+		}
+	}
+}
+
 func (r *result) timeQueries(ctx context.Context, conn *pgx.Conn, s *stream, days int) (err error) {
-	query := func(format string, args ...any) error {
-		_, err := conn.Exec(ctx, fmt.Sprintf(format, args...))
-		return err
-	}
-	if r.aggregate, err = medianMillis(func(run int) error { return query(aggregateQuery, run) }); err != nil {
-		return err
-	}
-	if r.report, err = medianMillis(func(run int) error { return query(reportQuery, run, dayOf(days-1-run%days)) }); err != nil {
-		return err
+	for i, query := range queries {
+		r.queries[i], err = medianMillis(func(run int) error {
+			_, err := conn.Exec(ctx, strings.NewReplacer("RUN", strconv.Itoa(run), "DAY", dayOf(days-1-run%days)).Replace(query))
+			return err
+		})
+		if err != nil {
+			return err
+		}
 	}
 	r.freshness, err = medianMillis(func(int) error { return s.probe(ctx, conn) })
 	return err

@@ -69,8 +69,9 @@ func (f *feeder) listPartitions() (map[uint32]ingest.Partition, error) {
 	if err != nil {
 		return nil, fmt.Errorf("could not list stream partitions: %w", err)
 	}
-	err = f.register(parts)
-	if errors.Is(err, api.ErrConflict) && retry.Sleep(f.ctx, f.svc.ElectionInterval/4) { // another feeder was faster
+	before := f.partitionEvents()
+	if err = f.register(parts); errors.Is(err, api.ErrConflict) { // another feeder was faster
+		f.feed.awaitState(f.ctx, func() bool { return f.partitionEvents() != before })
 		err = f.register(parts)
 	}
 	byID := make(map[uint32]ingest.Partition, len(parts))

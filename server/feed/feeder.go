@@ -42,6 +42,7 @@ func (fd *Feed) Run() {
 	safego.Daemon(&fd.env.WG, fd.runStatusLoop)
 	var wait retry.Backoff
 	for fd.Ctx.Err() == nil {
+		fd.awaitState(fd.Ctx, func() bool { return len(fd.bucketHolders()) > 0 }) // a new table is placed in milliseconds
 		def := fd.Def()
 		feeds, paused := fd.isFeeder()
 		if !feeds || paused {
@@ -64,6 +65,14 @@ func (fd *Feed) Run() {
 		fd.env.Log.Warn("transactional stream ingestion interrupted", "table", def.Name, "err", err)
 		retry.Sleep(fd.Ctx, wait.Next())
 	}
+}
+
+// awaitState waits until a condition on the cluster view holds, for at most a quarter of the election
+// interval. The caller must cope with either outcome.
+func (fd *Feed) awaitState(ctx context.Context, holds func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, fd.svc.ElectionInterval/4)
+	defer cancel()
+	_, _ = fd.env.View.WaitFor(ctx, func(*clusterview.State) bool { return holds() })
 }
 
 // feeder is one ingestion session. It reads from the committed offsets until an error or a change

@@ -147,6 +147,13 @@ func (l *leaseTable) hasHealthyPeer() bool {
 	return len(l.feeders(pb.FeederHealth_FEEDER_HEALTHY)) > 0
 }
 
+// hasIdlePeer reports whether a server that holds a bucket is not known to be feeding.
+func (l *leaseTable) hasIdlePeer() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.feeders(pb.FeederHealth_FEEDER_IMPAIRED)) < len(l.peers)
+}
+
 // hasPeers reports whether other servers are reading partitions.
 func (l *leaseTable) hasPeers() bool {
 	l.mu.Lock()

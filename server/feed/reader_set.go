@@ -17,12 +17,13 @@ type readerSet struct {
 	f       *feeder
 	listed  map[uint32]ingest.Partition // nil before the first listing
 	readers map[uint32]*partitionReader
+	started time.Time // of the session
 	running sync.WaitGroup
 }
 
 // runReaders starts and stops readers as partitions and leases change.
 func (f *feeder) runReaders() error {
-	s := readerSet{f: f, readers: map[uint32]*partitionReader{}}
+	s := readerSet{f: f, started: time.Now(), readers: map[uint32]*partitionReader{}}
 	defer s.running.Wait()
 	var recheck <-chan time.Time
 	for {
@@ -79,6 +80,11 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 	f.partitionCount.Store(int32(len(readable)))
 	fd.leases.want(readable, health)
 	fd.announce()
+	// Feeders usually start together. If the first one took every partition, it would have to decode
+	// a backlog's fetched records alone before it could hand the partitions over.
+	if time.Since(s.started) < f.svc.ElectionInterval/2 && fd.leases.hasIdlePeer() {
+		return pollInterval, nil
+	}
 	acquired, surplus, behind := fd.leases.decide(st.Index)
 	for _, id := range surplus {
 		s.readers[id].stop()

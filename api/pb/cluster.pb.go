@@ -1963,7 +1963,7 @@ type Segment struct {
 	// The segment is visible at log indexes in [visible_index, retired_index). 0 is unbounded.
 	VisibleIndex   uint64 `protobuf:"varint,54,opt,name=visible_index,json=visibleIndex,proto3" json:"visible_index,omitempty"`
 	RetiredIndex   uint64 `protobuf:"varint,55,opt,name=retired_index,json=retiredIndex,proto3" json:"retired_index,omitempty"`
-	RetiredWritten uint64 `protobuf:"varint,56,opt,name=retired_written,json=retiredWritten,proto3" json:"retired_written,omitempty"` // the table's Partition.written at retirement
+	RetiredWritten uint64 `protobuf:"varint,56,opt,name=retired_written,json=retiredWritten,proto3" json:"retired_written,omitempty"` // rows written to all buckets at retirement
 	// S3 server-side encryption requested by the table (AES256 or aws:kms), and the key as S3 reports
 	// it.
 	Encryption string `protobuf:"bytes,130,opt,name=encryption,proto3" json:"encryption,omitempty"`
@@ -3081,7 +3081,7 @@ type TableHistory struct {
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	FromIndex     uint64                 `protobuf:"varint,2,opt,name=from_index,json=fromIndex,proto3" json:"from_index,omitempty"` // oldest readable log index
 	FromMicros    int64                  `protobuf:"varint,3,opt,name=from_micros,json=fromMicros,proto3" json:"from_micros,omitempty"`
-	Written       uint64                 `protobuf:"varint,4,opt,name=written,proto3" json:"written,omitempty"` // Partition.written as of from_index
+	Written       uint64                 `protobuf:"varint,4,opt,name=written,proto3" json:"written,omitempty"` // rows written to all buckets as of from_index
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3151,7 +3151,7 @@ type DeadSet struct {
 	TimeMicros    int64                  `protobuf:"varint,2,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	Rows          []byte                 `protobuf:"bytes,4,opt,name=rows,proto3" json:"rows,omitempty"`        // roaring bitmap of row positions; not sent to brokers
-	Written       uint64                 `protobuf:"varint,5,opt,name=written,proto3" json:"written,omitempty"` // the table's Partition.written at that index
+	Written       uint64                 `protobuf:"varint,5,opt,name=written,proto3" json:"written,omitempty"` // rows written to all buckets at that index
 	United        bool                   `protobuf:"varint,6,opt,name=united,proto3" json:"united,omitempty"`   // merged from several entries up to index
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6010,7 +6010,7 @@ type WatchRequest struct {
 	InstanceId      string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	FromIndex       uint64                 `protobuf:"varint,3,opt,name=from_index,json=fromIndex,proto3" json:"from_index,omitempty"` // 0 requests an initial snapshot
 	Secrets         bool                   `protobuf:"varint,4,opt,name=secrets,proto3" json:"secrets,omitempty"`                      // include table secrets, which servers need to open streams
-	// Omit the durable segments that this server does not need (state.Interest).
+	// Omit the durable segments that this server does not need (watchfilter.Interest).
 	Own bool `protobuf:"varint,60,opt,name=own,proto3" json:"own,omitempty"`
 	// If set, send only this broker's tables in full, and the others as hidden stubs.
 	Broker        *Instance `protobuf:"bytes,61,opt,name=broker,proto3" json:"broker,omitempty"`

@@ -182,3 +182,25 @@ func TestHybridTableIndexes(t *testing.T) {
 		scripted(t, admin, "RESET ROLE; DROP TABLE sales")
 	}
 }
+
+// The time boundary ignores unsealed rows, so a hybrid table would hide them.
+func TestHybridTableNeedsSealedWrites(t *testing.T) {
+	t.Parallel()
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "sales"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	c := &batchCluster{Node: guarded(t, nil), t: t}
+	admin, realtime := c.connect(), fmt.Appendf(nil, salesStream, kafka.ListenAddrs()[0])
+	scripted(t, admin, "CREATE TABLE sales (city text, shop text, ts timestamp) WITH (time_column = ts)")
+	scripted(t, admin, "INSERT INTO sales VALUES ('a', 'b', '2024-01-01')")
+	if _, body := c.try("POST", "/tables", realtime); !strings.Contains(string(body), "unsealed rows") {
+		t.Fatalf("the REALTIME table was not rejected: %s", body)
+	}
+	c.do("POST", "/tables/sales_OFFLINE/forceCommit", nil, nil)
+	c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", 1)
+	c.do("POST", "/tables", realtime, nil)
+	c.eventually("SELECT count(*) FROM sales_REALTIME", 0)
+	c.eventually("SELECT count(*) FROM sales", 1)
+}

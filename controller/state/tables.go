@@ -158,6 +158,9 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 			return nil, apierr.Conflict("table %s_%s already exists", old.Name, old.Type)
 		case t.cmd.Version < cmdversion.WithReplicas:
 			return nil, apierr.Conflict("table %s_%s exists; hybrid tables are not supported until the cluster has been upgraded", old.Name, old.Type)
+		case t.cmd.Version >= cmdversion.WithSealedHybrids && len(slices.Collect(t.TableBlocks(old.Id))) > 0:
+			// The time boundary comes from sealed segments, so queries would omit these rows.
+			return nil, apierr.Conflict("table %q cannot become a hybrid table while it has unsealed rows: call POST /tables/%s_%s/forceCommit, wait for the seal, and retry", old.Name, old.Name, old.Type)
 		}
 		other = old
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/jsondoc"
-	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
@@ -29,8 +28,7 @@ func (mgr *Manager) CheckHybrid(list []*Definition) error {
 	if len(list) == 2 {
 		return checkHybridPair(list[0].Schema, list[0].Config, list[1].Config)
 	}
-	st := mgr.Cluster.State()
-	other := st.OtherHalf(&pb.Table{Name: list[0].Name, Type: string(list[0].Type)})
+	other := mgr.Cluster.State().OtherHalf(&pb.Table{Name: list[0].Name, Type: string(list[0].Type)})
 	if other == nil {
 		return nil
 	}
@@ -38,19 +36,7 @@ func (mgr *Manager) CheckHybrid(list []*Definition) error {
 	if err != nil {
 		return err
 	}
-	if err := checkHybridPair(list[0].Schema, list[0].Config, def.Config); err != nil || st.OtherHalf(other) != nil {
-		return err
-	}
-	return checkWritesSealed(st, other)
-}
-
-// checkWritesSealed rejects a table with unsealed SQL writes as part of a new hybrid table. The time
-// boundary comes from sealed segments, so queries would omit those rows.
-func checkWritesSealed(st *state.State, tab *pb.Table) error {
-	for range st.TableBlocks(tab.Id) {
-		return apierr.Conflict("table %q cannot become a hybrid table while it has unsealed rows: call POST /tables/%s_%s/forceCommit, wait for the seal, and retry", tab.Name, tab.Name, tab.Type)
-	}
-	return nil
+	return checkHybridPair(list[0].Schema, list[0].Config, def.Config)
 }
 
 // checkHybridPair rejects configs that cannot form a hybrid table. They must share a time column and a

@@ -70,6 +70,9 @@ const WithDefinitions = 8
 // WithBuckets is the version that adds tables with several write partitions.
 const WithBuckets = 8
 
+// WithSealedHybrids is the version in which a table with unsealed SQL writes cannot become hybrid.
+const WithSealedHybrids = 8
+
 // WithLocks is the version that adds locks and the validation of serializable transactions.
 const WithLocks = 8
 
@@ -104,7 +107,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"remove_instance":    {1},
 	"put_schema":         {1, WithReplicas},
 	"delete_schema":      {1},
-	"create_table":       {1, WithReplicas},
+	"create_table":       {1, WithReplicas, WithSealedHybrids},
 	"update_table":       {1, WithReplicas},
 	"change_table":       {WithReplicas, WithLoadAborts},
 	"batch":              {WithReplicas},

@@ -73,9 +73,10 @@ const runs = 7
 var queries = [...]string{
 	// Every row, as of the latest commit. The servers cache which rows are visible.
 	`SELECT weight, count(*), sum(weight * (rate + RUN)) FROM constituents FOR SYSTEM_TIME AS OF 'infinity' GROUP BY weight`,
-	// Every key, as of a day that has not been resolved before.
+	// Every key, as of a day that has not been resolved before, if the burst has a day for each run.
 	`SELECT weight, count(*), sum(weight * (rate + RUN)) FROM constituents FOR VALID_TIME AS OF 'DAY' GROUP BY weight`,
-	// The level of every index. The keys of an index are in many buckets, so every server has most groups.
+	// The level of every index, on the same days. The keys of an index are in many buckets, so every
+	// server has most groups.
 	`SELECT index_id, (sum(weight * (rate + RUN)) / sum(weight))::numeric(8,4) AS level FROM constituents
 		FOR VALID_TIME AS OF 'DAY' GROUP BY index_id ORDER BY level DESC, index_id LIMIT 10`,
 }

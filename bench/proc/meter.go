@@ -41,8 +41,8 @@ func (m *Meter) watch() {
 		m.anon, m.peak = max(m.anon, s.Anon), max(m.peak, s.Now)
 		select {
 		case <-m.quit:
-			s = Memory(m.pid) // the last sample may predate Stop
-			m.anon, m.peak = max(m.anon, s.Anon), max(m.peak, s.Peak)
+			last := Memory(m.pid) // s may predate Stop, and last is empty if the process has ended
+			m.anon, m.peak = max(m.anon, last.Anon), max(m.peak, s.Peak, last.Peak)
 			return
 		case <-time.After(min(max(time.Since(start)/20, minSampleInterval), maxSampleInterval)):
 		}

@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -163,7 +164,12 @@ func (t *Table) checkRules() error {
 		return nil
 	}
 	for i := range t.Schema.Fields {
-		if f := &t.Schema.Fields[i]; f.Computed != "" && !Generated(f) {
+		f := &t.Schema.Fields[i]
+		if (!t.exists || slices.Contains(t.changed, f.Name)) && t.computedOnRead(f) && (f.NotNull || f.Type.Length > 0) {
+			return sqlerr.Unsupported("NOT NULL or a length limit on a generated column that depends on the period of a stream table").
+				WithDetail("Stream ingestion cannot check column %q in the rows that a record splits.", f.Name)
+		}
+		if f.Computed != "" && !Generated(f) {
 			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").WithHint("To compute column %s from other columns, use GENERATED ALWAYS AS (…) STORED.", f.Name)
 		}
 	}

@@ -31,7 +31,7 @@ func TestFirstWatchEventHasDeadline(t *testing.T) {
 // over to another controller within that time.
 func TestLaggingFollowerRejectsWatchPromptly(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		n := open(t, Config{ID: "a"}) // not elected yet
+		n := open(t, Config{ID: "a", Peers: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}}) // cannot be elected
 		began := time.Now()
 		_, err := n.watchFrom(t.Context(), 1000)
 		if waited := time.Since(began); !errors.Is(err, api.ErrUnavailable) || waited > time.Second {

@@ -38,11 +38,11 @@ func (m *Meter) watch() {
 	defer close(m.done)
 	for start := time.Now(); ; {
 		s := Memory(m.pid)
-		m.anon, m.peak = max(m.anon, s.Anon), max(m.peak, s.Now)
+		m.anon, m.peak = max(m.anon, s.Anon), max(m.peak, s.Now, s.Peak)
 		select {
 		case <-m.quit:
 			last := Memory(m.pid) // s may predate Stop, and last is empty if the process has ended
-			m.anon, m.peak = max(m.anon, last.Anon), max(m.peak, s.Peak, last.Peak)
+			m.anon, m.peak = max(m.anon, last.Anon), max(m.peak, last.Peak)
 			return
 		case <-time.After(min(max(time.Since(start)/20, minSampleInterval), maxSampleInterval)):
 		}

@@ -159,6 +159,9 @@ func (t *Table) checkComputedOnRead() error {
 // computedOnRead is storedexpr.ComputedOnRead for a definition that is being changed.
 func (t *Table) computedOnRead(f *schema.Field) bool {
 	config, _ := t.config["temporalConfig"].(map[string]any)
+	if key, _ := config["keyColumns"].([]any); slices.Contains(key, any(f.Name)) {
+		return false
+	}
 	name := func(key string) string { s, _ := config[key].(string); return s }
 	x := schema.Temporal{ValidFrom: name("validFrom"), ValidTo: name("validTo"), RowStart: name("rowStartColumn"), RowEnd: name("rowEndColumn")}
 	return storedexpr.ComputedOnRead(&x, f)

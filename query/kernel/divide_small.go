@@ -118,7 +118,8 @@ func (r *dividendRange) quotient(x, y uint64, negative bool) column.Int128 {
 	return q
 }
 
-// dividePowerOfTen returns the quotient, which must fit, and the remainder of 10^n / y for y < 10^18.
+// dividePowerOfTen returns the quotient and the remainder of 10^n / y. It requires y < 10^18 and a
+// quotient that fits in an Int128.
 func dividePowerOfTen(n int, y uint64) (q column.Int128, rest uint64) {
 	q.Lo, rest = 1/y, 1%y
 	for range n {

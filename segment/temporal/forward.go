@@ -130,8 +130,8 @@ func (r *resolver) blocksBefore(at int64) (out []blockStart) {
 	return out
 }
 
-// undecided appends the keys that have no candidate or one that starts before last. It stops once
-// they are too many for index lookups.
+// undecided appends to dst each key whose candidate event in best is missing or starts before last.
+// It stops early once dst has too many keys for index lookups to be worthwhile.
 func undecided(best []latest, dst []uint32, last int64) []uint32 {
 	for k := 0; k < len(best) && len(dst) <= len(best)/fewLeft; k++ {
 		if best[k].source < 0 || best[k].at < last {

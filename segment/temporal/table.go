@@ -31,7 +31,7 @@ type Table struct {
 }
 
 // NewTable returns a Table for a table whose rows have these columns. Its state is on the heap and
-// is charged to the queries that build it. It needs no Release.
+// is charged to the queries that build it. The caller does not have to call Release.
 func NewTable(cols Columns) *Table { return NewTableIn(nil, cols) }
 
 // NewTableIn is like NewTable, but allocates large arrays from m, unless m is nil. The Table has

@@ -48,7 +48,7 @@ func (f *feeder) runReaders() error {
 }
 
 // removeFinished releases the partitions whose readers have stopped and whose records are committed.
-// A partition that has ended waits for a new listing, which tells whether the stream was recreated.
+// The lease of an ended partition is kept until the next listing, which detects a recreated stream.
 func (s *readerSet) removeFinished(relisted bool) {
 	for id, r := range s.readers {
 		if r.flushed.Load() && (relisted || r.ctx.Err() != nil) {

@@ -148,8 +148,8 @@ func sendBlocks(ctx context.Context, client pb.ServerClient, list []*pb.StageBlo
 	return nil
 }
 
-// checkStaged fails if a block's bucket has left all servers that have the block, because those
-// servers may be shut down for good.
+// checkStaged fails if no current replica of a block's bucket has the block. A former replica may be
+// decommissioned at any time, so its copy is not durable.
 func (f *feeder) checkStaged(list []*pb.WriteBlock) error {
 	t := f.state()
 	for _, b := range list {

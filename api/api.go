@@ -20,9 +20,9 @@ const ProtocolVersion = 1
 type Controller interface {
 	Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error)
 	Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error)
-	// Watch calls f for every event from the wanted index on, until ctx ends,
-	// f returns an error, or the connection breaks (the error is returned and
-	// the caller watches again).
+	// Watch calls f for every change of the cluster state, starting at the log index in r. It
+	// returns when ctx ends, f returns an error or the connection breaks. The caller is responsible
+	// for starting a new watch.
 	Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.WatchEvent) error) error
 	ProposePartitions(ctx context.Context, r *pb.ProposePartitionsRequest) (*pb.ApplyResponse, error)
 	EndSegment(ctx context.Context, r *pb.EndSegmentRequest) (*pb.EndSegmentResponse, error)
@@ -37,7 +37,7 @@ type Controller interface {
 	Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error)
 	// Define applies DDL atomically.
 	Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error)
-	// ReadCommits returns the records of old commits (pb.CommitRun).
+	// ReadCommits returns the full records of a range of archived commits (see pb.CommitRun).
 	ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error)
 	// ReadUsage returns the reported resource usage.
 	ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error)
@@ -64,6 +64,6 @@ type Tasks interface {
 // ForwardedHeader marks a forwarded HTTP request, which must not be forwarded again.
 const ForwardedHeader = "Alluvium-Passed"
 
-// ReadsOnlyHeader marks a query that must run read-only because another user wrote it. The value is
-// 1 or the author's auth.Principal as JSON.
+// ReadsOnlyHeader marks a query that must run read-only because its SQL was written by a user other
+// than the caller. The value is "1", or the author's auth.Principal as JSON.
 const ReadsOnlyHeader = "Alluvium-Reads-Only"

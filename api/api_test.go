@@ -19,13 +19,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fake answers heartbeats with a fixed lease, or with an error.
+// fake is a controller that responds to heartbeats with a fixed lease, or with an error.
 type fake struct {
 	pb.UnimplementedControllerServer
 	lease int64
 	err   error
 	calls int
-	// within is sent as WithinMillis, but no further event follows.
+	// within is sent as WatchEvent.WithinMillis, which promises the next event within that time.
+	// The fake never sends that event.
 	within uint32
 }
 

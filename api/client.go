@@ -77,8 +77,9 @@ func Dial(addrs []string, secret string, more ...grpc.DialOption) (*Client, erro
 func DialOptions(secret string, more ...grpc.DialOption) []grpc.DialOption {
 	opts := []grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		// gRPC's default backoff grows to two minutes. In a rolling replacement, one controller
-		// would still count as down when the next one stops.
+		// Cap the reconnect backoff, which by default grows to two minutes. Otherwise, during a
+		// rolling restart, the client would not yet have reconnected to one controller when the
+		// next one stops.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: time.Second, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second},
 			MinConnectTimeout: 10 * time.Second,
@@ -127,14 +128,16 @@ func (c *Client) pick() (pb.ControllerClient, uint32) {
 // failOver switches to the next controller unless another call already has.
 func (c *Client) failOver(from uint32) { c.current.CompareAndSwap(from, from+1) }
 
-// markWorking raises working to n. A late response from an earlier controller must not lower it.
+// markWorking records that a call succeeded while c.current was n. It only ever raises c.working,
+// because a response from an earlier controller can arrive late.
 func (c *Client) markWorking(n uint32) {
 	for old := c.working.Load(); old < n; old = c.working.Load() {
 		c.working.CompareAndSwap(old, n)
 	}
 }
 
-// servedLocally reports whether even a controller that is cut off from the leader can send res.
+// servedLocally reports whether a controller can produce the response res without contacting the
+// leader. Such a response does not prove that the controller is healthy.
 func servedLocally(res any) bool {
 	switch res.(type) {
 	case *pb.CommitRecords, *pb.UsageRows:
@@ -162,7 +165,7 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 		client, n := c.pick()
 		res, err := attempt(ctx, client, f)
 		if status.Code(err) == codes.DeadlineExceeded {
-			c.failOver(n) // spare the next call this timeout
+			c.failOver(n) // so that the next call does not time out on the same controller
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller")
 		}
 		if err == nil && !servedLocally(res) {
@@ -358,7 +361,7 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 	}
 	silence := time.AfterFunc(time.Hour, abandon)
 	defer silence.Stop()
-	silence.Stop() // armed by WithinMillis
+	silence.Stop() // started below, once an event sets WithinMillis
 	for {
 		ev, err := stream.Recv()
 		started.Store(true)
@@ -369,9 +372,11 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		if err := f(ev); err != nil {
 			return err
 		}
-		// A controller that is cut off from the leader still sends keepalives, but no changes. A
-		// healthy watch moves too: only the controller that answered LatestIndex knows that the
-		// caller awaits that index, and sends it without delay.
+		// End the watch if other calls have failed over, so that it follows them to the new
+		// controller. A controller that is cut off from the leader still sends keepalives, but no
+		// changes. Switching helps even if the old controller is healthy: only the controller that
+		// served LatestIndex knows that the caller is waiting for that index, and sends it without
+		// delay.
 		if !ev.Snapshot && c.failedOverFrom(n) {
 			return Errorf(http.StatusServiceUnavailable, "requests have failed over to another controller")
 		}

@@ -54,7 +54,8 @@ func TestWatchFollowsFailover(t *testing.T) {
 	}
 	defer client.Close()
 
-	// The first watch must leave the isolated controller, and the second must stay with the other.
+	// The first watch connects to the isolated controller and must end when LatestIndex fails over.
+	// The second watch connects to the healthy controller and must stay open.
 	errStayed := errors.New("the watch stayed")
 	for _, want := range []error{ErrUnavailable, errStayed} {
 		events := 0
@@ -71,7 +72,8 @@ func TestWatchFollowsFailover(t *testing.T) {
 	}
 }
 
-// succeed makes a call that runs during and then returns an empty response of type R.
+// succeed performs a fake RPC through c that returns an empty response of type R. It calls the
+// function during while the RPC is in flight.
 func succeed[R any](t *testing.T, c *Client, during func()) {
 	t.Helper()
 	_, err := call(t.Context(), c, func(context.Context, pb.ControllerClient) (*R, error) {

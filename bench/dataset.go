@@ -21,7 +21,8 @@ const datasetVersion = 2
 
 // openDataset returns the files of a table, and generates them unless they are cached.
 func openDataset(cache string, t data.Table, rows int) (*dataset, error) {
-	cache, err := filepath.Abs(cache) // engines have their own working directories
+	// The path must be absolute, because each engine has its own working directory.
+	cache, err := filepath.Abs(cache)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func makeDataset(dir string, t data.Table, rows int) error {
 	return os.Rename(tmp, dir)
 }
 
-// writeFile writes the next rows of src.
+// writeFile writes the given number of rows from src to a Parquet file.
 func writeFile(path string, t data.Table, src data.Source, rows int) error {
 	f, err := os.Create(path)
 	if err != nil {

@@ -28,12 +28,12 @@ func (q *query) check() string {
 	return q.SQL
 }
 
-// dataset is a generated table in files.
+// dataset is a generated table that is stored in Parquet files.
 type dataset struct {
 	data.Table
 	Rows  int
 	Files []string
-	Bytes int64 // of the files
+	Bytes int64 // total size of Files
 }
 
 // engine is a database under test. It is not safe for concurrent use.
@@ -48,8 +48,8 @@ type engine interface {
 	close()
 }
 
-// runsWithin returns how many runs of firstMillis each fill budget, between 1 and runs. A budget
-// of 0 means no limit.
+// runsWithin returns how many executions fit into budget if each takes firstMillis. The result is
+// between 1 and runs. A budget of 0 means no limit.
 func runsWithin(budget time.Duration, firstMillis float64, runs int) int {
 	if budget <= 0 {
 		return runs
@@ -57,8 +57,8 @@ func runsWithin(budget time.Duration, firstMillis float64, runs int) int {
 	return int(min(math.Ceil(report.Millis(budget)/firstMillis), float64(runs)))
 }
 
-// measure runs a query once to warm up and to measure its memory, and then times up to runs more
-// runs, as many as budget allows.
+// measure executes a query once to warm up and to measure its memory use. It then times as many
+// further executions as budget allows, but no more than runs.
 func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (b scorecard.Measurement, err error) {
 	meter := proc.StartMeter(e.pid())
 	first, err := e.run(ctx, q, 1)

@@ -101,7 +101,8 @@ func (f *fleet) addServer(ctx context.Context) error {
 	return healthy(ctx, ports[1])
 }
 
-// launch starts a role, whose name may end with a number.
+// launch starts one process of the cluster, inside the cgroup s unless s is nil. name is the role
+// with an optional suffix, such as "server-2".
 func (f *fleet) launch(name string, s *proc.Cgroup, flags ...string) (*exec.Cmd, error) {
 	role, _, _ := strings.Cut(name, "-")
 	cmd := exec.Command(f.exe, append([]string{role, "--log-level", "warn"}, flags...)...)
@@ -161,7 +162,7 @@ func (f *fleet) close() error {
 	var errs []error
 	for _, cmd := range append(f.servers, f.others...) {
 		cmd.Process.Signal(syscall.SIGKILL)
-		cmd.Wait() // killed
+		cmd.Wait() // only reports the kill
 	}
 	for _, s := range f.cgroups {
 		errs = append(errs, s.Close())

@@ -154,7 +154,8 @@ type probedStream struct {
 	name   string
 	table  []byte
 	warmUp time.Duration
-	// flow sends the background records until ctx ends; put returns when a record is acknowledged.
+	// flow sends background records at the given rate until ctx ends. put sends one record and
+	// waits for its acknowledgement.
 	flow func(ctx context.Context, rate int) error
 	put  func(ctx context.Context, value []byte) error
 	stop func()
@@ -217,7 +218,8 @@ func Freshness(ctx context.Context, w io.Writer, o FreshnessOptions) error {
 	return nil
 }
 
-// probe sends background records and marked ones and polls for each mark.
+// probe measures freshness under background load. It repeatedly sends a marker record and polls
+// until a query finds it, and returns the delay of each marker.
 func (s *store) probe(ctx context.Context, stream *probedStream, o FreshnessOptions) ([]time.Duration, error) {
 	conn, err := s.connect(ctx)
 	if err != nil {
@@ -228,7 +230,7 @@ func (s *store) probe(ctx context.Context, stream *probedStream, o FreshnessOpti
 	defer cancel()
 	background := make(chan error, 1)
 	go func() { background <- stream.flow(pctx, o.Rate) }()
-	time.Sleep(stream.warmUp) // the stream and the consumers are warm
+	time.Sleep(stream.warmUp) // let the stream and the consumers warm up
 	var lags []time.Duration
 	for end := time.Now().Add(time.Duration(o.Seconds) * time.Second); time.Now().Before(end); {
 		mark := fmt.Sprintf("mark-%d", len(lags))

@@ -17,7 +17,7 @@ import (
 type InsertOptions struct {
 	Clients int
 	Length  time.Duration
-	Rows    int // of the COPY
+	Rows    int // number of rows that COPY loads
 }
 
 const insertTable = `{"tableName":"bench_events","tableType":"OFFLINE",
@@ -50,7 +50,7 @@ func Insert(ctx context.Context, w io.Writer, o InsertOptions) error {
 	return s.postRows(ctx, w, o)
 }
 
-// insertRows lets clients insert a row at a time.
+// insertRows measures single-row INSERTs from concurrent clients.
 func (s *store) insertRows(ctx context.Context, w io.Writer, o InsertOptions) error {
 	conns := make([]*pgx.Conn, o.Clients)
 	for i := range conns {
@@ -150,7 +150,7 @@ func (s *store) copyRows(ctx context.Context, w io.Writer, rows int) error {
 	return err
 }
 
-// copyChunk returns events as lines of COPY.
+// copyChunk returns generated events in COPY text format.
 func copyChunk(rows int) []byte {
 	var b bytes.Buffer
 	colors, departments := []string{"red", "green", "blue", "black"}, []string{"Garden", "Toys", "Books", "Music", "Shoes"}

@@ -39,7 +39,7 @@ func (s *store) copyKeyedRows(ctx context.Context, w io.Writer, rows int) error 
 func (s *store) copyKeyedBatch(ctx context.Context, w io.Writer, conn *pgx.Conn, stored, rows int) error {
 	var input bytes.Buffer
 	for i := stored; i < stored+rows; i++ {
-		order := uint32(i/4) * 2654435761 // an odd multiplier is a bijection
+		order := uint32(i/4) * 2654435761 // an odd multiplier shuffles the keys without creating duplicates
 		fmt.Fprintf(&input, "%d\t%d\t2026-01-%02d %02d:%02d:00+00\tstatus-%d\t%d.%02d\n", order, i%4, 1+i%28, i%24, i%60, i%7, i%997, i%100)
 	}
 	before, err := cpuSeconds(s.cmd.Process.Pid)

@@ -113,7 +113,8 @@ func (b *jsonBench) produce(ctx context.Context) error {
 	return first.Err()
 }
 
-// eventLoader completes and runs a CREATE TABLE statement, and returns when all rows are visible.
+// eventLoader creates the events table, loads it and waits until all rows are visible. table is a
+// CREATE TABLE statement whose WITH clause the loader must close.
 type eventLoader func(ctx context.Context, a *alluvium, table string) error
 
 func (b *jsonBench) loadFiles(ctx context.Context, a *alluvium, table string) error {
@@ -129,7 +130,8 @@ func (b *jsonBench) loadFiles(ctx context.Context, a *alluvium, table string) er
 	return nil
 }
 
-// consume sets the thresholds so high that only memory pressure seals a segment.
+// consume is an eventLoader that ingests from Kafka. To keep the rows in consuming segments, it
+// sets the flush thresholds so high that only memory pressure seals a segment.
 func (b *jsonBench) consume(ctx context.Context, a *alluvium, table string) error {
 	_, err := a.conn.Exec(ctx, fmt.Sprintf(`%s, stream = kafka, stream.topic = 'events', stream.brokers = '%s', stream.flush_rows = %d,
 		config = '{"tableIndexConfig": {"streamConfigs": {"realtime.segment.flush.threshold.segment.size": "4G"}}}')`, table, b.kafka, b.Rows+1))

@@ -48,7 +48,7 @@ func startLatencyProxy(endpoint string) (*latencyProxy, error) {
 		time.Sleep(time.Duration(d.latency.Load()))
 		proxy.ServeHTTP(w, r)
 	})}
-	go d.server.Serve(l) // until close
+	go d.server.Serve(l) // returns when the proxy is closed
 	return d, nil
 }
 

@@ -20,7 +20,7 @@ import (
 type LatestOptions struct {
 	Rows, Keys int
 	Clients    int
-	Rate       int // records a second while queries run
+	Rate       int // records per second that are ingested while the queries run
 	Length     time.Duration
 }
 
@@ -34,7 +34,7 @@ const (
 	latestQuery = `SELECT key, at, value FROM readings WHERE key = $1 ORDER BY at DESC LIMIT 1`
 )
 
-// latestSegments is the number of sealed segments that the backlog makes.
+// latestSegments is the number of sealed segments that ingesting the backlog produces.
 const latestSegments = 9
 
 // Latest measures lookups of a key's latest row across sealed and consuming segments during
@@ -107,7 +107,7 @@ func (s *store) countSegments(ctx context.Context, table string) (sealed, consum
 	return sealed, consuming, nil
 }
 
-// readingFeed produces readings of random keys.
+// readingFeed produces the benchmark's records to Kafka, each with a random key.
 type readingFeed struct {
 	cl   *kgo.Client
 	keys int

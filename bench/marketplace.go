@@ -42,7 +42,7 @@ const (
 	queryInterval = 100 * time.Millisecond
 )
 
-// market is a run of Marketplace.
+// market holds the state of the Marketplace benchmark.
 type market struct {
 	MarketplaceOptions
 	records *demo.Records
@@ -52,8 +52,8 @@ type market struct {
 	bytes   int64
 }
 
-// signUps are the example's queries over a recent window. $1 is the window's start, and $2 an IP
-// address.
+// signUps lists the marketplace example's queries, which count recent sign-ups. $1 is the start of
+// the time window, and $2 is an IP address.
 var signUps = []struct{ name, sql string }{
 	{"sign-ups of one address", "SELECT count(*) FROM events WHERE type = 'signup' AND at >= $1 AND ip = $2"},
 	{"the ten addresses with the most", "SELECT ip, count(*) FROM events WHERE type = 'signup' AND at >= $1 GROUP BY ip ORDER BY 2 DESC LIMIT 10"},
@@ -180,7 +180,8 @@ func paced(ctx context.Context, end time.Time, f func(due time.Time) error) erro
 	return ctx.Err()
 }
 
-// send produces KPL aggregates at the configured rate until end.
+// send produces records in the aggregated format of the Kinesis Producer Library, at the configured
+// rate until end.
 func (m *market) send(ctx context.Context, end time.Time) error {
 	packed := make([]kpl.Record, m.records.Aggregate)
 	var n int64
@@ -203,8 +204,8 @@ func (m *market) send(ctx context.Context, end time.Time) error {
 	return ctx.Err()
 }
 
-// marketSample holds the constant parts of a record: before the time, between the user and the
-// request ID, and after the ID.
+// marketSample is a record template. A record consists of head, the time and the user, middle, the
+// request ID, and tail.
 type marketSample struct{ head, middle, tail []byte }
 
 func sampleOf(record []byte) marketSample {

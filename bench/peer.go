@@ -19,10 +19,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// errNotInstalled is returned for a peer whose Python package is missing.
+// errNotInstalled is returned if the Python package of a competing engine is missing.
 var errNotInstalled = errors.New("is not installed")
 
-// peerKind says how to run a peer.
+// peerKind describes a competing engine: its name, its Python module and the script that runs it.
 type peerKind struct{ name, module, script string }
 
 var peerKinds = []peerKind{
@@ -45,7 +45,7 @@ type peer struct {
 
 var _ engine = (*peer)(nil)
 
-// startPeer starts the process of a peer.
+// startPeer starts the Python process of a competing engine.
 func startPeer(ctx context.Context, kind peerKind, o *Options) (*peer, error) {
 	if err := exec.CommandContext(ctx, o.Python, "-c", "import "+kind.module).Run(); err != nil {
 		return nil, fmt.Errorf("the Python package %s %w", kind.module, errNotInstalled)
@@ -116,7 +116,8 @@ func (p *peer) load(ctx context.Context, d *dataset) (f scorecard.LoadStats, err
 	return f, err
 }
 
-// peerType names a type for the peers' runners.
+// peerType returns the name of a column type as the Python scripts of the competing engines expect
+// it.
 func peerType(t schema.Type) string {
 	switch t.ID {
 	case schema.TypeInt16:

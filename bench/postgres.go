@@ -19,7 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// postgres is a temporary PostgreSQL server that stores the history as an event table.
+// postgres is a temporary PostgreSQL server for the temporal benchmark. It stores the price history
+// as an ordinary table of change events.
 type postgres struct {
 	o    *TemporalOptions
 	bin  string // directory of the binaries
@@ -80,7 +81,9 @@ func (p *postgres) command(ctx context.Context, name string, args ...string) err
 	line := slices.Concat(p.as, []string{filepath.Join(p.bin, name), "-D", filepath.Join(p.dir, "data")}, args)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Dir = p.dir
-	log, err := os.Create(filepath.Join(p.dir, name+".out")) // the server would inherit a pipe and keep it open
+	// Capture the output in a file. The PostgreSQL server would inherit a pipe and keep it open, so
+	// cmd.Run would never return.
+	log, err := os.Create(filepath.Join(p.dir, name+".out"))
 	if err != nil {
 		return err
 	}
@@ -100,7 +103,7 @@ func (p *postgres) close() {
 	if p.conn != nil {
 		p.conn.Close(context.Background())
 	}
-	_ = p.command(context.Background(), "pg_ctl", "-m", "immediate", "stop") // it may not have started
+	_ = p.command(context.Background(), "pg_ctl", "-m", "immediate", "stop") // fails if the server never started
 	os.RemoveAll(p.dir)
 }
 
@@ -119,7 +122,7 @@ func (p *postgres) begin(ctx context.Context) error {
 	return err
 }
 
-// text writes rows as COPY reads them.
+// text writes the rows of b to the named file in COPY text format.
 func (p *postgres) text(name string, b *column.Batch) error {
 	f, err := os.Create(filepath.Join(p.dir, name))
 	if err != nil {
@@ -152,7 +155,7 @@ func (p *postgres) text(name string, b *column.Batch) error {
 	return w.Flush()
 }
 
-// write loads the text equivalent of a Parquet file.
+// write loads the COPY text file that has the same rows as the given Parquet file.
 func (p *postgres) write(ctx context.Context, file string) error {
 	name := filepath.Base(file)
 	return p.copy(ctx, "ev", name[:len(name)-len(filepath.Ext(name))])

@@ -24,13 +24,13 @@ import (
 	"github.com/alluviumdb/alluvium/bench/loadgen"
 )
 
-// store is a standalone process under test.
+// store is a standalone Alluvium process under test.
 type store struct {
 	cmd       *exec.Cmd
 	args      []string
 	dir       string
 	http, pg  string
-	broker    string // HTTP, for queries
+	broker    string // HTTP address for queries
 	startedIn time.Duration
 }
 
@@ -82,7 +82,7 @@ func (s *store) launch(ctx context.Context, exe string) error {
 	return nil
 }
 
-// restart ends the process and starts it again over its data.
+// restart stops the process and starts it again with the same data directory.
 func (s *store) restart(ctx context.Context) error {
 	s.cmd.Process.Signal(syscall.SIGTERM)
 	s.cmd.Wait()

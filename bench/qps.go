@@ -31,8 +31,8 @@ type workload struct {
 	keys      int
 }
 
-// workloads returns the dashboard queries under load: d01 with one key and with many keys, d02 and
-// d03.
+// workloads returns the queries whose throughput is measured: lookups of a fixed and of a random
+// key, a top-10 query and daily totals.
 func workloads(rows int) []workload {
 	sql := map[string]string{}
 	for _, q := range ssb.Dashboard {
@@ -104,8 +104,9 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 	return nil
 }
 
-// disableShortcuts applies plainSettings. It returns the accepted settings, and notes about the
-// rejected ones.
+// disableShortcuts turns off the features that return results without scanning rows (see
+// plainSettings). It returns the settings that the server accepted, and a note for each setting
+// that it rejected.
 func (a *alluvium) disableShortcuts(ctx context.Context) (accepted [][2]string, notes []string) {
 	for _, kv := range plainSettings {
 		if err := a.set(ctx, kv[0], kv[1]); err != nil {

@@ -33,8 +33,8 @@ type RemoteOptions struct {
 
 const week = 7
 
-// remoteQuery covers a number of days, or all if days is 0. Its SQL has a %s for the date
-// predicate.
+// remoteQuery is a query over the given number of days, or over the whole table if days is 0. Its
+// SQL has a %s for the date predicate.
 type remoteQuery struct {
 	name string
 	days int
@@ -68,7 +68,7 @@ type remoteStats struct {
 	requests, bytes int64
 }
 
-// remoteRun is one run of the benchmark.
+// remoteRun holds the state of the Remote benchmark.
 type remoteRun struct {
 	o     RemoteOptions
 	proxy *latencyProxy
@@ -126,13 +126,13 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 
 func duckThreads() int { return max(32, 4*runtime.NumCPU()) }
 
-// emptyStore deletes what the benchmark has written, as far as it can.
+// emptyStore deletes the objects that the benchmark has written, on a best-effort basis.
 func emptyStore(ctx context.Context, s objstore.Store) {
 	_ = s.List(ctx, "", func(o objstore.Info) error { return s.Delete(ctx, o.Key) })
 	s.Close()
 }
 
-// restartCold starts the store again without its block cache, and waits until it has all segments.
+// restartCold restarts Alluvium with an empty block cache, and waits until it has all segments.
 func (r *remoteRun) restartCold(ctx context.Context, a *alluvium) (err error) {
 	a.conn.Close(ctx)
 	a.cmd.Process.Kill()

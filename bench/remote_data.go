@@ -25,9 +25,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// The table of `bench remote` has a segment, and a Parquet file, for each day. All days have the
-// same rows, so that any size costs one build: the day is a constant in the footer of a segment,
-// and a part of the name of a Parquet file.
+// The table of `bench remote` has one segment and one Parquet file per day. All days have the same
+// rows, so a table of any size needs only one segment and one Parquet file to be built. The copies
+// differ only in their date, which is a constant in the segment's footer and part of the Parquet
+// file's name.
 
 const (
 	dayRows = 1_000_000
@@ -65,8 +66,8 @@ func dayRowsOf(s *schema.Schema) *column.Batch {
 // remoteData describes the table in S3.
 type remoteData struct {
 	days                       int
-	segmentBytes, parquetBytes int64    // of one day
-	files                      []string // of Parquet
+	segmentBytes, parquetBytes int64    // file sizes for one day
+	files                      []string // the Parquet files
 }
 
 // loadRemote loads the table into Alluvium, and writes it as Parquet to lake unless lake is nil.
@@ -131,8 +132,9 @@ func (d *remoteData) putSegments(ctx context.Context, s *store, file []byte) err
 	return s.post(ctx, fmt.Sprintf("%s/commit?segments=%d", path, d.days), nil)
 }
 
-// restamped returns a segment with another name, and another time in its first column, which is
-// a constant. Its row sum stays that of the first day.
+// restamped returns a copy of a segment file with a new name and a new value for its constant time
+// column. Only the footer changes. The checksum of the rows is not recomputed, so it remains that
+// of the original.
 func restamped(file []byte, name string, micros int64) ([]byte, error) {
 	t, err := format.ReadTrailer(file[len(file)-format.TrailerBytes:], uint64(len(file)))
 	if err != nil {

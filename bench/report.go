@@ -107,7 +107,7 @@ func (t *table) cpuRatio(query string) (float64, bool) {
 	return ours / least, ours > 0 && !math.IsInf(least, 1)
 }
 
-// details are the columns p99, CPU and memory of one query.
+// details formats the table cells for one query's p99 latency, CPU time and memory use.
 func details(e *scorecard.EngineResult, query string) string {
 	b, ok := e.Blocks[query]
 	if !ok {
@@ -116,7 +116,7 @@ func details(e *scorecard.EngineResult, query string) string {
 	return fmt.Sprintf(" %.2f | %.2f | %d |", report.P99(b.Millis), b.CPUMillis, b.AnonBytes>>20)
 }
 
-// variants writes a table per variant that was measured.
+// variants writes one table for each alternative Alluvium configuration that was measured.
 func (t *table) variants(w io.Writer) {
 	for i := range t.result.Variants {
 		v := &t.result.Variants[i]

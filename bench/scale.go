@@ -23,11 +23,11 @@ import (
 type ScaleOptions struct {
 	Rows    int
 	Servers []int   // cluster sizes; the first is the baseline
-	Cores   float64 // of each server
+	Cores   float64 // CPU limit per server
 	Length  time.Duration
 	// State lists the data sizes, in gigabytes, at which adding a server is measured.
 	State []int
-	Rate  int // records a second while a server joins
+	Rate  int // records per second that are ingested while a server joins
 }
 
 const (
@@ -51,7 +51,7 @@ func Scale(ctx context.Context, w io.Writer, o ScaleOptions) error {
 	fmt.Fprintf(&b, "%s. Each server has %.2f of a core.\n\n", report.Machine(), o.Cores)
 	for _, part := range []func(context.Context, io.Writer, string, ScaleOptions) error{growth, joins} {
 		if err := part(ctx, &b, broker, o); err != nil {
-			w.Write(b.Bytes()) // what was measured so far
+			w.Write(b.Bytes()) // print the partial results
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func growth(ctx context.Context, w io.Writer, broker string, o ScaleOptions) err
 type scaleResult struct {
 	servers, copies int
 	rowsPerSecond   float64
-	rowsPerCPU      float64 // counts each replica's rows
+	rowsPerCPU      float64 // rows per CPU second; a row counts once per replica
 	load            loadgen.Result
 }
 
@@ -235,7 +235,7 @@ func join(ctx context.Context, w io.Writer, broker string, gb int, o ScaleOption
 	return nil
 }
 
-// pauseWatch keeps the longest time in which no new row became visible.
+// pauseWatch records the longest interval during which no new row became visible.
 type pauseWatch struct{ longest atomic.Int64 }
 
 func (p *pauseWatch) run(ctx context.Context, f *fleet) error {

@@ -80,12 +80,13 @@ func Levels(ctx context.Context, w io.Writer, o LevelOptions) error {
 				return err
 			}
 		}
-		slices.Reverse(turns) // cancel the effect of run order on CPU caches
+		slices.Reverse(turns) // alternate the order, so that no level always benefits from warm CPU caches
 	}
 	return report.WriteAll(w, levelTable(runs, s.Queries, o))
 }
 
-// compareLevels runs a query in each store in turn.
+// compareLevels times a query at each SIMD level in turn. In round 0 it also checks that all levels
+// return the same result.
 func compareLevels(ctx context.Context, runs []*levelRun, q *query, round, times int) error {
 	var first [][]*string
 	for i, r := range runs {

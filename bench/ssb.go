@@ -18,7 +18,7 @@ func SSB(ctx context.Context, w io.Writer, o Options) error {
 	return runSuite(ctx, w, flat("ssb", "Star schema benchmark, flat table", ssb.Queries), &o)
 }
 
-// Dash measures 12 queries as dashboards send them, on the same table.
+// Dash measures 12 typical dashboard queries on the flat SSB table.
 func Dash(ctx context.Context, w io.Writer, o Options) error {
 	return runSuite(ctx, w, flat("dash", "Dashboards over the flat table", ssb.Dashboard), &o)
 }

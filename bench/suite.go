@@ -27,9 +27,10 @@ type Options struct {
 	Rounds, Runs int
 	// Budget, if positive, reduces Runs for slow queries: a round stops after about this long.
 	Budget time.Duration
-	// Python is the interpreter with the peers' packages, and Peers the directory of their runners.
+	// Python is an interpreter that has the packages of the competing engines. Peers is the
+	// directory of the scripts that run these engines.
 	Python, Peers string
-	// Only names the peers that take part; empty means all.
+	// Only names the competing engines to measure; empty means all.
 	Only []string
 	// Scale is the scale factor of benchmarks that have one, instead of Rows.
 	Scale float64
@@ -45,13 +46,13 @@ type Options struct {
 // suite is a set of queries over generated tables.
 type suite struct {
 	Name, Title string
-	// Tables are generated. Their size defaults to Options.Rows.
+	// Tables lists the tables to generate. Their size defaults to Options.Rows.
 	Tables []data.Table
 	// Made lists datasets whose files already exist.
 	Made     []*dataset
 	Queries  []query
 	Variants []variant
-	// Unsupported names the peers whose runners cannot run the suite.
+	// Unsupported names the competing engines that cannot run the suite.
 	Unsupported []string
 	// Inexact names the peers whose differing results are reported but do not fail the run.
 	Inexact []string
@@ -63,8 +64,8 @@ type suite struct {
 type variant struct {
 	Name     string
 	Settings [][2]string
-	// Config, if set, is a table config with which the only table is loaded into a new process.
-	// Otherwise the variant reuses the main process.
+	// If Config is set, the variant starts a new process and loads the suite's single table with
+	// this table config. Otherwise the variant reuses the main process.
 	Config []byte
 	// Queries selects queries by name; nil means all.
 	Queries func(name string) bool
@@ -104,7 +105,7 @@ func measureSuite(ctx context.Context, s *suite, o *Options) (*scorecard.Result,
 	return r.result, r.save()
 }
 
-// runner holds the engines of a run.
+// runner holds the engines, datasets and results while a suite is measured.
 type runner struct {
 	suite   *suite
 	opts    *Options
@@ -267,7 +268,7 @@ func (r *runner) check(ctx context.Context) error {
 	return nil
 }
 
-// record writes DuckDB's results.
+// record saves DuckDB's query results as golden data (see Options.Answers).
 func (r *runner) record() error {
 	doc, err := answer.Format(r.recorded)
 	if err != nil {

@@ -22,12 +22,13 @@ type TemporalOptions struct {
 	// Periods is the number of periods per instrument, with one commit per period. Ten commits of
 	// corrections add another 10% of rows, followed by one small commit.
 	Instruments, Periods int
-	Runs                 int // per query
-	// Commits is the length of the long history in measureCommitGrowth; 0 skips that measurement.
+	Runs                 int // timed executions per query
+	// Commits is the number of commits up to which measureCommitGrowth grows a table's history; 0
+	// skips that measurement.
 	Commits int
 	// Python and Peers are as in Options.
 	Python, Peers string
-	// Only names the peers that take part; empty means all.
+	// Only names the competing engines to measure; empty means all.
 	Only []string
 	// Scratch is the temporary directory; empty means the system default.
 	Scratch string
@@ -222,7 +223,7 @@ func (t *temporalRun) report() []byte {
 	return b.Bytes()
 }
 
-// takesPart reports whether a peer is selected.
+// takesPart reports whether the options select a competing engine.
 func (o *TemporalOptions) takesPart(name string) bool {
 	return len(o.Only) == 0 || slices.Contains(o.Only, name)
 }

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// The first fewCommits commits write the queriedKeys keys that commitQueries read. All later
-	// commits write other keys of the same table.
+	// The first fewCommits commits write the keys that commitQueries read; there are queriedKeys
+	// such keys. All later commits write other keys of the same table.
 	fewCommits, queriedKeys = 100, 20
 	commitWriters           = 32
 )
@@ -26,8 +26,8 @@ var commitQueries = []temporalQuery{
 	{Name: "latest ten rows of system.commits", Own: "SELECT * FROM system.commits ORDER BY commit DESC LIMIT 10"},
 }
 
-// measureCommitGrowth times queries on a new node after fewCommits and after o.Commits commits of
-// one row each.
+// measureCommitGrowth measures how query time grows with the number of commits. On a new node, it
+// times the queries after fewCommits single-row commits, and again after o.Commits.
 func measureCommitGrowth(ctx context.Context, w io.Writer, o *TemporalOptions) error {
 	a, err := startAlluvium(ctx)
 	if err != nil {

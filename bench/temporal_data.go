@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// temporalDays is the length of a period.
+	// temporalDays is the number of days in one valid-time period of the price history.
 	temporalDays = 7
 	// temporalCorrections is the number of commits with retroactive corrections. temporalLast is
 	// the row count of the small final commit.
@@ -49,7 +49,7 @@ type history struct {
 
 func (h *history) commits() int { return h.o.Periods + temporalCorrections + 1 }
 
-// next returns the rows of commit c, from 1 on.
+// next returns the rows of commit c. Commits are numbered from 1.
 func (h *history) next(c int) *column.Batch {
 	b, n := &column.Batch{}, h.o.Instruments
 	switch {
@@ -83,7 +83,8 @@ func (h *history) add(b *column.Batch, instrument, from, to, c int) {
 	h.seq++
 }
 
-// probes returns as-of join probes with a random instrument, day and commit.
+// probes returns the probe-side rows of the as-of joins, each with a random instrument, day and
+// commit.
 func (h *history) probes() *column.Batch {
 	b := &column.Batch{}
 	data.Prepare(probeFields, b, temporalProbes)
@@ -97,7 +98,7 @@ func (h *history) probes() *column.Batch {
 	return b
 }
 
-// batchSource gives the rows of a batch.
+// batchSource is a data.Source that returns the rows of an existing batch.
 type batchSource struct{ left *column.Batch }
 
 func (s *batchSource) Next(n int, b *column.Batch) bool {

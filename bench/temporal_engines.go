@@ -22,7 +22,7 @@ var temporalEngines = []func(ctx context.Context, o *TemporalOptions, dir string
 	startPostgres,
 }
 
-// ownHistory is Alluvium, with the prices in a temporal table.
+// ownHistory is the temporalEngine for Alluvium, which stores the prices in a temporal table.
 type ownHistory struct{ *alluvium }
 
 func startOwnHistory(ctx context.Context, o *TemporalOptions, dir string) (temporalEngine, error) {
@@ -90,7 +90,7 @@ func readAll(ctx context.Context, conn *pgx.Conn, text string) error {
 	return rows.Err()
 }
 
-// pythonHistory is a peer in a Python process.
+// pythonHistory is the temporalEngine for a competing engine that runs in a Python process.
 type pythonHistory struct {
 	*peer
 	begun bool

@@ -8,13 +8,14 @@ import (
 // temporalQuery holds the SQL of one query for each engine, as templates over temporalParams.
 type temporalQuery struct {
 	Name, Wanted string
-	// Own is the SQL for Alluvium, and Events its equivalent on an event table. Words replaces
-	// Events for specific engines.
+	// Own is the SQL for Alluvium. Events is the equivalent SQL for engines that store the history
+	// as a plain table of change events. Words overrides Events by engine name.
 	Own, Events string
 	Words       map[string]string
 }
 
-// eventsThen selects the events known at a commit and valid on a day.
+// eventsThen is an SQL fragment that selects the events that had been written as of a given commit
+// and are valid on a given day.
 const eventsThen = "FROM ev WHERE c <= {{.Commit}} AND vf <= DATE '{{.Day}}' AND vt > DATE '{{.Day}}'"
 
 var temporalQueries = []temporalQuery{
@@ -37,7 +38,8 @@ var temporalQueries = []temporalQuery{
 		Own:    "SELECT vf, vt, price, _sys_from, _sys_to FROM px FOR SYSTEM_TIME ALL WHERE instrument = {{.Instrument}}",
 		Events: "SELECT * FROM ev WHERE instrument = {{.Instrument}} ORDER BY seq",
 	}, {
-		// Peers compare a single day. DIFF compares all days, and also reports the commits.
+		// Alluvium does more work here. The other engines compare the prices of a single day,
+		// whereas DIFF compares all days and also reports the commits.
 		Name: "e difference of a commit of 1,000 changes", Wanted: "10",
 		Own: "SELECT * FROM DIFF(px, VERSION {{.Before}}, VERSION {{.Last}})",
 		Events: "SELECT * FROM (SELECT instrument, arg_max(price, seq) FILTER (WHERE c < {{.Last}}) AS was, arg_max(price, seq) AS later FROM ev" +

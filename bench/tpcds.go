@@ -2,7 +2,7 @@ package bench
 
 import (
 	"context"
-	_ "embed" // parameters
+	_ "embed" // for go:embed
 	"encoding/json"
 	"fmt"
 	"io"

@@ -38,14 +38,14 @@ func upsertTable(name, broker, topic, more string) []byte {
 		name, topic, broker, more)
 }
 
-// Targets for upsert tables: the ingestion rate relative to an append-only table, and index bytes
-// per key.
+// The performance targets for upsert tables: the minimum ingestion rate as a fraction of an
+// append-only table's rate, and the maximum index size in bytes per key.
 const (
 	leastUpsertRate = 0.6
 	mostKeyBytes    = 24
 )
 
-// Upserts runs Upsert with several numbers of rows, one after the other.
+// Upserts runs the Upsert benchmark once for each of the given row counts.
 func Upserts(ctx context.Context, w io.Writer, o UpsertOptions, rows []int) error {
 	for i, n := range rows {
 		if i > 0 {
@@ -117,7 +117,8 @@ func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 	return s.restartOrders(ctx, w, o, int(keys))
 }
 
-// fillOrders produces changes of random orders, each in the partition of its order.
+// fillOrders produces updates of random orders to Kafka. All updates of one order go to the same
+// partition.
 func fillOrders(ctx context.Context, broker, topic string, o UpsertOptions) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchMaxBytes(1<<20), kgo.MaxBufferedRecords(1<<16))
@@ -187,7 +188,8 @@ func (s *store) consumed(ctx context.Context, conn *pgx.Conn, table string, rows
 	return ctx.Err()
 }
 
-// metric sums up the samples of the server whose lines begin with a prefix.
+// metric scrapes the server's /metrics endpoint and returns the sum of the samples whose lines
+// begin with prefix.
 func (s *store) metric(ctx context.Context, prefix string) (sum float64, err error) {
 	addr := ""
 	for i, a := range s.args {

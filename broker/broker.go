@@ -50,14 +50,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Database is the name of the one database.
+// Database is the name of the cluster's only database.
 const Database = "alluvium"
 
 // Config configures a Broker.
 type Config struct {
 	Instance   *pb.Instance
 	Controller api.Controller
-	// Servers finds servers to send fragments to.
+	// Servers provides access to the servers that execute query fragments.
 	Servers scatter.Servers
 	// DisableHedging turns off hedged requests to slow servers. It is for tests.
 	DisableHedging bool
@@ -88,7 +88,7 @@ type Config struct {
 	// KnowsStreamProperty reports whether a stream source reads a property, so that DDL can reject
 	// unknown options. If it is nil, every option is accepted.
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
-	// Meter counts the queries of tables; nil counts nothing.
+	// Meter records the query usage of each table; nil disables metering.
 	Meter *metering.Meter
 	// Memory is the pool shared by all statements of the process; nil means unlimited.
 	Memory *resource.Pool
@@ -122,7 +122,7 @@ type Broker struct {
 
 	brokers          atomic.Uint32 // live brokers according to the leader; 0 if unknown
 	latest           *latestIndexFetcher
-	skipCatchUpUntil atomic.Int64 // Unix ns until which best-effort catch-ups are skipped
+	skipCatchUpUntil atomic.Int64 // Unix ns until which statements skip optional syncs with the controllers
 
 	mu           sync.Mutex // guards the fields below
 	heartbeatErr error      // result of the last heartbeat
@@ -181,8 +181,9 @@ func New(cfg Config) *Broker {
 	return b
 }
 
-// boundaryFor returns httpapi.Config.Boundary. The boundary is the value of a row, so it requires
-// the same privileges as the controller's GET /tables/{table}/timeBoundary.
+// boundaryFor returns the function that implements httpapi.Config.Boundary. A time boundary reveals
+// a value from the table, so the function requires the same privileges as the controller's GET
+// /tables/{table}/timeBoundary.
 func (b *Broker) boundaryFor(cat *catalog.Catalog) func(*http.Request, string) (column, value string, ok bool) {
 	return func(r *http.Request, table string) (column, value string, ok bool) {
 		if !auth.IsAdmin(r.Context()) {
@@ -341,7 +342,9 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
 		inst.Audits = true
-		inst.SegmentFormat = segment.FormatVersion // indicates which tiers this broker supports
+		// Brokers report the segment format too, because it implies which storage tiers they
+		// support.
+		inst.SegmentFormat = segment.FormatVersion
 		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}

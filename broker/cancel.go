@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// brokerNumber returns the prefix of the process IDs of a broker's sessions. If two brokers hash to
-// the same number, cancel requests go to both.
+// brokerNumber hashes a broker's ID to the prefix that all its session PIDs share. If two brokers
+// hash to the same number, cancel requests go to both.
 func brokerNumber(id string) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(id)) // never fails (hash.Hash)
@@ -22,7 +22,7 @@ func brokerNumber(id string) uint32 {
 // forwardCancel forwards a cancel request to the brokers that may own the session.
 func (b *Broker) forwardCancel(ctx context.Context, r session.CancelRequest) bool {
 	if r.PID < 0 {
-		return false // otherwise any client could trigger a broadcast
+		return false // a negative PID would send the request to every broker
 	}
 	for _, in := range b.otherBrokers(r.PID) {
 		if in.PgAddr != "" && b.peers.Cancel(ctx, in.PgAddr, r) {
@@ -69,7 +69,7 @@ func (b *Broker) otherBrokers(pid int32) (out []*pb.Instance) {
 	return out
 }
 
-// httpOf returns the HTTP addresses of the other brokers that may have a session.
+// httpOf returns the HTTP addresses of the other brokers that may own the given session.
 func (b *Broker) httpOf(pid int32) (out []string) {
 	for _, in := range b.otherBrokers(pid) {
 		if in.HttpAddr != "" {

@@ -61,7 +61,9 @@ func (s *source) Tables() ([]*schema.Table, uint64) {
 // tablesOf lists the tables that statements can name.
 func tablesOf(st *clusterview.State) []*schema.Table {
 	out := make([]*schema.Table, 0, len(st.Tables))
-	unreadable := map[string]bool{} // hide both parts of a hybrid table to avoid partial results
+	// If the definition of one part of a hybrid table cannot be decoded, hide both parts, so that
+	// queries do not return partial results.
+	unreadable := map[string]bool{}
 	for _, t := range st.Tables {
 		if t.Def == nil {
 			unreadable[t.Name] = true
@@ -407,7 +409,8 @@ func (s *source) IngestionErrors(ctx context.Context) ([]sysinfo.IngestionError,
 	return out, replicaErrors(s.b.view.State(), failed)
 }
 
-// IngestionMismatches implements catalog.Source. A column has no values only if no server saw one.
+// IngestionMismatches implements catalog.Source. It reports a column as never filled only if no
+// server has seen a value for it.
 func (s *source) IngestionMismatches(ctx context.Context) ([]sysinfo.IngestionMismatch, error) {
 	type key struct{ table, kind, name string }
 	found := map[key]sysinfo.IngestionMismatch{}

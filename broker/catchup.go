@@ -12,14 +12,18 @@ import (
 )
 
 const (
-	// catchUpTimeout bounds a best-effort catch-up, after which the statement uses the local state.
+	// catchUpTimeout limits how long a statement waits for the broker to receive the latest cluster
+	// state if that is optional. After the timeout, the statement uses the state that the broker
+	// has.
 	catchUpTimeout = 250 * time.Millisecond
-	// strictCatchUpTimeout bounds a catch-up that the statement requires.
+	// strictCatchUpTimeout limits how long a statement that requires the latest cluster state waits
+	// for it.
 	strictCatchUpTimeout = 5 * time.Second
-	// writeCatchUpTimeout bounds the catch-up before a write. Like a commit, it outlasts a leader
-	// election.
+	// writeCatchUpTimeout limits how long a write waits for the latest cluster state. Like the
+	// commit timeout, it is longer than a leader election.
 	writeCatchUpTimeout = 15 * time.Second
-	// catchUpBackoff is how long best-effort catch-ups are skipped after one has failed.
+	// catchUpBackoff is how long statements skip the optional wait for the latest cluster state
+	// after such a wait has failed.
 	catchUpBackoff = 2 * time.Second
 )
 

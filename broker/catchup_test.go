@@ -25,7 +25,9 @@ func (laggingWatch) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.Wa
 	return ctx.Err()
 }
 
-// The only broker of a cluster commits all writes itself, but definitions also change over HTTP.
+// A cluster's only broker need not catch up to see writes, because it commits them all itself. It
+// must still catch up to see table definitions, which can also change through the controller's HTTP
+// API.
 func TestSingleBrokerCatchesUpWithDefinitions(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: laggingWatch{}, Logger: slog.New(slog.DiscardHandler)})

@@ -23,8 +23,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// controllerTimeout bounds the retries of a statement's call to the controllers, like those of a
-// commit. Without it, a statement would wait for a lost quorum until statement_timeout.
+// controllerTimeout limits how long a statement retries a call to the controllers. Commits have a
+// similar limit. Without it, a statement would wait for a lost quorum until statement_timeout.
 const controllerTimeout = 30 * time.Second
 
 // callController calls the controllers on behalf of a statement, for at most controllerTimeout.

@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// noQuorum retries every call until its context ends, as api.Client does.
+// noQuorum simulates controllers without a quorum: every call blocks until its context ends, as
+// api.Client does while it retries.
 type noQuorum struct{ api.Controller }
 
 func (noQuorum) Define(ctx context.Context, _ *pb.DefineRequest) (*pb.DefineResponse, error) {

@@ -13,8 +13,9 @@ import (
 const lateRowsWarning = "has late rows: the segment was sealed after the OFFLINE table had covered its earliest timestamp, " +
 	"so queries on the hybrid table may not see all of its rows"
 
-// offlineCoverage records when the OFFLINE table of a hybrid table first reached each point in time.
-// The zero value, for any other table, covers nothing.
+// offlineCoverage records how the OFFLINE part of a hybrid table has grown: for each row timestamp,
+// when data up to that timestamp was first committed. The zero value, which is used for other
+// tables, covers nothing.
 type offlineCoverage struct {
 	boundary int64
 	steps    []coverageStep // by ascending time and commit
@@ -49,8 +50,9 @@ func newCoverage(boundary int64, segments []*pb.Segment) offlineCoverage {
 	return c
 }
 
-// hasLateRows reports whether a REALTIME segment has rows at or before the time boundary that were
-// sealed too late to be in the OFFLINE table. Rows sealed earlier are the normal overlap.
+// hasLateRows reports whether a REALTIME segment may have rows that queries miss. These are rows at
+// or before the time boundary, in a segment that was sealed after the OFFLINE data for their time
+// was committed. A segment that was sealed earlier is part of the normal overlap of the two tables.
 func (c offlineCoverage) hasLateRows(g *pb.Segment) bool {
 	if !g.HasTime || !clusterstate.Visible(g) || g.MinTime > c.boundary {
 		return false

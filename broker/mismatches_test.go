@@ -37,7 +37,7 @@ func (oneServerCluster) Status(context.Context) (*pb.StatusResponse, error) {
 	return nil, errors.New("no status")
 }
 
-// failingServer answers each request for a system table with a gRPC status.
+// failingServer responds to each request for a system table with a gRPC error.
 type failingServer struct {
 	scatter.Server
 	code codes.Code

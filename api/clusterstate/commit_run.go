@@ -18,10 +18,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ErrCommitRecords is wrapped by errors for records that are corrupt or do not match their run.
+// ErrCommitRecords is wrapped by the errors for archived commit records that are corrupt or do not
+// match their pb.CommitRun summary.
 var ErrCommitRecords = errors.New("archived commit records are corrupt")
 
-// maxPackedCommits limits the decompressed size of a run's records, in bytes.
+// maxPackedCommits limits the decompressed size of one archive of commit records, in bytes.
 const maxPackedCommits = 1 << 30
 
 var (
@@ -33,8 +34,8 @@ var (
 	})
 )
 
-// PackCommits archives a non-empty list of consecutive commits as a run and compressed records.
-// before is the hash of the preceding commit.
+// PackCommits archives a non-empty list of consecutive commits. It returns their summary and their
+// full records in compressed form. before is the hash of the commit that precedes the list.
 func PackCommits(before []byte, list []*pb.Commit) (*pb.CommitRun, []byte, error) {
 	last := list[len(list)-1]
 	r := &pb.CommitRun{First: list[0].Number, Last: last.Number, LastMicros: last.TimeMicros, LastIndex: last.Index, Hash: last.Hash}
@@ -85,7 +86,8 @@ func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
 	t.Last, t.EndSeq = number, c.EndSeq
 }
 
-// DecodeCommits decodes a run's records without verifying them. The commits have no hashes.
+// DecodeCommits decompresses and decodes the records that PackCommits produced, without verifying
+// them. The Hash field of the returned commits is not set.
 func DecodeCommits(records []byte) (*pb.PackedCommits, error) {
 	z, err := commitUnpacker()
 	if err != nil {
@@ -102,8 +104,8 @@ func DecodeCommits(records []byte) (*pb.PackedCommits, error) {
 	return packed, nil
 }
 
-// AllCommits iterates over the commits of runs, whose records read supplies, and then over recent.
-// It stops after the first error.
+// AllCommits iterates over the archived commits in runs and then over the commits in recent. It
+// calls read to fetch the records of each run, and stops after the first error.
 func AllCommits(runs []*pb.CommitRun, recent iter.Seq[*pb.Commit], read func(*pb.CommitRun) ([]byte, error)) iter.Seq2[*pb.Commit, error] {
 	return func(yield func(*pb.Commit, error) bool) {
 		for _, r := range runs {
@@ -130,7 +132,8 @@ func AllCommits(runs []*pb.CommitRun, recent iter.Seq[*pb.Commit], read func(*pb
 	}
 }
 
-// UnpackCommits decodes a run's records and verifies their hash chain against the run.
+// UnpackCommits decodes archived commit records and verifies their hash chain against the
+// pb.CommitRun that summarizes them.
 func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 	packed, err := DecodeCommits(records)
 	if err != nil {
@@ -173,7 +176,7 @@ type PastCommit struct {
 	Index  uint64
 }
 
-// PastCommits iterates over the commits of a run.
+// PastCommits iterates over the archived commits that a pb.CommitRun summarizes.
 func PastCommits(r *pb.CommitRun) iter.Seq[PastCommit] {
 	return func(yield func(PastCommit) bool) {
 		for c := newTimeCursor(r); c.advance() && yield(c.PastCommit); {
@@ -184,7 +187,7 @@ func PastCommits(r *pb.CommitRun) iter.Seq[PastCommit] {
 // PastRows is the range of rows [FirstSeq, EndSeq) that a commit added to a table.
 type PastRows struct{ Number, FirstSeq, EndSeq uint64 }
 
-// PastRowsOf iterates over the commits of a table in a run.
+// PastRowsOf iterates over the row ranges that a run of archived commits added to one table.
 func PastRowsOf(t *pb.TableRun) iter.Seq[PastRows] {
 	return func(yield func(PastRows) bool) {
 		for c := newRowCursor(t); c.advance() && yield(c.PastRows); {

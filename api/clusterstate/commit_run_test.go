@@ -32,7 +32,8 @@ func manyCommits(n int) (before []byte, list []*pb.Commit) {
 	return []byte("before"), list
 }
 
-// TestPackCommits checks the run's summaries and the round trip of its records.
+// TestPackCommits checks the summary that PackCommits builds, and that the packed commit records
+// survive a round trip.
 func TestPackCommits(t *testing.T) {
 	before, list := manyCommits(50)
 	r, records, err := PackCommits(before, list)
@@ -79,7 +80,7 @@ func TestPackCommits(t *testing.T) {
 	}
 }
 
-// FuzzCommitRun decodes arbitrary bytes as a run.
+// FuzzCommitRun decodes arbitrary bytes as archived commits.
 func FuzzCommitRun(f *testing.F) {
 	before, list := manyCommits(9)
 	r, _, err := PackCommits(before, list)

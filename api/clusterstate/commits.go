@@ -62,7 +62,9 @@ func (h *HashInput) Sum() []byte {
 // first commit. The latest hash therefore authenticates the whole history. A chain can mix the two
 // formats that docs/security/hash-format.md specifies.
 func CommitHash(before []byte, c *pb.Commit) []byte {
-	// Format 1 does not cover the newer fields, so adding one to an old commit must change its format.
+	// Hash format 1 does not cover Definitions or Remainders. A commit that has either field is
+	// always hashed in the extended format, so that adding the field to an old commit changes its
+	// hash.
 	extended := c.GetHashFormat() != 0 || len(c.GetDefinitions()) > 0 ||
 		slices.ContainsFunc(c.GetTables(), func(t *pb.TableCommit) bool { return len(t.GetRemoval().GetRemainders()) > 0 })
 	var h HashInput

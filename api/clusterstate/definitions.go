@@ -20,7 +20,8 @@ const (
 	KindFunction = "function"
 )
 
-// Definitions holds the definitions that exist at one point of the hash chain, by ID.
+// Definitions holds the definitions of tables and SQL objects that exist as of one commit of the
+// hash chain, by object ID.
 type Definitions map[uint32]*pb.Definition
 
 // Apply records changes in order.
@@ -95,8 +96,9 @@ func CoveredDefinitions(c Catalog, recorded Definitions) Definitions {
 	return out
 }
 
-// objectBody returns the recorded form of an object. A legal hold is recorded as a hash, because
-// its condition can quote keys that are erased later.
+// objectBody returns the definition of an SQL object in the form that the hash chain records. For a
+// legal hold, only a hash of the definition is recorded, because its predicate can contain key
+// values that must be erased later.
 func objectBody(o *pb.SQLObject) []byte {
 	if o.Kind != KindHold {
 		return o.Definition
@@ -105,7 +107,9 @@ func objectBody(o *pb.SQLObject) []byte {
 	return hex.AppendEncode(nil, sum[:])
 }
 
-// tableBody returns the parts of a temporal table's definition that give its rows their meaning.
+// tableBody returns the definition of a temporal table in the form that the hash chain records. It
+// includes what is needed to interpret the rows, such as the schema, but not the retention or
+// partitioning settings.
 func tableBody(t *pb.Table) []byte {
 	var config struct {
 		Name     string         `json:"tableName"`
@@ -143,8 +147,8 @@ func tableBody(t *pb.Table) []byte {
 	return body
 }
 
-// FindTag returns the tag that has a name at the end of history, and the index of its creation in
-// history. It returns nil if there is no such tag.
+// FindTag returns the tag with the given name that still exists after all changes in history, and
+// the index of the entry that created it. It returns nil if there is no such tag.
 func FindTag(history []*pb.Definition, name string) (*Tag, int) {
 	dropped := map[uint32]bool{}
 	for i, d := range slices.Backward(history) {

@@ -31,7 +31,7 @@ func ParseDead(raw []byte) (*roaring.Bitmap, error) {
 	return rows, rows.Validate()
 }
 
-// UnionOfDead returns the rows of all sets.
+// UnionOfDead decodes the given delete bitmaps and returns their union.
 func UnionOfDead(sets []*pb.DeadSet) (*roaring.Bitmap, error) {
 	out := roaring.New()
 	for _, s := range sets {

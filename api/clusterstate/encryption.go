@@ -88,7 +88,7 @@ func KeyUses(e schema.Encryption, clusterKey string, segments iter.Seq[*pb.Segme
 	if key := cmp.Or(e.Key, clusterKey); key != "" {
 		of(key).Current = true
 	}
-	var newest *pb.Segment // among the segments with S3 server-side encryption
+	var newest *pb.Segment // the newest segment that uses S3 server-side encryption
 	for seg := range segments {
 		if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || seg.Uri == "" {
 			continue
@@ -103,7 +103,9 @@ func KeyUses(e schema.Encryption, clusterKey string, segments iter.Seq[*pb.Segme
 	}
 	switch i := slices.IndexFunc(uses, func(u KeyUse) bool { return strings.HasPrefix(u.Key, S3Key) && strings.HasSuffix(u.Key, e.KMSKey) }); {
 	case e.SSE != "aws:kms":
-	case !NamesKMSKey(e) && newest != nil: // only S3 can resolve an alias or the default key
+	case !NamesKMSKey(e) && newest != nil:
+		// Only S3 can resolve an alias or the default key, so assume that the key of the newest
+		// segment is the current one.
 		of(S3Key + newest.KmsKey).Current = true
 	case i >= 0:
 		uses[i].Current = true

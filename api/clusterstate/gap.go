@@ -4,7 +4,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// GapReason describes why the records of a gap were not ingested.
+// GapReason describes why a range of stream records (a gap) was not ingested.
 func GapReason(g *pb.Gap) string {
 	if g.Reason == "" {
 		return "records expired from the stream before they were consumed"

@@ -36,8 +36,8 @@ type Tag struct {
 // Hold defines a legal hold, which protects rows of a temporal table from expiry and erasure.
 type Hold struct {
 	Table uint32 `json:"table"`
-	// Where is a predicate on the keys, using the column names as of commit Made. "" matches all
-	// keys.
+	// Where is a predicate on the key columns; "" matches all keys. It uses the names that the
+	// columns had at the commit whose number is in Made.
 	Where string `json:"where,omitempty"`
 	Made  uint64 `json:"made"`
 	// From and To are the inclusive range of protected commits. To is 0 for no end.
@@ -103,7 +103,8 @@ func DueHorizon(t *schema.Table, now time.Time, past CommitTimes) *pb.Horizon {
 // as at most maxCommitGap.
 func retainedSince(p schema.Period, now time.Time, past CommitTimes) time.Time {
 	for end := now.UnixMicro(); ; {
-		// Between commit n and end, only the gap directly after n can exceed maxCommitGap.
+		// Walk backward, looking for long gaps between commits. All commits between n and end are
+		// within maxCommitGap of end, so only the gap directly after n can be too long.
 		n := past.CommitAt(end - maxCommitGap.Microseconds())
 		at, next := past.CommitMicros(n), past.CommitMicros(n+1)
 		if n == 0 {
@@ -122,8 +123,9 @@ func retainedSince(p schema.Period, now time.Time, past CommitTimes) time.Time {
 	}
 }
 
-// NextHorizon advances old to the horizon to, or returns nil if nothing changes. It never moves
-// backward, and pins the still-retained ranges that tags and legal holds name.
+// NextHorizon returns a table's history horizon after advancing it from old toward to, or nil if
+// nothing changes. The horizon never moves backward. Commits that a tag or legal hold refers to are
+// pinned, so that they stay readable, provided that old still retained them.
 func NextHorizon(old, to *pb.Horizon, table uint32, objects iter.Seq[*pb.SQLObject]) *pb.Horizon {
 	next := &pb.Horizon{Commit: max(old.GetCommit(), to.GetCommit()), HasValid: old.GetHasValid() || to.GetHasValid(), Valid: old.GetValid()}
 	if to.GetHasValid() && (!old.GetHasValid() || to.Valid > old.Valid) {
@@ -151,7 +153,8 @@ func NextHorizon(old, to *pb.Horizon, table uint32, objects iter.Seq[*pb.SQLObje
 	return next
 }
 
-// pinOf returns the range of a table's commits that o pins, or nil.
+// pinOf returns the range of a table's commits that the tag or legal hold o protects from expiry,
+// or nil if o does not apply to the table.
 func pinOf(o *pb.SQLObject, table uint32) *pb.Pin {
 	tag, hold := ParseTagOrHold(o)
 	switch {
@@ -170,7 +173,7 @@ func pinOf(o *pb.SQLObject, table uint32) *pb.Pin {
 	return nil
 }
 
-// covered reports whether h already retains p.
+// covered reports whether the horizon h already retains all history that the pin p would protect.
 func covered(h *pb.Horizon, p *pb.Pin) bool {
 	reaches := func(hasValid bool, valid int64) bool { return !hasValid || p.HasValid && valid <= p.Valid }
 	if p.From >= h.Commit && reaches(h.HasValid, h.Valid) {
@@ -206,17 +209,17 @@ func Retains(h *pb.Horizon, commit uint64) (valid int64, ok bool) {
 	return valid, ok
 }
 
-// RemovalRejected begins the error of a task that found rows that do not match their commit. Such a
-// task is not retried.
+// RemovalRejected is the prefix of the error that a row removal task reports if the stored rows do
+// not match their commit. Such a task is not retried.
 const RemovalRejected = "no rows were removed because verification failed"
 
 // BucketEnds holds the next sequence number of each bucket of a table at one time.
 type BucketEnds struct {
-	First   uint64   `json:"written,omitempty"` // of bucket 0
+	First   uint64   `json:"written,omitempty"` // next sequence number of bucket 0
 	Further []uint64 `json:"furtherWritten,omitempty"`
 }
 
-// Of returns the end of a bucket, or 0 if the table has no such bucket.
+// Of returns the next sequence number of a bucket, or 0 if the table has no such bucket.
 func (e BucketEnds) Of(b schema.Bucket) uint64 {
 	switch {
 	case b == 0:
@@ -228,12 +231,13 @@ func (e BucketEnds) Of(b schema.Bucket) uint64 {
 }
 
 // Removed is a task's report on the rows that it physically removed from a temporal table. Digest
-// covers the removed rows, and Rest the remaining rows of their blocks.
+// is the hash of the removed rows, and Rest is the hash of the rows that remain in the affected
+// blocks.
 type Removed struct {
 	Rows   uint64 `json:"rows"`
 	Digest []byte `json:"digest"`
 	Rest   []byte `json:"rest"`
-	// Remainders covers the same rows as Rest, by commit.
+	// Remainders hashes the same rows as Rest, but broken down by commit.
 	Remainders []*pb.Remainder `json:"remainders,omitempty"`
 	// End is one past the last sequence number examined.
 	End uint64 `json:"end"`

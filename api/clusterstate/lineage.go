@@ -14,8 +14,8 @@ func Lineage(t *pb.Table) string {
 	return cmp.Or(t.GetLineage(), fmt.Sprintf("%d-%d", t.GetId(), t.GetCreatedMicros()))
 }
 
-// OwnCommit reports whether a commit to table id is part of t's history: id is t, or an ancestor
-// from which t was later copied.
+// OwnCommit reports whether a commit to the table with the given id is part of t's history. That is
+// the case if id is t itself, or if t was copied from that table after the commit.
 func OwnCommit(t *pb.Table, id uint32, commit uint64) bool {
 	return id == t.GetId() || slices.ContainsFunc(t.GetAncestors(), func(a *pb.Ancestor) bool { return a.TableId == id && commit <= a.Last })
 }

@@ -5,6 +5,6 @@ package clusterstate
 // directories. Only the recovery writes this setting.
 const SettingRecoveredFrom = "alluvium.recovered.from"
 
-// RecoveryEndReason is the end reason of the write segments that were consuming when the cluster
-// with the given ID lost its quorum.
+// RecoveryEndReason returns the reason that a recovery records when it ends the consuming segments
+// of write partitions. clusterID identifies the cluster that lost its quorum.
 func RecoveryEndReason(clusterID string) string { return "recovery of cluster " + clusterID }

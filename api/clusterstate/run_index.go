@@ -7,8 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Runs are delta-encoded, so they can be decoded only from the start. An index saves the decoder's
-// state at every indexInterval-th commit, which takes about a byte per commit.
+// indexInterval is the number of commits between two entries of a sparse index. The commits of a
+// pb.CommitRun are delta-encoded, so without an index they can be decoded only from the start. Each
+// entry saves the decoder's state, which costs about one byte per commit.
 const indexInterval = 64
 
 func buildIndex[C any](cursor C, advance func(*C) bool) []C {
@@ -21,7 +22,7 @@ func buildIndex[C any](cursor C, advance func(*C) bool) []C {
 	return index
 }
 
-// TimeCursor is a position among the commits of a run.
+// TimeCursor is a position among the archived commits of a pb.CommitRun.
 type TimeCursor struct {
 	PastCommit
 	rest []byte
@@ -41,10 +42,10 @@ func (c *TimeCursor) advance() bool {
 	return true
 }
 
-// TimeIndex is a sparse index of the commits of a run.
+// TimeIndex is a sparse index of the archived commits of a pb.CommitRun.
 type TimeIndex []TimeCursor
 
-// IndexTimes builds the index of a run.
+// IndexTimes builds the sparse index of the commits of a pb.CommitRun.
 func IndexTimes(r *pb.CommitRun) TimeIndex {
 	return buildIndex(newTimeCursor(r), (*TimeCursor).advance)
 }
@@ -92,10 +93,10 @@ func (c *rowCursor) advance() bool {
 	return true
 }
 
-// RowIndex is a sparse index of one table's commits in a run.
+// RowIndex is a sparse index of one table's archived commits in a pb.CommitRun.
 type RowIndex []rowCursor
 
-// IndexRows builds the index of a table's part of a run.
+// IndexRows builds the sparse index of one table's commits in a pb.CommitRun.
 func IndexRows(t *pb.TableRun) RowIndex { return buildIndex(newRowCursor(t), (*rowCursor).advance) }
 
 // From iterates over the commits, starting at the first that satisfies a monotonic predicate.

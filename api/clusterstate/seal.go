@@ -13,8 +13,9 @@ func NextSegments(seal *pb.Seal) []*pb.Segment {
 	return append([]*pb.Segment{seal.Next}, seal.FurtherNext...)
 }
 
-// SealedPartitions returns the write partitions of a copy of the sealed table. They retain no
-// inline blocks or key hashes.
+// SealedPartitions returns the initial write partitions for a copy of the table that seal
+// describes. They continue at the source table's positions, but do not inherit its inline blocks or
+// key hashes.
 func SealedPartitions(seal *pb.Seal) (out []*pb.Partition) {
 	if seal.Written == nil {
 		return nil

@@ -19,14 +19,15 @@ func DecodeTable(t *pb.Table) (*schema.Table, error) {
 	return DecodeTableAt(t, t.GetSchemaVersion())
 }
 
-// DecodeTableAt is DecodeTable with the schema as it was at an older version,
-// which a segment names as its schema_version. A replica that reads the range
-// of a segment again must decode with that schema to get the same rows.
+// DecodeTableAt is like DecodeTable, but uses an older version of the schema, typically a segment's
+// schema_version. A replica that re-ingests the segment's offset range must decode the records with
+// that schema to get the same rows.
 func DecodeTableAt(t *pb.Table, version uint32) (*schema.Table, error) {
 	return decodeTable(t, version, false)
 }
 
-// DecodeTableAsOf is DecodeTableAt with the column names of that version, for time travel queries.
+// DecodeTableAsOf is like DecodeTableAt, but the columns have the names that they had in that
+// schema version. Time travel queries use it.
 func DecodeTableAsOf(t *pb.Table, version uint32) (*schema.Table, error) {
 	return decodeTable(t, version, true)
 }
@@ -67,7 +68,8 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	return schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg), nil
 }
 
-// ingestionAt sets cfg.Ingestion to the rules of a schema version, with current column names.
+// ingestionAt sets cfg.Ingestion to the ingestion rules that applied at a schema version, rewritten
+// to use the current column names.
 func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 	for _, h := range t.GetSchemaHistory() {
 		if h.GetVersion() < version || len(h.GetConfigJson()) == 0 {
@@ -118,8 +120,9 @@ func schemaAt(t *pb.Table, version uint32) []byte {
 	return nil
 }
 
-// bindColumnIDs gives the fields of a schema version their IDs and current names, which configs and
-// queries use. Source field names in records do not change.
+// bindColumnIDs sets the column IDs in a possibly older version of a schema, and renames its
+// columns to their current names, which configs and queries use. Each column still reads the same
+// field of the input records.
 func bindColumnIDs(sch *schema.Schema, t *pb.Table, version uint32) error {
 	ids := map[string]uint32{}
 	for _, c := range ColumnIDsAt(t, version) {
@@ -138,7 +141,7 @@ func bindColumnIDs(sch *schema.Schema, t *pb.Table, version uint32) error {
 		switch now := names[f.ID]; {
 		case now != "" && now != f.Name:
 			renames[f.Name] = now
-		case now == "" && taken[f.Name]: // dropped, and another column has its name
+		case now == "" && taken[f.Name]: // the column was dropped and its name was reused
 			renames[f.Name] = fmt.Sprintf("%s (dropped column %d)", f.Name, f.ID)
 		}
 	}
@@ -165,7 +168,7 @@ func renameBack(sch *schema.Schema, t *pb.Table, version uint32) map[string]stri
 // Visible reports whether new queries see seg: it is neither staged nor retired.
 func Visible(seg *pb.Segment) bool { return !seg.GetStaged() && seg.GetRetiredMicros() == 0 }
 
-// fullConfig returns a table's config with its secrets, where they are known.
+// fullConfig returns a table's config with the redacted secrets restored, if t includes them.
 func fullConfig(t *pb.Table) ([]byte, error) {
 	if len(t.GetSecrets()) == 0 {
 		return t.GetConfigJson(), nil

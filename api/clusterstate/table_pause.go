@@ -13,7 +13,8 @@ import (
 // TableDisabled is the pause code of a table that neither consumes nor serves queries.
 const TableDisabled = "DISABLED"
 
-// TableLocked is the code of a table that is disabled for as long as one of its keys cannot be used.
+// TableLocked is the pause code of a table that is disabled because one of its encryption keys is
+// unusable. The table stays disabled until the key can be used again.
 const TableLocked = "KEY_UNUSABLE"
 
 // Locked returns a message that explains why a table is locked, or "".
@@ -27,8 +28,8 @@ func Locked(table string, p *pb.TablePause) string {
 // PauseOf returns the record of why a table is disabled or paused, or nil.
 func PauseOf(tab *pb.Table) *pb.TablePause { return cmp.Or(tab.GetDisabled(), tab.GetPause()) }
 
-// TableRepartitioned is the code of the pause of an upsert or dedup table whose stream has gained
-// partitions.
+// TableRepartitioned is the pause code of an upsert or dedup table that was paused because
+// partitions were added to its stream.
 const TableRepartitioned = "PARTITIONS_ADDED"
 
 // Paused returns a message that explains why a table is paused, disabled or locked.

@@ -49,8 +49,9 @@ var (
 	latestTime   = time.Date(2072, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro() - 1
 )
 
-// strayTime is how far beyond the retention newly ingested rows may plausibly be. Slightly older
-// rows are a backfill. Much older rows indicate a wrong unit: days read as hours fall in 1972.
+// strayTime is how much older than the retention period newly ingested rows can be before their
+// timestamps count as implausible. Slightly older rows are probably a backfill. Much older rows
+// indicate a wrong time unit: for example, epoch days interpreted as hours fall in 1972.
 const strayTime = 10 * 365 * 24 * time.Hour
 
 // ArrivalTime returns when seg ended, or else when it was created, in Unix microseconds.
@@ -82,7 +83,8 @@ func ImplausibleTimes(def *schema.Table, seg *pb.Segment) string {
 	return ""
 }
 
-// Rows count as dated in the future beyond clockSlack, and as far in the future beyond farFuture.
+// A row's time counts as being in the future if it is more than clockSlack ahead, and as far in the
+// future if it is more than farFuture ahead.
 const (
 	clockSlack = 24 * time.Hour
 	farFuture  = 365 * 24 * time.Hour
@@ -115,8 +117,8 @@ func day(micros int64) string {
 	return t.Format(time.DateOnly)
 }
 
-// BoundaryText prints the time boundary that an OFFLINE table holds as a value of its
-// time column.
+// BoundaryText formats the time boundary of an OFFLINE table in the format of the table's time
+// column.
 func BoundaryText(def *schema.Table, b *pb.TimeBoundary) string {
 	i := def.Schema.Index(def.Config.TimeColumn)
 	if i < 0 {

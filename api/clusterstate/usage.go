@@ -35,7 +35,7 @@ func JoinRoles(sorted, more []string) []string {
 	return sorted
 }
 
-// maxUsageRoles bounds the roles of a row of usage.
+// maxUsageRoles limits the number of roles that one resource usage record lists.
 const maxUsageRoles = 32
 
 // UsageStart truncates at to its UTC hour, day or month. Both times are Unix seconds.

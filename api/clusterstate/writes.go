@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// WritePartition is the partition of bucket 0. See schema.WritePartition.
+// WritePartition is the partition that holds the rows written directly to bucket 0 of a table, as
+// opposed to rows consumed from a stream. See schema.WritePartition.
 const WritePartition = schema.WritePartition
 
 // StagedFor is how long after its first write a transaction can be committed. Servers keep
@@ -29,8 +30,8 @@ const (
 	MaxInlineTotalBytes = 64 << 20
 )
 
-// UncommittedSegment returns the segment name under which a transaction reads its own rows, given
-// their first block.
+// UncommittedSegment returns the name of the pseudo-segment through which a transaction reads its
+// own uncommitted rows. block identifies the first block of these rows.
 func UncommittedSegment(block string) string { return "transaction " + block }
 
 // WriteOffset encodes a row's sequence number as an offset in the write partition.

@@ -40,8 +40,8 @@ func (d Difference) String() string {
 	return fmt.Sprintf("~ %s: %s -> %s", d.Path, d.From, d.To)
 }
 
-// ApplyDocument is one document of a set that describes the cluster: Pinot's schema,
-// table config or both together, tenant, role, or {"clusterConfigs": {…}}.
+// ApplyDocument is one document of a declarative cluster configuration. It holds a Pinot schema, a
+// Pinot table config, both of these, a tenant, a role, or {"clusterConfigs": {…}}.
 type ApplyDocument struct {
 	// Source names the document's origin in messages.
 	Source   string          `json:"source"`

@@ -29,8 +29,8 @@ type Client struct {
 	// Credentials is nil for the default transport and password authentication. Set it with
 	// SetCredentials.
 	Credentials *Credentials
-	// External marks a client of another system, such as Pinot. It sends Authorization as the
-	// header of that name and never sends a password of this cluster.
+	// External is true if the client calls another system, such as Pinot. The client then sends the
+	// Authorization field as the Authorization header, and never sends a password of this cluster.
 	External      bool
 	Authorization string
 }

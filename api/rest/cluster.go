@@ -43,7 +43,8 @@ type TableInfo struct {
 	Consuming int    `json:"consuming"`
 	Rows      uint64 `json:"rows"`
 	Bytes     uint64 `json:"bytes"`
-	// Uncounted is the number of consuming segments without a report, which Rows and Bytes omit.
+	// Uncounted is the number of consuming segments whose size no server has reported. Rows and
+	// Bytes omit these segments.
 	Uncounted int `json:"uncounted"`
 	// The ingestion rate, and the lag and freshness of the slowest partition (-1 if unknown).
 	RowsPerSecond float64 `json:"rowsPerSecond"`
@@ -83,14 +84,14 @@ type InstanceInfo struct {
 	Alive         bool              `json:"alive"`
 	State         string            `json:"state"`
 	Leader        bool              `json:"leader"`
-	LastHeartbeat int64             `json:"lastHeartbeatMillis"` // -1 if none in this leader's term
+	LastHeartbeat int64             `json:"lastHeartbeatMillis"` // -1 if the current leader has received none
 	Health        map[string]string `json:"health"`
 	ResidentBytes uint64            `json:"residentBytes"`
 	Draining      bool              `json:"draining"` // its process is stopping
 	Drained       bool              `json:"drained"`  // an operator is moving its segments away
 	CPU           float64           `json:"cpu"`      // utilization from 0 to 1; -1 if unknown
 	DiskUsed      uint64            `json:"diskUsedBytes"`
-	DiskTotal     uint64            `json:"diskTotalBytes"` // 0 unknown
+	DiskTotal     uint64            `json:"diskTotalBytes"` // 0 if unknown
 	Pool          string            `json:"pool"`
 }
 

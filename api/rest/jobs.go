@@ -55,13 +55,13 @@ type JobInfo struct {
 	Kind       string          `json:"kind"`
 	Subject    string          `json:"subject"`
 	Status     string          `json:"status"`
-	Owner      string          `json:"owner"` // "" for the cluster itself
+	Owner      string          `json:"owner"` // "" if the cluster itself started the job
 	Done       uint64          `json:"done"`
 	Total      uint64          `json:"total"`
 	Error      string          `json:"error,omitempty"`
 	Created    int64           `json:"createdMillis"`
 	Changed    int64           `json:"changedMillis"`
-	Finished   int64           `json:"finishedMillis"` // 0 while it is open
+	Finished   int64           `json:"finishedMillis"` // 0 until the job finishes
 	Parent     uint64          `json:"parent,omitempty"`
 	Parameters json.RawMessage `json:"parameters,omitempty"`
 	Progress   json.RawMessage `json:"progress,omitempty"`

@@ -207,7 +207,7 @@ type LoadInfo struct {
 	Rows       uint64          `json:"rows"`
 	Bytes      uint64          `json:"bytes"`
 	Replaced   uint64          `json:"replaced"`
-	Version    uint32          `json:"tableVersion"`            // when the load began
+	Version    uint32          `json:"tableVersion"`            // table version when the load began
 	Format     uint32          `json:"segmentFormat,omitempty"` // format version to build
 	Superseded bool            `json:"superseded,omitempty"`
 	Reason     string          `json:"reason,omitempty"`

@@ -1,6 +1,6 @@
 package rest
 
-// Preview is what a rebalance would do.
+// Preview describes the segment moves that a rebalance would perform.
 type Preview struct {
 	Table   string          `json:"table"`
 	Moves   []MoveInfo      `json:"moves"`

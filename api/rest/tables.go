@@ -38,7 +38,7 @@ func (c *Client) SeekTable(ctx context.Context, table, position string, partitio
 	return res, err
 }
 
-// PartitionMove is the effect of an offset move on one partition.
+// PartitionMove describes how changing a table's stream offsets affects one partition.
 type PartitionMove struct {
 	Partition uint32 `json:"partition"`
 	Name      string `json:"name"`
@@ -51,14 +51,14 @@ type PartitionMove struct {
 	Rows     uint64   `json:"rows"`
 	Segments []string `json:"segments"`
 	Note     string   `json:"note,omitempty"`
-	Problem  string   `json:"problem,omitempty"` // why it cannot be done
+	Problem  string   `json:"problem,omitempty"` // why the offset cannot be moved
 }
 
-// MovePlan describes a planned or executed offset move.
+// MovePlan describes a planned or executed change of a table's stream offsets.
 type MovePlan struct {
 	Table  string          `json:"table"`
 	DryRun bool            `json:"dryRun"`
-	Load   uint64          `json:"load,omitempty"` // ID of the reread load
+	Load   uint64          `json:"load,omitempty"` // ID of the load that re-ingests the records
 	Rows   uint64          `json:"rows"`
 	Moves  []PartitionMove `json:"moves"`
 }
@@ -86,7 +86,8 @@ type CopyInfo struct {
 	Warnings []string `json:"warnings"`
 }
 
-// PurgeAnswer holds the job or, for a dry run, the matching row counts.
+// PurgeAnswer is the response to a purge request. It holds the job that was started or, for a dry
+// run, the number of matching rows.
 type PurgeAnswer struct {
 	Job      *JobInfo          `json:"job"`
 	Rows     uint64            `json:"rows"`     // dry run only; includes consuming segments

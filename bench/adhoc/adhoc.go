@@ -39,7 +39,7 @@ type Options struct {
 	JSON string
 }
 
-// Positions in bench.Testbed.Engines.
+// The indexes of Alluvium and DuckDB in bench.Testbed.Engines.
 const (
 	self      = 0
 	reference = 1
@@ -81,8 +81,9 @@ func (o *Options) writeJSON(results any) error {
 	return os.WriteFile(o.JSON, doc, 0o644)
 }
 
-// prepare checks that DuckDB takes part, and warms the data by reading a sample of every column. The
-// sample shares no predicate or plan with a measured query.
+// prepare checks that DuckDB is among the engines, and warms each engine by reading a sample of
+// every column. The warm-up query shares no predicate or plan with a measured query, so it does not
+// fill their caches.
 func prepare(ctx context.Context, t *bench.Testbed) error {
 	if len(t.Engines) <= reference || t.Engines[reference].Name != "DuckDB" {
 		return errors.New("this benchmark needs DuckDB; see --python and --peer")
@@ -133,7 +134,8 @@ func (c comparison) exceeds(factor float64) bool {
 	return c.ratio() > factor && c.Own-c.Peer >= noiseMillis
 }
 
-// summarize describes the distribution of the ratios.
+// summarize formats the geometric mean of Alluvium's times relative to the peer's, and the number
+// of outliers.
 func summarize(all []comparison) string {
 	var mean report.Geomean
 	var above2, above5 int

@@ -17,18 +17,20 @@ import (
 	"github.com/alluviumdb/alluvium/bench/workload"
 )
 
-// queryRuns holds one engine's measurements of a template.
+// queryRuns holds one engine's measurements of a query template. An instance of a template is the
+// query with one choice of constants.
 type queryRuns struct {
-	// First is the first instance, and Fresh the median of the later instances. A query without
-	// variable constants is new only once, so its Fresh equals First. Repeated is the third execution
-	// of the last instance.
+	// First is the time of the query with its first set of constants, and Fresh is the median time
+	// with later, previously unseen constants. Fresh equals First if the query has no constants to
+	// vary. Repeated is the time of the third execution with the last set of constants.
 	First, Fresh, Repeated bench.Timing
 	// Error is set if the query failed, and Difference if its result differs from DuckDB's.
 	Error, Difference string
 	rows              answer.Rows
 }
 
-// queryResult holds the last instance of a template, and the measurements by engine.
+// queryResult holds each engine's measurements of a query template. SQL is the last query generated
+// from the template.
 type queryResult struct {
 	Name, SQL string
 	Engines   []queryRuns
@@ -93,7 +95,7 @@ func measureFamily(ctx context.Context, name string, o *Options) (*familyResult,
 		return nil, err
 	}
 	for _, e := range t.Engines {
-		proc.StartMeter(e.PID()).Stop() // resets the peak
+		proc.StartMeter(e.PID()).Stop() // resets the peak RSS, so that it excludes the load
 	}
 	r := &familyResult{Name: name, Testbed: t}
 	for _, template := range templates {

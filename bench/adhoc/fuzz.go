@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/bench/workload"
 )
 
-// finding is the outcome of a random query. SQL is the instance that CPU or Error refers to.
+// finding is the outcome of one random query template. SQL is the concrete query that was timed or
+// that failed.
 type finding struct {
 	Name, SQL string
 	CPU       comparison
@@ -63,8 +64,9 @@ func fuzzFamily(ctx context.Context, name string, queries int, o *Options) (out 
 	return out, ctx.Err()
 }
 
-// fuzzTemplate compares the results of one instance, and times a second. A single timing is noisy,
-// so for a borderline outlier it times two more instances and returns the median.
+// fuzzTemplate runs a query template once to compare the engines' results, and again with different
+// constants to time it. A single timing is noisy, so if the query looks like a borderline outlier,
+// fuzzTemplate times two more sets of constants and returns the median.
 func fuzzTemplate(ctx context.Context, t *bench.Testbed, template workload.Template, seed uint64) finding {
 	instances := template.Instances(seed, 4)
 	var timed []finding

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// peakDuration is how long the schedule asks for more servers. It spans several of the controller's
-// recommendations, which are 15 seconds apart.
+// peakDuration is how long the autoscaling schedule requests additional servers. It spans several
+// of the controller's scaling recommendations, which are 15 seconds apart.
 const peakDuration = 45 * time.Second
 
 // Autoscale streams records at a constant rate while an autoscaling schedule grows the cluster from
@@ -129,7 +129,9 @@ func (q *queryStats) run(ctx context.Context, c *Cluster, want int) error {
 type autoscaler struct {
 	cluster *Cluster
 	conn    *pgx.Conn
-	out, in time.Duration // from the recommendation until the buckets had moved
+	// out and in are the durations of the scale-out and the scale-in, from the controller's
+	// recommendation until all buckets have moved.
+	out, in time.Duration
 }
 
 func (a *autoscaler) run(ctx context.Context, peak int) error {
@@ -153,7 +155,8 @@ func (a *autoscaler) run(ctx context.Context, peak int) error {
 	return a.scaleIn(ctx, slices.DeleteFunc(added, func(id string) bool { return id == permanent }))
 }
 
-// scaleOut returns the IDs of all servers.
+// scaleOut waits until the controller recommends peak servers, starts them, and waits for the
+// rebalance. It returns the IDs of all servers.
 func (a *autoscaler) scaleOut(ctx context.Context, peak int) ([]string, error) {
 	if err := a.awaitAdvice(ctx, peak); err != nil {
 		return nil, err

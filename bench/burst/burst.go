@@ -66,17 +66,20 @@ func (o Options) check() error {
 	return nil
 }
 
-// Each query runs this often, with a constant that differs between runs so that no cache has the result.
+// runs is the number of times that each query is executed. Every execution uses a different
+// constant, so that no cache has its result.
 const runs = 7
 
-// queries have the columns of the report. RUN stands for the number of the run, and DAY for its date.
+// queries holds the timed queries, one per column of the report. Before each execution, RUN is
+// replaced with the execution's number and DAY with the corresponding date.
 var queries = [...]string{
-	// Every row, as of the latest commit. The servers cache which rows are visible.
+	// Aggregate every row as of the latest commit. The servers cache which rows are visible.
 	`SELECT weight, count(*), sum(weight * (rate + RUN)) FROM constituents FOR SYSTEM_TIME AS OF 'infinity' GROUP BY weight`,
-	// Every key, as of a day that has not been resolved before, if the burst has a day for each run.
+	// Aggregate every key's value on one day. If the data covers enough days, each execution reads
+	// a new day, for which the servers have not yet resolved the valid versions.
 	`SELECT weight, count(*), sum(weight * (rate + RUN)) FROM constituents FOR VALID_TIME AS OF 'DAY' GROUP BY weight`,
-	// The level of every index, on the same days. The keys of an index are in many buckets, so every
-	// server has most groups.
+	// Compute the level of every financial index on the same days. The bonds of an index are spread
+	// over many buckets, so every server produces partial results for most groups.
 	`SELECT index_id, (sum(weight * (rate + RUN)) / sum(weight))::numeric(8,4) AS level FROM constituents
 		FOR VALID_TIME AS OF 'DAY' GROUP BY index_id ORDER BY level DESC, index_id LIMIT 10`,
 }
@@ -85,7 +88,7 @@ var queries = [...]string{
 type result struct {
 	servers, rows             int
 	seconds                   float64               // from CREATE TABLE until a query had counted the last row
-	cpu                       []float64             // seconds of each server in that time
+	cpu                       []float64             // CPU seconds that each server used during ingestion
 	peakBytes, anonymousBytes int64                 // sums of the servers' peak resident memory, with and without mapped files
 	queries                   [len(queries)]float64 // medians, in ms
 	freshness                 float64               // median, in ms

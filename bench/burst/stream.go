@@ -19,15 +19,16 @@ import (
 
 // stream is a Kafka topic or a fake Kinesis stream. It is not safe for concurrent use.
 type stream struct {
-	name    string // for reports
+	name    string // shown in reports
 	options string // table options that read the stream
-	// put appends a record to the partition of an index. flush waits until all records are stored.
+	// put appends a record to the stream partition of the given financial index. flush waits until
+	// all records are stored.
 	put   func(index int, record []byte) error
 	flush func() error
 	close func()
 
 	rng           data.Rand
-	records, rows int // produced so far; records excludes probes
+	records, rows int // produced so far; records excludes the freshness probes
 }
 
 func openStream(ctx context.Context, env Env, kind string, partitions int) (*stream, error) {
@@ -61,7 +62,8 @@ func openKafka(ctx context.Context, env Env, topic string, partitions int) (*str
 	}, nil
 }
 
-// openKinesis starts a fake without AWS's throughput limits, which would take hundreds of shards.
+// openKinesis starts a fake Kinesis stream. AWS's throughput limits are disabled, because the
+// benchmark would otherwise need hundreds of shards.
 func openKinesis(ctx context.Context, name string, shards int) (*stream, error) {
 	fake, err := kinesisfake.Start()
 	if err != nil {
@@ -80,7 +82,7 @@ func openKinesis(ctx context.Context, name string, shards int) (*stream, error) 
 	}, nil
 }
 
-// produce appends the next n records. Every index has one record per day.
+// produce appends the next n records to the stream. Every financial index has one record per day.
 func (s *stream) produce(n, indices int) error {
 	for range n {
 		index := s.records % indices
@@ -131,7 +133,8 @@ func dayOf(day int) string {
 	return time.Date(2024, 1, 1+day, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
 }
 
-// indexRecord returns the weights and rates of the bonds of an index on a day.
+// indexRecord returns the record of a financial index for one day, which lists each bond's weight
+// and rate.
 func indexRecord(rng *data.Rand, index, day int) []byte {
 	period := `,"from":"` + dayOf(day) + `","to":"` + dayOf(day+1) + `"},`
 	b := append(make([]byte, 0, 1<<10), `{"index":"IDX-`...)

@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// serverID names the simulated servers.
+// serverID returns the instance ID of a simulated server.
 func serverID(i int) string { return fmt.Sprintf("Server_10.0.%d.%d_8098", i/250, i%250) }
 
 // bigState builds the state of a large cluster. Each segment has column statistics and two

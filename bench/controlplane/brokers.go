@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// fewTenant owns one table in ten.
+// fewTenant is the broker tenant that serves only one table in ten.
 const fewTenant = "few"
 
 // brokerTenant returns the broker tenant of table i.
@@ -39,7 +39,7 @@ func (b *controllersBench) brokers(ctx context.Context) ([]BrokerMemory, error) 
 		}
 	}
 	if b.o.Program == "" {
-		return nil, nil // a shared process has no per-role memory usage
+		return nil, nil // memory cannot be measured per role if all roles share a process
 	}
 	for k := range out {
 		var err error
@@ -59,7 +59,7 @@ func (b *controllersBench) brokerOf(ctx context.Context, tenant string, port int
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}
-	defer cmd.Wait() // killed
+	defer cmd.Wait() // only reports the kill
 	defer cmd.Process.Kill()
 	if err := b.until(ctx, "GET", at(port), "/health/readiness", ""); err != nil {
 		return 0, fmt.Errorf("the broker of tenant %s: %w", tenant, err)

@@ -18,7 +18,7 @@ var consoleCalls = []string{
 	"/tables/table_0000", "/tables/table_0000/indexes",
 }
 
-// CallTime is how long one of the console's calls took at worst.
+// CallTime is the worst observed latency of an endpoint that the web console calls.
 type CallTime struct {
 	Path    string
 	Slowest time.Duration
@@ -47,7 +47,8 @@ func (b *controllersBench) callTimes(ctx context.Context) ([]CallTime, error) {
 	return all, nil
 }
 
-// runSideCommand runs the optional command Beside, such as a browser test, against the cluster.
+// runSideCommand runs the optional shell command in Options.Beside, such as a browser test, against
+// the cluster.
 func (b *controllersBench) runSideCommand(ctx context.Context) error {
 	if b.o.Beside == "" {
 		return nil

@@ -51,16 +51,17 @@ const (
 type Report struct {
 	Resident        []uint64 // RSS in bytes per controller; 0 if in-process
 	Brokers         []BrokerMemory
-	Reach50         time.Duration // from a change to the last server that sees it
+	Reach50         time.Duration // median time until all servers have seen a change
 	Reach99         time.Duration
 	Failover        time.Duration // from the death of the leader to the next accepted change
 	ServerSegments  int           // most segments sent to one server
-	Calls           []CallTime    // of the console, the slowest first
+	Calls           []CallTime    // latencies of the console's endpoints, slowest first
 	MaxServerEvents int64
 }
 
-// Run runs three controllers with the state of a large cluster and simulated
-// servers that follow it, changes it, and kills the leader.
+// Run starts three controllers with the state of a large cluster, and simulated servers that watch
+// that state. It measures how fast changes propagate, and then kills the leader to measure
+// failover.
 func Run(ctx context.Context, w io.Writer, o Options) (*Report, error) {
 	dir, err := os.MkdirTemp("", "alluvium-bench-")
 	if err != nil {
@@ -140,7 +141,8 @@ func (b *controllersBench) run(ctx context.Context) (*Report, error) {
 	return r, err
 }
 
-// benchController is a controller in a process of its own, or in this one.
+// benchController is a controller that runs either in a child process or inside the benchmark
+// process.
 type benchController struct {
 	http, raft, grpc string
 	cmd              *exec.Cmd
@@ -151,7 +153,7 @@ func (m *benchController) kill() {
 	switch {
 	case m.cmd != nil:
 		m.cmd.Process.Kill()
-		m.cmd.Wait() // killed
+		m.cmd.Wait() // only reports the kill
 	case m.node != nil:
 		m.node.Close()
 	}
@@ -273,7 +275,7 @@ func (b *controllersBench) request(ctx context.Context, method, addr, path, body
 type benchServer struct {
 	client           *api.Client
 	segments, events atomic.Int64
-	seen             chan string // the changes that it saw
+	seen             chan string // receives each change that this server observes
 	synced           chan struct{}
 }
 
@@ -329,7 +331,7 @@ func (s *benchServer) follow(ctx context.Context, id string) {
 
 func (s *benchServer) beat(ctx context.Context, id string) {
 	for ctx.Err() == nil {
-		s.client.Heartbeat(ctx, &pb.HeartbeatRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: id}) // the next one comes in a second
+		s.client.Heartbeat(ctx, &pb.HeartbeatRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: id}) // errors are ignored; the loop retries in a second
 		retry.Sleep(ctx, time.Second)
 	}
 }

@@ -17,12 +17,13 @@ type Source interface {
 // Table is a generated table and how engines should store it.
 type Table struct {
 	Schema *schema.Schema
-	// New returns the source of a table of that many rows.
+	// New returns a Source that generates the table with the given number of rows.
 	New func(rows int) Source
 	// Config is the table config of an OFFLINE table, in Pinot's JSON. If it is nil, the table is
 	// loaded with the defaults of `alluvium ingest --create`.
 	Config []byte
-	// SortedBy is the column that the peers sort the table by, or empty for the order of the files.
+	// SortedBy is the column by which competing engines sort the table. If it is empty, they keep
+	// the order of the input files.
 	SortedBy string
 	// LowCardinality names the text columns with few distinct values, for engines that need the
 	// hint.
@@ -48,7 +49,7 @@ func Prepare(s *schema.Schema, b *column.Batch, n int) {
 	b.N = n
 }
 
-// Fields appends a field per name to a schema that is being made.
+// Fields appends one field of the given type and role to s for each name.
 func Fields(s *schema.Schema, t schema.Type, role schema.Role, names ...string) {
 	for _, n := range names {
 		s.Fields = append(s.Fields, schema.Field{ID: uint32(len(s.Fields) + 1), Name: n, Type: t, Role: role})
@@ -76,7 +77,7 @@ func (w *Writer) Null() {
 	w.i++
 }
 
-// Int writes a value of the kind int32.
+// Int writes an int32 value.
 func (w *Writer) Int(x int32) {
 	v := w.col()
 	v.Int32s = append(v.Int32s, x)

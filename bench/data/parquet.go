@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// rowGroup is the number of rows of a Parquet row group, as DuckDB writes them.
+// rowGroup is the number of rows per Parquet row group. It matches DuckDB's default.
 const rowGroup = 122_880
 
 // WriteParquet writes the next rows of src as one Parquet file, ZSTD

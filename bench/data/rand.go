@@ -18,7 +18,7 @@ func mix(z uint64) uint64 {
 	return z ^ z>>31
 }
 
-// Hash returns 64 bits that depend on all of x, as if random.
+// Hash mixes the bits of x into a pseudo-random 64-bit value.
 func Hash(x uint64) uint64 { return mix(x + 0x9e3779b97f4a7c15) }
 
 // Below returns a number in 0..n-1.
@@ -30,7 +30,7 @@ func (r *Rand) Below(n int) int {
 // Between returns a number in lo..hi.
 func (r *Rand) Between(lo, hi int) int { return lo + r.Below(hi-lo+1) }
 
-// Chance is true once in n times.
+// Chance returns true with probability 1/n.
 func (r *Rand) Chance(n int) bool { return r.Below(n) == 0 }
 
 // Zipf returns a rank in [0, n) with a frequency of about 1/rank: every power-of-two range is

@@ -17,7 +17,7 @@ const (
 	mainCounter = 62
 	firstSecond = 1_372_636_800 // 2013-07-01
 	monthLen    = 31 * 86400
-	// probeUser is the user that a query looks for.
+	// probeUser is the number of the user that the point lookup query selects.
 	probeUser = 4711
 )
 
@@ -53,7 +53,7 @@ func (g *Generator) Next(n int, b *column.Batch) bool {
 // UserID returns the value of the UserID column for a user number.
 func UserID(user int) int64 { return int64(data.Hash(uint64(user)+1<<50) >> 1) }
 
-// pageHash is the hash of the address of a page.
+// pageHash returns the value that stands for the hash of a page's URL.
 func pageHash(site, page int) int64 {
 	return int64(data.Hash(uint64(site)<<32|uint64(page)+1<<55) >> 1)
 }
@@ -124,7 +124,8 @@ func (g *Generator) user() int {
 	return g.rng.Below(g.users)
 }
 
-// pages is the number of pages of a site, a quarter of its expected views.
+// pages returns the number of pages on a site, which is a quarter of the site's expected page
+// views.
 func (g *Generator) pages(site int) int {
 	octaves := bits.Len(uint(sites))
 	size := 1 << (bits.Len(uint(site+1)) - 1)
@@ -170,7 +171,7 @@ func (g *Generator) refer(v *view) {
 		v.refererHash, v.traffic = int64(data.Hash(uint64(v.phrase)+1<<52)>>1), 2
 	case k < 5:
 		v.refererHash = int64(data.Hash(1<<53) >> 1)
-	case k < 9: // the site's own first page
+	case k < 9: // the referrer is the site's home page
 		g.buf = g.appendURL(g.buf, v.site, 0)
 		v.refererHash = pageHash(v.site, 0)
 		if r.Chance(2) {

@@ -14,7 +14,7 @@ type Query struct {
 	ClickHouse string
 }
 
-// month restricts to the views of the main site within the month.
+// month is a predicate that selects the main site's page views in the generated month.
 const month = `CounterID = 62 AND EventDate >= '2013-07-01' AND EventDate <= '2013-07-31'`
 
 // Queries returns q00 to q42, which correspond to ClickBench's queries. Their HAVING thresholds
@@ -106,7 +106,7 @@ func allColumns() string {
 	return strings.Join(names, ", ")
 }
 
-// manySums is q29: 90 sums of one column.
+// manySums returns q29, which computes 90 sums over one column.
 func manySums() string {
 	sums := make([]string, 90)
 	sums[0] = "sum(ResolutionWidth)"

@@ -5,7 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// rowWriter writes the columns of one view in the order of Schema.
+// rowWriter writes the columns of one page view in the order of Schema.
 type rowWriter struct {
 	data.Writer
 	g   *Generator
@@ -27,7 +27,7 @@ func (g *Generator) row(b *column.Batch) {
 	w.campaign()
 }
 
-// flag writes 1 once in n times, else 0.
+// flag writes 1 with probability 1/n, and otherwise 0.
 func (w *rowWriter) flag(n int) {
 	if w.r.Chance(n) {
 		w.Int(1)
@@ -52,7 +52,7 @@ func (w *rowWriter) zeros(n int) {
 	}
 }
 
-// rarely writes one of the words once in n times, else nothing.
+// rarely writes one of the words with probability 1/n, and otherwise an empty string.
 func (w *rowWriter) rarely(n int, words ...string) {
 	if w.r.Chance(n) {
 		w.Text(words[w.r.Zipf(len(words))])
@@ -61,7 +61,7 @@ func (w *rowWriter) rarely(n int, words ...string) {
 	}
 }
 
-// where writes WatchID to URLRegionID.
+// where writes the columns from WatchID through URLRegionID.
 func (w *rowWriter) where() {
 	v, g := w.v, w.g
 	w.Long(int64(w.r.Next() >> 1))
@@ -91,7 +91,7 @@ func (w *rowWriter) where() {
 	w.Int(int32(v.site % 2000))
 }
 
-// browser writes ResolutionWidth to MobilePhoneModel.
+// browser writes the columns from ResolutionWidth through MobilePhoneModel.
 func (w *rowWriter) browser() {
 	v := w.v
 	w.Int(v.screen[0])
@@ -119,7 +119,7 @@ func (w *rowWriter) browser() {
 	w.Text(phoneModels[v.phone])
 }
 
-// source writes Params to IsArtifical.
+// source writes the columns from Params through IsArtifical.
 func (w *rowWriter) source() {
 	v := w.v
 	w.rarely(200, "{}", "{a:1}", "{b:2}")
@@ -135,7 +135,7 @@ func (w *rowWriter) source() {
 	w.Int(0)
 }
 
-// window writes WindowClientWidth to PageCharset.
+// window writes the columns from WindowClientWidth through PageCharset.
 func (w *rowWriter) window() {
 	v := w.v
 	w.Int(max(v.screen[0]-int32(w.r.Below(200)), 0))
@@ -149,7 +149,7 @@ func (w *rowWriter) window() {
 	w.Text(charsets[v.site%len(charsets)])
 }
 
-// session writes CodeVersion to HistoryLength.
+// session writes the columns from CodeVersion through HistoryLength.
 func (w *rowWriter) session() {
 	v, r := w.v, w.r
 	w.Int(int32(1500 + v.site%300))
@@ -179,7 +179,7 @@ func (w *rowWriter) session() {
 	w.Int(int32(r.Zipf(60)) - 1)
 }
 
-// timings writes BrowserLanguage to FetchTiming.
+// timings writes the columns from BrowserLanguage through FetchTiming.
 func (w *rowWriter) timings() {
 	v, r := w.v, w.r
 	w.Text(languages[v.locale])
@@ -192,7 +192,7 @@ func (w *rowWriter) timings() {
 	}
 }
 
-// campaign writes SocialSourceNetworkID to CLID.
+// campaign writes the columns from SocialSourceNetworkID through CLID.
 func (w *rowWriter) campaign() {
 	v, r := w.v, w.r
 	w.flag(200)

@@ -1,7 +1,7 @@
 package hits
 
 import (
-	_ "embed" // the table config
+	_ "embed" // for go:embed
 	"strings"
 
 	"github.com/alluviumdb/alluvium/bench/data"
@@ -46,10 +46,10 @@ var tableSchema = func() *schema.Schema {
 	return s
 }()
 
-// Schema returns the schema of hits. It is shared: read-only.
+// Schema returns the schema of the hits table. Callers share it and must not modify it.
 func Schema() *schema.Schema { return tableSchema }
 
-// Table describes hits.
+// Table describes the hits table.
 func Table() data.Table {
 	return data.Table{
 		Schema: Schema(), New: func(rows int) data.Source { return New(rows) }, Config: config, SortedBy: "EventDate",

@@ -44,8 +44,8 @@ func domain(counter int) string {
 	return pathWords[h>>8%30] + strconv.Itoa(int(h>>32%9973)) + "." + tld
 }
 
-// appendPath appends the path of a page of a site. One page in 1,500 was
-// reached by an advertisement of Google's.
+// appendPath appends the URL path of a page. One path in 1,500 marks the page as reached through a
+// Google advertisement.
 func appendPath(dst []byte, counter, page int) []byte {
 	dst = append(dst, '/')
 	if page == 0 {
@@ -72,7 +72,7 @@ func appendPath(dst []byte, counter, page int) []byte {
 	return dst
 }
 
-// appendURL appends the address of a page of a site.
+// appendURL appends the URL of one of a site's pages.
 func (g *Generator) appendURL(dst []byte, counter, page int) []byte {
 	return appendPath(append(append(dst, "http://"...), g.domains[counter]...), counter, page)
 }
@@ -97,7 +97,7 @@ func (g *Generator) appendTitle(dst []byte, counter, page int) []byte {
 	return dst
 }
 
-// appendPhrase appends the words of a search.
+// appendPhrase appends a search phrase.
 func appendPhrase(dst []byte, phrase int) []byte {
 	h := data.Hash(uint64(phrase) + 1<<40)
 	for i := range 2 + h%4 {

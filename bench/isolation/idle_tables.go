@@ -38,7 +38,7 @@ func IdleTables(ctx context.Context, w io.Writer, t *Target, o IdleTablesOptions
 		return err
 	}
 	defer cl.Close()
-	names := make([]string, o.Tables) // of both tables and topics
+	names := make([]string, o.Tables) // each table has the same name as its topic
 	for i := range names {
 		names[i] = fmt.Sprintf("idle_%d_%d", time.Now().Unix(), i)
 	}

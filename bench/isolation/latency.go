@@ -19,7 +19,7 @@ type LatencyOptions struct {
 	Rows    int           // rows that each heavy query reads
 	Backlog int           // records in the backlog; 0 skips that scenario
 	Clients int           // concurrent heavy queries
-	Length  time.Duration // of each query scenario
+	Length  time.Duration // duration of each query scenario
 }
 
 // Every query takes a new constant on each run, so that no cache can answer it.
@@ -31,8 +31,8 @@ var heavyQueries = []struct{ name, sql string }{
 	{"joins", `SELECT max(a.cpu - b.cpu) FROM readings a JOIN readings b ON a.id = b.id + b.host WHERE b.id > %d`},
 }
 
-// Latency measures the latency of a small query alone, next to heavy queries, and next to an
-// ingestion backlog with segment builds.
+// Latency measures the latency of a small query in three scenarios: on an idle process,
+// concurrently with heavy queries, and while the process ingests a backlog and builds segments.
 func Latency(ctx context.Context, w io.Writer, t *Target, o LatencyOptions) error {
 	for _, sql := range []string{
 		`CREATE TABLE readings (id bigint, host int, cpu float8)`,
@@ -66,7 +66,8 @@ type latencyProbe struct {
 	runs   int
 }
 
-// measure prints the latency of the small query while load runs. load returns its units of work.
+// measure prints the latency of the small query while the function load runs. load returns how much
+// work it completed, from which measure computes its throughput.
 func (p *latencyProbe) measure(ctx context.Context, name string, load func() (int, error)) error {
 	var units int
 	start, done := time.Now(), make(chan error, 1)

@@ -2,10 +2,12 @@ package jsonbench
 
 import "strings"
 
-// The tables of the JSON benchmark. The WITH clause is left open for the stream options.
+// The CREATE TABLE statements of the JSON benchmark. They lack the closing parenthesis of the WITH
+// clause, so that the caller can append stream options.
 const (
 	DocumentTable = `CREATE TABLE events (doc jsonb) WITH (paths = 'doc = $'`
-	// DeclaredTable has a column for every path, except for the unbounded keys.
+	// DeclaredTable has a typed column for every JSON path, except for the paths below
+	// commit.record.ext, whose number is unbounded.
 	DeclaredTable = `CREATE TABLE events (did text, time_us bigint, kind text, active boolean, seq bigint, rev text,
 		collection text, rkey text, operation text, cid text, type text, created_at text, via text, subject json,
 		langs text[], facets json, body text)
@@ -15,17 +17,18 @@ const (
 		langs = $.commit.record.langs, facets = $.commit.record.facets, body = $.commit.record.text'`
 )
 
-// Syntax selects one spelling of the placeholders in Queries.
+// Syntax selects the SQL expressions with which the placeholders in Queries are replaced.
 type Syntax int
 
-// The syntaxes, for DocumentTable, DeclaredTable and the JSON type of ClickHouse.
+// There is one Syntax for each way of storing the documents: a jsonb column (DocumentTable), typed
+// columns (DeclaredTable), and ClickHouse's JSON type.
 const (
 	Document Syntax = iota
 	Declared
 	ClickHouse
 )
 
-// placeholders lists the spellings of each placeholder, indexed by Syntax.
+// placeholders maps each placeholder to the SQL expressions that replace it, indexed by Syntax.
 var placeholders = map[string][3]string{
 	"{did}":        {"doc->>'did'", "did", "doc.did.:String"},
 	"{kind}":       {"doc->>'kind'", "kind", "doc.kind.:String"},
@@ -55,7 +58,8 @@ type Query struct{ Name, SQL string }
 
 const createdEvents = "FROM events WHERE {kind} = 'commit' AND {operation} = 'create'"
 
-// Queries begins with the five query shapes of JSONBench. All results are totally ordered.
+// Queries lists the benchmark queries. The first five are modeled on JSONBench. Every result has a
+// deterministic row order.
 var Queries = []Query{
 	{Name: "events by type", SQL: "SELECT {collection}, count(*) FROM events GROUP BY 1 ORDER BY 2 DESC, 1"},
 	{Name: "users by type", SQL: "SELECT {collection}, count(*), count(DISTINCT {did}) " + createdEvents + " GROUP BY 1 ORDER BY 2 DESC, 1"},
@@ -70,7 +74,8 @@ var Queries = []Query{
 	{Name: "rare path", SQL: "SELECT {via}, count(*) FROM events WHERE {via} IS NOT NULL GROUP BY 1 ORDER BY 2 DESC, 1"},
 }
 
-// WholeDocuments is timed, but it is not part of the mean, and its rows are not compared.
+// WholeDocuments is a query that fetches entire documents. It is timed, but excluded from the
+// geometric mean and from the comparison of results.
 var WholeDocuments = Query{Name: "1,000 whole documents", SQL: "SELECT * FROM events LIMIT 1000"}
 
 // Spell returns the SQL of q with its placeholders replaced.

@@ -16,11 +16,11 @@ type Run struct {
 	Seconds, MergeSeconds float64
 	Bytes                 int64
 	Segments              string
-	Millis                []float64     // of Queries, then of WholeDocuments
-	Answers               []answer.Rows // of Queries
+	Millis                []float64     // time of each query in Queries, followed by WholeDocuments
+	Answers               []answer.Rows // result of each query in Queries
 }
 
-// Compare returns an error if the results of a run differ from those of the first.
+// Compare returns an error if any run's query results differ from the first run's.
 func Compare(runs []*Run) error {
 	for _, r := range runs[1:] {
 		for i, q := range Queries {

@@ -47,7 +47,7 @@ type loop struct {
 	check func() uint64
 }
 
-// Run measures the kernels against loops of C over the same data.
+// Run compares the throughput of the Go kernels with equivalent C loops on the same data.
 func Run(ctx context.Context, w io.Writer, o Options) error {
 	peer, note, err := startLoops(ctx, o)
 	if err != nil {
@@ -97,7 +97,8 @@ func bestRate(l loop) float64 {
 	return float64(l.rows) / best.Seconds() / 1e6
 }
 
-// loopsInC is the process of loops.c; nil stands for a missing compiler.
+// loopsInC is the running program compiled from loops.c. A nil *loopsInC means that no C compiler
+// is available.
 type loopsInC struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
@@ -203,7 +204,8 @@ func newKernelData() (*kernelData, error) {
 	return d, err
 }
 
-// kernelLoops returns the kernels over their data, by the names of loops.c.
+// kernelLoops returns the kernels to measure, bound to their input data. Each has the same name as
+// its equivalent in loops.c.
 func kernelLoops() ([]loop, error) {
 	d, err := newKernelData()
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/report"
 )
 
-// The protocols of a load.
+// The protocols over which the load generator can send queries.
 const (
 	ProtoHTTP     = "HTTP"
 	ProtoSimple   = "PostgreSQL simple"
@@ -51,7 +51,7 @@ type Result struct {
 	Queries  int
 	Asked    int // includes warm-up and failed queries
 	Errors   int
-	Error    string // the first one
+	Error    string // the first error
 	QPS      float64
 	P50, P99 time.Duration
 	Max      time.Duration
@@ -102,7 +102,7 @@ func (j *Job) connect(ctx context.Context) (queryClient, error) {
 	return newPGClient(ctx, j)
 }
 
-// client is one of the concurrent clients of a load.
+// client is one of the load generator's concurrent clients.
 type client struct {
 	asked int
 	took  []time.Duration

@@ -56,7 +56,8 @@ func newPGClient(ctx context.Context, j *Job) (*pgClient, error) {
 func (a *pgClient) query(key string) error {
 	a.out = a.out[:0]
 	if a.job.Protocol == ProtoPrepared {
-		a.message('B', func(b []byte) []byte { // portal, statement, formats, parameters, formats of results
+		// Bind message: portal, statement, parameter formats, parameters and result formats.
+		a.message('B', func(b []byte) []byte {
 			b = append(b, 0, 'q', 0, 0, 0)
 			if key == "" {
 				return append(b, 0, 0, 0, 0)

@@ -41,7 +41,9 @@ func (m *Meter) watch() {
 		m.anon, m.peak = max(m.anon, s.Anon), max(m.peak, s.Now, s.Peak)
 		select {
 		case <-m.quit:
-			last := Memory(m.pid) // s may predate Stop, and last is empty if the process has ended
+			// Take a final sample, because memory may have grown since s. The sample is zero if the
+			// process has exited.
+			last := Memory(m.pid)
 			m.anon, m.peak = max(m.anon, last.Anon), max(m.peak, last.Peak)
 			return
 		case <-time.After(min(max(time.Since(start)/20, minSampleInterval), maxSampleInterval)):
@@ -71,7 +73,8 @@ func Memory(pid int) (s MemoryUsage) {
 	return s
 }
 
-// Kilobytes finds "key   n kB" in the status of a process.
+// Kilobytes returns n from the line "key n kB" in the contents of /proc/PID/status, or 0 if there
+// is no such line.
 func Kilobytes(status []byte, key string) int64 {
 	_, rest, ok := bytes.Cut(status, []byte("\n"+key))
 	if !ok {

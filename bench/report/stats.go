@@ -15,10 +15,10 @@ func Quantile[T any](sorted []T, q float64) T {
 	return sorted[max(int(math.Ceil(q*float64(len(sorted)))), 1)-1]
 }
 
-// Median returns the middle of values in any order.
+// Median returns the median of values, which need not be sorted.
 func Median(values []float64) float64 { return Quantile(slices.Sorted(slices.Values(values)), 0.5) }
 
-// P99 returns the 99th percentile of values in any order.
+// P99 returns the 99th percentile of values, which need not be sorted.
 func P99(values []float64) float64 { return Quantile(slices.Sorted(slices.Values(values)), 0.99) }
 
 // Geomean collects a geometric mean.
@@ -33,5 +33,5 @@ func (g *Geomean) Add(x float64) {
 	g.N++
 }
 
-// Value returns NaN when nothing was added.
+// Value returns the geometric mean, or NaN if no value was added.
 func (g *Geomean) Value() float64 { return math.Exp(g.logs / float64(g.N)) }

@@ -16,7 +16,8 @@ import (
 // slowestPerSuite is the number of each suite's worst queries that the page lists.
 const slowestPerSuite = 3
 
-// fastestPeer selects, for each query, the peer with the lowest time.
+// fastestPeer is a pseudo engine name that stands for whichever competing engine is fastest on each
+// query.
 const fastestPeer = "Fastest peer"
 
 // Publish writes the results into the page and draws the chart next to it.

@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/report"
 )
 
-// Alluvium is the name of the engine under test in results.
-// Names of the engines.
+// The names of the engines in benchmark results.
 const (
 	Alluvium   = "Alluvium"
 	DuckDB     = "DuckDB"
@@ -92,11 +91,12 @@ type Failure struct {
 	Engine string `json:"engine"`
 	Query  string `json:"query"`
 	Text   string `json:"text"`
-	// Expected is set for a differing result of a peer in suite.Inexact.
+	// Expected is true if the result differs but the engine is known to be inexact in this suite.
+	// Such a failure does not fail the run.
 	Expected bool `json:"expected,omitempty"`
 }
 
-// Result is what a suite measured.
+// Result holds the measurements of one benchmark suite.
 type Result struct {
 	Name     string         `json:"name"`
 	Title    string         `json:"title"`

@@ -36,7 +36,7 @@ type Generator struct {
 	star bool
 }
 
-// orderHead is what the lines of one order share.
+// orderHead holds the values that all line items of an order share.
 type orderHead struct {
 	customer int
 	date     time.Time
@@ -44,8 +44,8 @@ type orderHead struct {
 	total    int64
 }
 
-// New returns a generator of rows rows; dimension sizes follow the scale
-// factor rows / 6,000,000, at least 0.1.
+// New returns a generator for a table with the given number of rows. The dimensions are sized for
+// the scale factor rows/6,000,000, or 0.1 if that is larger.
 func New(rows int) *Generator {
 	sf := scale(rows)
 	partFactor := 1.0
@@ -59,7 +59,7 @@ func New(rows int) *Generator {
 	return g
 }
 
-// scale is the scale factor of a number of rows.
+// scale returns the scale factor that corresponds to a row count.
 func scale(rows int) float64 { return max(float64(rows)/6e6, 0.1) }
 
 // Customers returns the number of customers in a table of that many rows.
@@ -81,7 +81,8 @@ func parties(kind string, n int, seed data.Rand) []party {
 	return out
 }
 
-// cityOf is the nation's first nine letters, padded, and a digit.
+// cityOf returns a city name: the nation's name, padded or truncated to nine characters, followed
+// by a digit.
 func cityOf(nation string, digit int) string {
 	return fmt.Sprintf("%-9.9s%d", nation, digit)
 }
@@ -210,7 +211,8 @@ func (p *part) write(w *data.Writer) {
 
 func days(t time.Time) int32 { return int32(t.Unix() / 86400) }
 
-// lineorderFields appends the columns that the flat table begins with.
+// lineorderFields appends the columns of the lineorder fact table, which are also the first columns
+// of the flat table.
 func lineorderFields(s *schema.Schema) {
 	data.Fields(s, schema.Int64, schema.Dimension, "lo_orderkey")
 	data.Fields(s, schema.Int32, schema.Dimension, "lo_linenumber", "lo_custkey", "lo_partkey", "lo_suppkey")
@@ -248,5 +250,5 @@ var tableSchema = func() *schema.Schema {
 	return s
 }()
 
-// Schema returns the schema of lineorder_flat. It is shared: read-only.
+// Schema returns the schema of lineorder_flat. Callers share it and must not modify it.
 func Schema() *schema.Schema { return tableSchema }

@@ -20,7 +20,7 @@ var Queries = []Query{
 	{"q4.3", `SELECT lo_orderyear, s_city, p_brand, sum(lo_revenue - lo_supplycost) AS profit FROM lineorder_flat WHERE s_nation = 'UNITED STATES' AND (lo_orderyear = 1997 OR lo_orderyear = 1998) AND p_category = 'MFGR#14' GROUP BY lo_orderyear, s_city, p_brand ORDER BY lo_orderyear, s_city, p_brand`},
 }
 
-// Dashboard are 12 queries as dashboards send them.
+// Dashboard holds 12 typical dashboard queries over the flat table.
 var Dashboard = []Query{
 	{"d01", `SELECT count(*) AS cnt, sum(lo_revenue) AS revenue, max(lo_orderdate) AS last_order FROM lineorder_flat WHERE lo_custkey = 12346`},
 	{"d02", `SELECT c_name, sum(lo_revenue) AS revenue FROM lineorder_flat GROUP BY c_name ORDER BY revenue DESC, c_name LIMIT 10`},

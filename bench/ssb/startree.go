@@ -14,7 +14,7 @@ import (
 //go:embed startrees.json
 var StarTreesJSON string
 
-// StarTrees returns StarTreesJSON as the table config's reader understands it.
+// StarTrees parses and validates StarTreesJSON.
 func StarTrees() ([]schema.StarTreeConfig, error) {
 	doc := fmt.Appendf(nil, `{"tableName":"lineorder_flat","tableType":"OFFLINE","tableIndexConfig":{"starTreeIndexConfigs":%s}}`, StarTreesJSON)
 	cfg, _, _, _, err := pinotconf.ParsePinotTable(doc)

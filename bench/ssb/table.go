@@ -1,7 +1,7 @@
 package ssb
 
 import (
-	_ "embed" // the table configs
+	_ "embed" // for go:embed
 
 	"github.com/alluviumdb/alluvium/bench/data"
 )
@@ -17,8 +17,7 @@ var config []byte
 //go:embed lineorder_flat.startree.json
 var starTreeConfig []byte
 
-// StarTreeConfig returns the table config with star-trees. It is shared:
-// read-only.
+// StarTreeConfig returns the table config with star-trees. Callers share it and must not modify it.
 func StarTreeConfig() []byte { return starTreeConfig }
 
 // Table describes lineorder_flat.

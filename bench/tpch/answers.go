@@ -1,16 +1,16 @@
 package tpch
 
 import (
-	_ "embed" // answers
+	_ "embed" // for go:embed
 
 	"github.com/alluviumdb/alluvium/bench/answer"
 )
 
-// AnswersScale is the scale factor that Answers belong to.
+// AnswersScale is the scale factor at which the results in Answers were computed.
 const AnswersScale = 0.01
 
-// answers are made by `alluvium-bench tpch --sf 0.01 --answers bench/tpch/answers.json`.
-//
+// answers holds the expected query results. Regenerate them with `alluvium-bench tpch --sf 0.01
+// --answers bench/tpch/answers.json`.
 //go:embed answers.json
 var answers []byte
 

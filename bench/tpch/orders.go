@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Days since 1970. Orders end early enough for their last lines to be received
-// within 1998; what was shipped after the current day is open.
+// Dates in days since 1970. lastOrder is early enough for all line items to be received within
+// 1998. A line item that ships after currentDay has the status "open".
 var (
 	firstOrder = day(1992, 1, 1)
 	lastOrder  = day(1998, 8, 2)
@@ -20,17 +20,17 @@ func day(y int, m time.Month, d int) int32 {
 	return int32(time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Unix() / 86400)
 }
 
-// maxLines is the largest number of lines of an order.
+// maxLines is the maximum number of line items per order.
 const maxLines = 7
 
-// order is an order with its lines.
+// order is an order with its line items.
 type order struct {
 	key      int64
 	customer int
 	date     int32
 	total    int64
 	lines    [maxLines]line
-	n        int // of lines
+	n        int // number of line items
 }
 
 type line struct {
@@ -52,7 +52,7 @@ func (l *line) status() string {
 // order's generator.
 func lineCount(r *data.Rand) int { return r.Between(1, maxLines) }
 
-// lines returns the number of lines of all orders.
+// lines returns the total number of line items in all orders.
 func (s *scale) lines() int {
 	n := 0
 	for i := range s.orders {
@@ -140,7 +140,7 @@ func lineitemFields(s *schema.Schema) {
 	data.Fields(s, schema.Text, schema.Dimension, "l_shipinstruct", "l_shipmode", "l_comment")
 }
 
-// lineWriter goes through the lines of one order after the other.
+// lineWriter generates the rows of lineitem, one order at a time.
 type lineWriter struct {
 	*scale
 	order order

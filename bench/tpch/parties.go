@@ -18,7 +18,7 @@ const (
 	seedLineText
 )
 
-// random returns the random numbers of row i of a kind.
+// random returns a random number generator that is seeded by the kind of row and the row index i.
 func random(kind, i int) data.Rand { return data.Rand(data.Hash(uint64(kind)<<48 | uint64(i))) }
 
 func regionFields(s *schema.Schema) {

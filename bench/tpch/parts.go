@@ -34,7 +34,7 @@ func writePart(w *data.Writer, i int) {
 	w.Bytes(comment(&r, 5, 22))
 }
 
-// partName is five different colors.
+// partName returns the name of a part, which consists of five different color names.
 func partName(r *data.Rand) string {
 	var words []string
 	var used [2]uint64

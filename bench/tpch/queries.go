@@ -29,7 +29,8 @@ func Queries(sf float64) ([]Query, error) {
 			sql = strings.Replace(sql, "0.0001", strconv.FormatFloat(0.0001/sf, 'f', -1, 64), 1)
 		case i == 18 && sf < 0.5:
 			sql = strings.Replace(sql, "> 300", "> 250", 1)
-		case i == 20 && sf < 0.5: // use a nation that has more of the few suppliers
+		case i == 20 && sf < 0.5:
+			// Small scale factors have few suppliers, so use a nation that has more of them.
 			sql = strings.Replace(sql, "CANADA", "CHINA", 1)
 		}
 		out = append(out, Query{name, sql})

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/data"
 )
 
-// poolBytes is the size of the text that comments are cut from.
+// poolBytes is the size of the random text from which comment columns take their substrings.
 const poolBytes = 4 << 20
 
 // pool is deterministic pseudo-text. Comment columns are random substrings of it.
@@ -49,6 +49,6 @@ func address(r *data.Rand) string {
 	for i := range b {
 		b[i] = letters[r.Below(len(letters))]
 	}
-	b[0], b[len(b)-1] = letters[r.Below(62)], letters[r.Below(62)] // neither blank nor comma
+	b[0], b[len(b)-1] = letters[r.Below(62)], letters[r.Below(62)] // no space or comma at either end
 	return string(b)
 }

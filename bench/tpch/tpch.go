@@ -28,10 +28,10 @@ func scaled(sf float64) *scale {
 	return &scale{suppliers: n(10_000), parts: n(200_000), customers: n(150_000), orders: n(1_500_000), clerks: n(1000)}
 }
 
-// writer writes row i; rows come in order.
+// writer writes row i of a table. It is called with increasing values of i.
 type writer func(w *data.Writer, i int)
 
-// table describes one table to Tables.
+// table describes how Tables generates and indexes one TPC-H table.
 type table struct {
 	name   string
 	rows   int

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// all returns a table in one batch.
+// all returns all rows of a generated table as one batch.
 func all(t *testing.T, table data.Table, chunk int) *column.Batch {
 	t.Helper()
 	src := table.New(table.Rows)

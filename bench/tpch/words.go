@@ -38,7 +38,7 @@ linen magenta maroon medium metallic midnight mint misty moccasin navajo navy ol
 pink plum powder puff purple red rose rosy royal saddle salmon sandy seashell sienna sky slate smoke snow spring steel
 tan thistle tomato turquoise violet wheat white yellow`)
 
-// The words of comments. Queries look for "special … requests".
+// The vocabulary of the comment columns. The queries search comments for "special … requests".
 var (
 	adjectives = strings.Fields("special pending unusual express furious sly careful blithe quick fluffy slow quiet ruthless thin close dogged daring brave stealthy permanent enticing idle busy regular final ironic even bold silent")
 	nouns      = strings.Fields("packages requests accounts deposits foxes ideas theodolites instructions dependencies excuses platelets asymptotes courts dolphins multipliers pinto-beans warhorses sheaves pearls realms")

@@ -46,17 +46,17 @@ const (
 	queries, checked = 1000, 100
 )
 
-// filters lists the row predicates. Each selects some of the 100 lot values within the first
-// 1/parts of the segment. The lots vary by query, so that matching rows do not stay in the CPU
-// caches.
+// filters lists the predicates to benchmark. Every row belongs to one of 100 groups, called lots. A
+// filter selects a number of lots within the first 1/parts of the segment. Which lots it selects
+// varies by query, so that the matching rows do not stay in the CPU caches.
 var filters = []filter{{100, 1}, {50, 1}, {20, 1}, {10, 1}, {5, 1}, {4, 1}, {3, 1}, {2, 1}, {1, 1}, {1, 10}}
 
 type filter struct{ lots, parts int32 }
 
 func (f filter) String() string { return fmt.Sprintf("passing=%v%%", float64(f.lots)/float64(f.parts)) }
 
-// first returns the lowest lot value that the filter selects for a query. It is 0 for the queries
-// whose results are verified.
+// first returns the start of the range of lots (row groups) that the filter selects for a query. It
+// is 0 for the queries whose recall is measured.
 func (f filter) first(query int) int32 {
 	if query < checked {
 		return 0

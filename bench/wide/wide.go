@@ -28,7 +28,8 @@ func Columns(n int) data.Table {
 	}
 }
 
-// ColumnQueries touch one, few, and all columns.
+// ColumnQueries are the queries on the wide table. They read one column, a few columns, or all
+// columns.
 var ColumnQueries = []Query{
 	{"count", `SELECT count(*) FROM wide`},
 	{"one column", `SELECT sum(c0003) FROM wide`},
@@ -48,7 +49,7 @@ func Names() data.Table {
 	}
 }
 
-// NameQueries use the large dictionary.
+// NameQueries are the queries on the table that Names returns, which has a very large dictionary.
 var NameQueries = []Query{
 	{"count", `SELECT count(*) FROM names`},
 	{"one value", `SELECT amount FROM names WHERE name = '` + name(4711) + `'`},
@@ -58,7 +59,7 @@ var NameQueries = []Query{
 	{"top of all", `SELECT name, sum(amount) AS s FROM names GROUP BY name ORDER BY s DESC, name LIMIT 10`},
 }
 
-// columnSource makes rows of Columns.
+// columnSource generates the rows of the table that Columns describes.
 type columnSource struct {
 	schema     *schema.Schema
 	rows, done int
@@ -93,13 +94,13 @@ func (c *columnSource) row(b *column.Batch) {
 	}
 }
 
-// nameSource makes rows of Names.
+// nameSource generates the rows of the table that Names describes.
 type nameSource struct {
 	schema     *schema.Schema
 	rows, done int
 }
 
-// name is the text of a row, different for each.
+// name returns the unique string value of row i.
 func name(i int) string {
 	return fmt.Sprintf("%016x", data.Hash(uint64(i))) + strconv.Itoa(i)
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// RandomTemplate returns the random query with the given number. The query depends only on the
-// family, its scale, seed and number. It has at least two instances.
+// RandomTemplate generates a random query template. The result depends only on the family, its
+// scale, seed and number. The template always has a variable constant, so it yields at least two
+// distinct queries.
 func (f Family) RandomTemplate(seed uint64, number int) Template {
 	name := fmt.Sprintf("%s-%d", f.Name, number)
 	r := newRand(seed, name)

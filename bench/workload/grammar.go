@@ -58,8 +58,8 @@ var productions = map[string][]string{
 	"sets":      {"ROLLUP (k, l)", "CUBE (k, l)", "GROUPING SETS ((k), (l))"},
 }
 
-// shapes holds the start productions. Large results are aggregated or limited, so that the clients'
-// speed does not matter.
+// shapes holds the start productions of the grammar, one per overall query shape. Large results are
+// aggregated or limited, so that the speed of the client does not matter.
 var shapes = []Template{
 	{"total", "SELECT $agg1, $agg2, $agg3 $rows"},
 	{"count", "SELECT count(*) $rows AND $pred"},

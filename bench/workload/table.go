@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The timestamps of every table cover the span after start, at any scale.
+// start is the earliest timestamp in the generated data. Every table covers the time from start to
+// start + span, regardless of the scale.
 var start = time.Date(2025, 3, 1, 0, 0, 0, 0, time.UTC)
 
 const span = 30 * 24 * time.Hour
@@ -32,7 +33,8 @@ type column struct {
 	name string
 	typ  schema.Type
 	role role
-	// constant is a template of a typical literal, or of an unquoted search term for free text.
+	// constant is a Template fragment that expands to a typical literal for this column. For a
+	// free-text column, it expands to an unquoted search term.
 	constant string
 	nullable bool
 	write    func(w *data.Writer, r *data.Rand, row int)
@@ -46,8 +48,8 @@ type table struct {
 	// entity and sequence name two columns that together identify a row. The fuzzer partitions
 	// windows by entity and orders them by sequence. They are empty for dimension tables.
 	entity, sequence string
-	// references lists the tables whose first column is a primary key that this table refers to by a
-	// column of the same name.
+	// references lists the tables to which this table has a foreign key. The key is the referenced
+	// table's first column, and has the same name in both tables.
 	references []*table
 }
 
@@ -88,7 +90,8 @@ func cyclic(_ *data.Rand, row, n int) int { return row % n }
 // skewed favors low values, without the dominant values of zipf.
 func skewed(r *data.Rand, _, n int) int { return r.Below(1 + r.Below(n)) }
 
-// clustered advances every perValue rows, with random jitter.
+// clustered returns a distribution whose value increases by one every perValue rows, minus a random
+// jitter.
 func clustered(perValue, jitter int) distribution {
 	return func(r *data.Rand, row, n int) int { return min(max(row/perValue-r.Below(jitter), 0), n-1) }
 }
@@ -106,14 +109,15 @@ func (c column) withNulls() column {
 	return c
 }
 
-// enumColumn holds the alternatives of "a|b|c", of which the first are the most frequent.
+// enumColumn returns a text column whose values are drawn from alternatives, which has the form
+// "a|b|c". Earlier alternatives are more frequent.
 func enumColumn(name, alternatives string) column {
 	values := strings.Split(alternatives, "|")
 	return column{name: name, typ: schema.Text, role: category, constant: "'{" + alternatives + "}'",
 		write: func(w *data.Writer, r *data.Rand, _ int) { w.Text(values[r.Zipf(len(values))]) }}
 }
 
-// labelColumn holds prefix followed by a number below n.
+// labelColumn returns a column whose values consist of prefix and a number below n.
 func labelColumn(name, prefix string, n int, d distribution) column {
 	return column{name: name, typ: schema.Text, role: keyRole(n), constant: fmt.Sprintf("'%s{0..%d}'", prefix, n-1),
 		write: func(w *data.Writer, r *data.Rand, row int) { w.Text(prefix + strconv.Itoa(d(r, row, n))) }}
@@ -132,7 +136,7 @@ func intColumn(name string, limit int, d distribution) column {
 	return measureColumn(name, schema.Int32, limit, func(w *data.Writer, r *data.Rand, row int) { w.Int(int32(1 + d(r, row, limit))) })
 }
 
-// floatColumn holds numbers below limit with the given number of fractional digits.
+// floatColumn returns a column of numbers below limit with the given number of fractional digits.
 func floatColumn(name string, limit, digits int, d distribution) column {
 	unit := math.Pow10(digits)
 	return measureColumn(name, schema.Float64, limit, func(w *data.Writer, r *data.Rand, row int) {
@@ -146,7 +150,8 @@ func moneyColumn(name string, limit int) column {
 	})
 }
 
-// timeColumn holds ascending timestamps, each of which is shared by exactly perTick rows.
+// timeColumn returns a column of ascending timestamps, in which each value occurs in exactly
+// perTick rows.
 func timeColumn(name string, rows, perTick int) column {
 	step := span.Milliseconds() / int64(max(rows/perTick, 1))
 	return column{name: name, typ: schema.Timestamp, role: eventTime, constant: "{day 10..14}",
@@ -157,7 +162,8 @@ func timeColumn(name string, rows, perTick int) column {
 		}}
 }
 
-// textColumn holds formats applied to a word from "a|b|c" and a number below n.
+// textColumn returns a free-text column. Each value is one of the fmt formats, filled in with a
+// random word from words ("a|b|c") and a number below n.
 func textColumn(name, words string, n int, formats ...string) column {
 	values := strings.Split(words, "|")
 	return column{name: name, typ: schema.Text, role: freeText, constant: "{" + words + "}/{1..99}",

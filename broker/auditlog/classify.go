@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// commandKinds classifies the commands outside PostgreSQL's grammar that are not DDL.
+// commandKinds gives the audit kind of Alluvium's own commands, which PostgreSQL's grammar lacks.
+// Commands that are not listed count as DDL.
 var commandKinds = map[string]audit.Kind{
 	"ERASE": audit.Erasure, "EXPIRE": audit.Erasure, "CREATE MASK": audit.Rights, "DROP MASK": audit.Rights,
 	"VERIFY": audit.Query, "RECEIPT": audit.Query, "SHOW SNAPSHOT": "", "REPEAT AUDIT": "", "SHOW TABLES": "", "SHOW CREATE TABLE": "", "DESCRIBE": "",
@@ -117,7 +118,7 @@ func actionOf(parsed *sql.Statement) string {
 	return first
 }
 
-// maxNamed bounds the table names that an entry takes from a statement.
+// maxNamed limits the number of table names that are copied from a statement into its audit entry.
 const maxNamed = 100
 
 // tablesNamed returns the relation names in a statement, without resolving them.
@@ -139,7 +140,9 @@ func tablesNamed(parsed *sql.Statement) (names []string) {
 		case *pg.RangeVar:
 			add(n.Schemaname, n.Relname)
 		case *pg.SelectStmt:
-			if len(n.ValuesLists) > 0 { // can be huge; the runner reports any tables that VALUES reads
+			if len(n.ValuesLists) > 0 {
+				// Skip VALUES lists, which can be huge. If they read any tables, the query's
+				// execution statistics report them.
 				return
 			}
 		case *pg.DropStmt:

@@ -125,7 +125,9 @@ func (l *Logger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Va
 		x := audit.Parameter{Type: v.Type.String()}
 		if !v.Null {
 			if fn.TextBytes(column.NewConst(v, 1), 0, 1) > stmt.OutputBatchBytes {
-				return // far above audit.MaxText, and too large to format without a reservation
+				// Record no context. The value far exceeds audit.MaxText, and is too large to
+				// format without reserving memory.
+				return
 			}
 			text := textio.FormatValue(nil, v)
 			if size += len(text); size > audit.MaxText || audit.IsSecret("", text) {
@@ -188,7 +190,7 @@ func (w *Auditor) Succeeded() {
 	}
 }
 
-// outcome returns the last entry of a statement.
+// outcome builds the final audit entry of a statement, which records how it ended.
 func (w *Auditor) outcome(o audit.Outcome) audit.Entry {
 	r := w.r
 	w.ended = true

@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// A result within these limits is buffered completely and gets a single entry.
+// A query result within these limits is buffered completely, so that the query needs only one audit
+// entry.
 const (
 	shortRows  = 4096
 	shortBytes = 1 << 20
@@ -46,8 +47,8 @@ func (w *auditedRows) Next() (*column.Batch, error) {
 	return b, nil
 }
 
-// holdBack reads ahead until an entry is durable: either the outcome of a short result, or the
-// start of a long one.
+// holdBack buffers rows until the query has a durable audit entry. If the result is short, that
+// entry records the query's outcome. Otherwise it records only that the query has started.
 func (w *auditedRows) holdBack() error {
 	for size := int64(0); !w.auditor.r.Paused && w.digest.Rows <= shortRows && size <= shortBytes; {
 		b, err := w.pull()
@@ -140,7 +141,7 @@ func appendHashed(dst []byte, v *column.Vector, i int) []byte {
 	case schema.KindInt64:
 		return binary.AppendVarint(dst, v.Int64s[i])
 	case schema.KindFloat32:
-		dst = strconv.AppendFloat(dst, float64(v.Float32s[i])+0, 'e', hashedDigits32-1, 64) // -0 + 0 is 0
+		dst = strconv.AppendFloat(dst, float64(v.Float32s[i])+0, 'e', hashedDigits32-1, 64) // adding 0 normalizes -0
 	case schema.KindFloat64:
 		dst = strconv.AppendFloat(dst, v.Float64s[i]+0, 'e', hashedDigits64-1, 64)
 	case schema.KindBytes:

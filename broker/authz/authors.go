@@ -18,8 +18,9 @@ import (
 // INVARIANT: such SQL reads only what its author may read, and has no side effect other than
 // nextval on a sequence that its author may use. Administrators and the current user are trusted.
 
-// authorsOf returns the rights of the untrusted authors of the session's statement and of the
-// objects with the given ids.
+// authorsOf returns the privileges of the untrusted users who wrote SQL that is about to run: the
+// author of the session's statement, and the owners of the given objects, such as views and
+// functions.
 func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
 	rights := az.Rights()
 	if author := rights.Author(); author != nil {
@@ -38,18 +39,21 @@ func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
 	return authors
 }
 
-// limitToAuthor narrows x to the columns of o that an author may read. Inside a view, privileges
-// are those of the view's owner, so only the author's policies and masks are checked.
+// limitToAuthor adds to x the restrictions of the user who wrote the SQL that reads o, so that only
+// columns which this author may read are accessible. Inside a view, the view owner's privileges
+// apply, so only the author's policies and masks are checked.
 //
-// A row policy can depend on the identity and attributes of a session, so it cannot be evaluated
-// for an author who is not logged in. The table is rejected instead.
+// If a row policy applies to the author, the whole table is rejected. Such a policy can depend on
+// the identity and attributes of a session, so it cannot be evaluated for a user who is not logged
+// in.
 func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *access.Rights, inView bool) error {
 	rejected := Denied(o).WithDetail("The statement runs SQL written by another user, who is not allowed to read this data.")
 	if !inView && (CheckSchemaUsage(author, o) != nil || !author.OnAnyColumn(o).Has(access.Select)) {
 		return rejected
 	}
 	var masks map[uint32]*access.Policy
-	if !author.Owns(o) { // an owner can lift FORCE ROW LEVEL SECURITY
+	// The table's owner is exempt, because an owner could turn off FORCE ROW LEVEL SECURITY anyway.
+	if !author.Owns(o) {
 		from, _, err := g.az.catalog().MaterializedSources(catalog.OID(o.ID))
 		if err != nil {
 			return err
@@ -72,8 +76,8 @@ func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *acce
 	return nil
 }
 
-// sequencePrivileges lists the sequence functions that another user's SQL may call. Its author needs
-// one of the privileges.
+// sequencePrivileges lists the sequence functions that SQL written by another user may call. That
+// user must have at least one of the listed privileges on the sequence.
 var sequencePrivileges = map[string]access.Privileges{
 	"nextval": access.Usage | access.Update,
 	"currval": access.Usage | access.Select,
@@ -91,8 +95,8 @@ func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
 	return nil
 }
 
-// mayUseSequence reports whether arg is a constant that names a sequence on which author has one of
-// some privileges.
+// mayUseSequence reports whether arg is a constant that names a sequence, and author has at least
+// one of the given privileges on that sequence.
 func (az *Checker) mayUseSequence(author *access.Rights, arg plan.Expr, some access.Privileges) bool {
 	for {
 		cast, ok := arg.(*plan.Cast)
@@ -115,8 +119,8 @@ func (az *Checker) mayUseSequence(author *access.Rights, arg plan.Expr, some acc
 	return err == nil
 }
 
-// CheckTableSideEffects rejects side effects of stored expressions that the owner of their table
-// may not cause.
+// CheckTableSideEffects checks the side effects of a table's stored expressions, such as nextval in
+// a DEFAULT. It returns an error if the table's owner is not allowed to cause one of them.
 func (az *Checker) CheckTableSideEffects(t *schema.Table, effects []plan.SideEffect) error {
 	g := guard{az: az}
 	for _, e := range effects {
@@ -127,8 +131,9 @@ func (az *Checker) CheckTableSideEffects(t *schema.Table, effects []plan.SideEff
 	return nil
 }
 
-// LimitToOwner treats the session's statements as written by the owner of an object, until restore
-// is called. It also limits system tables and functions, which check privileges as they run.
+// LimitToOwner treats the session's statements as if the owner of the given object had written
+// them, until restore is called. They can then read only what that owner may read. The limit also
+// applies to system tables and to functions that check privileges at run time.
 func (az *Checker) LimitToOwner(id uint32) (restore func()) {
 	rights := az.Rights()
 	if owner := rights.Model().Owner(id); !rights.Trusts(rights.Model().OfRole(owner)) {

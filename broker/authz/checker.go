@@ -31,7 +31,7 @@ type Login struct {
 // and the catalog on every check, so SET ROLE, GRANT and REVOKE take effect immediately.
 type Checker struct {
 	Login
-	Explaining ExplainMode // whether the plan that is being built will be shown
+	Explaining ExplainMode // set while planning for EXPLAIN
 
 	settings   *settings.Values
 	shared     catalog.Reader
@@ -106,8 +106,8 @@ func (az *Checker) identityFor(m *access.Model, authorization, role string) *Ide
 	return a
 }
 
-// loginRights returns the privileges of the authenticated user. Without a principal, or in a
-// cluster without users, Login.Reader decides.
+// loginRights returns the privileges of the authenticated user. If there is no principal or the
+// cluster has no users, Login.Reader determines whether the session is limited to the analyst role.
 func (az *Checker) loginRights(m *access.Model) *access.Rights {
 	switch p := az.Principal; {
 	case p != nil && (p.External || p.Trusted || len(p.Filters) > 0 || !m.Empty()):
@@ -213,8 +213,8 @@ func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []str
 	return out, nil
 }
 
-// Payer returns the principal whose quotas the session's statements use. SET ROLE only adds roles,
-// so it cannot bypass a quota.
+// Payer returns the principal whose quotas are charged for the session's statements. After SET
+// ROLE, the principal has both the original and the new roles, so SET ROLE cannot bypass a quota.
 func (az *Checker) Payer() resource.Principal {
 	a := az.Identity()
 	roles := a.Session.Roles()

@@ -18,10 +18,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
-// DDL is authorized by the commands that it produces, not by its syntax. A new statement or a
-// cascade therefore cannot bypass the checks.
+// DDL is authorized by checking the cluster state commands that it compiles to, not its syntax. A
+// new kind of statement or a CASCADE therefore cannot bypass the checks.
 
-// authorize checks the privileges for commands, and sets the owner in those that create an object.
+// authorize checks that the session may execute the given cluster state commands. In each command
+// that creates an object, it also sets the object's owner.
 func (az *Checker) authorize(cmds []*pb.Command) error {
 	rights := az.Rights()
 	if rights.Can(access.Administer) {
@@ -92,7 +93,7 @@ func (az *Checker) CheckOwner(id uint32, raw string) error {
 
 func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
 	id, before := c.TableId, json.RawMessage(nil)
-	if k := az.catalog().ByTableID(id); k != nil && k.Table != nil { // The tables of a hybrid table share their owner.
+	if k := az.catalog().ByTableID(id); k != nil && k.Table != nil { // The OFFLINE and REALTIME parts of a hybrid table have the same owner.
 		id, before = k.ID, k.Table.Config.Raw
 		if k.Offline != nil && k.Offline.ID == c.TableId {
 			before = k.Offline.Config.Raw
@@ -138,7 +139,8 @@ func (az *Checker) checkConfig(before, after []byte) error {
 	return nil
 }
 
-// privilegedOptions returns the options of a config that ownership alone does not allow to change.
+// privilegedOptions returns the table config options that even the table's owner needs an
+// additional privilege to change.
 func privilegedOptions(config []byte) map[string]any {
 	var all map[string]any
 	json.Unmarshal(config, &all) // the controller rejects invalid JSON
@@ -194,8 +196,9 @@ func (az *Checker) checkModify(o *pb.SQLObject) error {
 	return az.CheckOwner(o.Id, o.Name)
 }
 
-// CheckAlter authorizes, in advance, DDL that reads a table or advances a sequence before it
-// produces commands. The session must own the relation and see all its data.
+// CheckAlter authorizes DDL before it starts. CheckDDL would be too late for statements that read a
+// table or advance a sequence before they produce their commands. The session must own the relation
+// and be able to see all its data.
 func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
 	name := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(), n.GetRefreshMatViewStmt().GetRelation(), n.GetAlterSeqStmt().GetSequence())
 	if name == nil || az.Rights().Can(access.Administer) {
@@ -214,9 +217,9 @@ func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
 	return nil
 }
 
-// CheckRefresh rejects a refresh that would store rows which policies hide from the view's owner.
-// The query runs under the caller's policies, and the owner could obtain the rows by replacing a
-// view that it reads.
+// CheckRefresh rejects REFRESH MATERIALIZED VIEW by another user if policies hide source data from
+// the view's owner. The refresh runs under the caller's policies, so it would store the hidden
+// rows. The owner could then obtain them by redefining a view that the materialized view reads.
 func (az *Checker) CheckRefresh(d *catalog.ViewDefinition) error {
 	m := az.Rights().Model()
 	owner := m.Owner(d.ID)

@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
-// MaskText returns the SQL expression of a mask. If shown is true, a placeholder replaces the salt.
+// MaskText returns the SQL expression of a column mask. If shown is true, the text will be
+// displayed to a user, so a placeholder replaces the secret salt of a hash mask.
 func MaskText(p *access.Policy, t *schema.Table, shown bool) string {
 	m := p.Mask
 	name := sqlquote.Ident(p.Reads[m.Column])

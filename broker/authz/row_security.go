@@ -37,8 +37,9 @@ const (
 	ExplainedAndRun
 )
 
-// Guard returns the guard of a statement, or nil if the statement is unguarded. Administrators have
-// a guard too, because their statements can use the views and functions of other users.
+// Guard returns the plan.Guard that enforces privileges and policies for a statement, or nil if the
+// statement is exempt from them. Administrators have a guard too, because their statements can use
+// the views and functions of other users.
 func (az *Checker) Guard(ctx context.Context, parsed *sql.Statement) plan.Guard {
 	if parsed.Unguarded || az.shared == nil {
 		return nil
@@ -132,8 +133,8 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	return x, nil
 }
 
-// unprotected handles a relation without an ACL. System and temporary relations are allowed. Any
-// other has been dropped concurrently.
+// unprotected handles a relation for which the catalog has no ACL. System and temporary relations
+// are allowed. Any other relation must have been dropped concurrently.
 func (g *guard) unprotected(r *plan.Relation) error {
 	if r.OID != 0 && (r.Table != nil || r.View != nil && r.View.Schema != catalog.TempSchema) {
 		return sqlerr.New(sqlerr.SerializationFailure, "a relation used by the statement was concurrently dropped")
@@ -141,9 +142,12 @@ func (g *guard) unprotected(r *plan.Relation) error {
 	return nil
 }
 
-// substituteQuery returns the defining query of a materialized view if its stored rows derive from
-// data that is hidden from the session, and otherwise nil. A Pinot materialized view cannot be
-// expanded, so it is rejected unless its own restriction x covers those of its sources.
+// substituteQuery returns the defining query of a materialized view if the session must run that
+// query instead of reading the stored rows, because these derive from data that is hidden from the
+// session. Otherwise it returns nil.
+//
+// The query of a Pinot materialized view cannot be run this way. Reading such a view fails, unless
+// its own policies x are an adequate substitute for the policies of its sources.
 func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation, error) {
 	from, query, err := g.az.catalog().MaterializedSources(oid)
 	if err != nil {
@@ -161,9 +165,12 @@ func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation
 	return nil, nil
 }
 
-// coversRestriction reports whether the restriction on a view can stand in for the one on its
-// source table. A row policy needs a row predicate on the view. A mask needs a row predicate or a
-// mask. A user's own token filter only covers another token filter.
+// coversRestriction reports whether the policies on a materialized view are an adequate substitute
+// for the policies on its source table:
+//   - If the table has a row policy, the view needs a row predicate.
+//   - If the table has a mask, the view needs a row predicate or a mask.
+//   - A row filter that users put into their own login token substitutes only for another token
+//     filter.
 func (g *guard) coversRestriction(view *plan.Restriction, table access.Object, filtered bool) bool {
 	given := slices.ContainsFunc(view.Rows, func(rules []*plan.RowRule) bool { return len(rules) != 1 || !rules[0].Own })
 	switch rights := g.az.Rights(); {
@@ -176,8 +183,9 @@ func (g *guard) coversRestriction(view *plan.Restriction, table access.Object, f
 	}
 }
 
-// hidesTimeBoundary reports whether a logical table would compute its time boundary from restricted
-// data, and therefore lose rows.
+// hidesTimeBoundary reports whether r is read to compute the time boundary of a logical table, and
+// x hides some of its rows or masks its time column. The boundary would then be wrong, and the
+// query would miss rows.
 func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool {
 	if r.Table == nil || use.Name.GetAlias().GetAliasname() != schema.BoundaryAlias {
 		return false
@@ -186,8 +194,8 @@ func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool
 	return len(x.Rows) > 0 || at >= 0 && x.Masks[r.Table.Schema.Fields[at].ID] != nil
 }
 
-// policies adds a table's row predicates and masks to x. The rows of RETURNING (written) are only
-// masked.
+// policies adds a table's row predicates and column masks to x. written is true for the rows of a
+// RETURNING clause, which are masked but not filtered.
 func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
 	rights := g.az.Rights()
 	for id, p := range rights.Masks(o) {
@@ -214,7 +222,9 @@ func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, 
 		}
 		x.Rows = append(x.Rows, rows...)
 	}
-	if g.az.settings.Parsed().RowSecurityOff && len(x.Rows) > 0 { // pg_dump would rather fail than miss rows
+	if g.az.settings.Parsed().RowSecurityOff && len(x.Rows) > 0 {
+		// With row_security = off, fail instead of filtering. pg_dump relies on this to avoid
+		// incomplete dumps.
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "query would be affected by row-level security policy for table %q", o.Name)
 	}
 	return g.filters(x, o, t)
@@ -240,8 +250,8 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 	return err
 }
 
-// seesColumns rejects a filter on columns that the session cannot read unmasked. The privileges of
-// a view's owner do not count.
+// seesColumns returns an error if a login token's row filter reads a column that the session cannot
+// read unmasked. It checks the session's own privileges, even inside a view.
 func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		if x.Masks[id] != nil || !g.az.Rights().On(o, id).Has(access.Select) {
@@ -251,8 +261,8 @@ func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.Row
 	return nil
 }
 
-// RowRules compiles policies to the form of plan.Restriction.Rows. text selects the predicate of
-// each policy, or "" to skip it.
+// RowRules compiles row policies into the form of plan.Restriction.Rows. text returns the predicate
+// to use for a policy, such as its USING clause, or "" to skip the policy.
 func (az *Checker) RowRules(policies *access.RowPolicies, t *schema.Table, text func(*access.Policy) string) ([][]*plan.RowRule, error) {
 	if policies == nil {
 		return nil, nil

@@ -18,7 +18,7 @@ func (az *Checker) Sequence(oid uint32, some access.Privileges) (*catalog.Resolv
 	return az.sequenceFor(rights, oid, some)
 }
 
-// sequenceFor is like Sequence for the given privileges.
+// sequenceFor is like Sequence, but checks rights instead of the session's privileges.
 func (az *Checker) sequenceFor(rights *access.Rights, oid uint32, some access.Privileges) (*catalog.ResolvedSequence, error) {
 	q := az.catalog().Sequence(oid)
 	if q == nil {

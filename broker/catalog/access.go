@@ -19,8 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
-// Viewer is the session of every query that reads the catalog. Rights is not part of fn.Session
-// because package fn does not depend on package access.
+// Viewer is the interface that a session must implement to query the catalog. Rights is not part of
+// fn.Session because package fn does not depend on package access.
 type Viewer interface {
 	fn.Session
 	Rights() *access.Rights
@@ -95,7 +95,8 @@ func (c *Catalog) LookupRole(name string) (oid uint32, ok bool) {
 // Access returns the roles, privileges and policies of the current snapshot.
 func (c *Catalog) Access() *access.Model { return c.snapshot().roleSet().model }
 
-// protected returns e as a privilege target. ok is false if e is nil or temporary.
+// protected returns the access.Object on which privileges for e are checked. ok is false if e is
+// nil or temporary.
 func (e *entry) protected() (o access.Object, ok bool) {
 	if e == nil || e.temp != nil || e.namespace == tempSpace {
 		return o, false
@@ -110,8 +111,8 @@ func (e *entry) protected() (o access.Object, ok bool) {
 	return o, true
 }
 
-// Protected returns a relation, function or schema as a privilege target. It returns false for
-// built-in and temporary objects.
+// Protected returns the access.Object on which privileges for a relation, function or schema are
+// checked. It returns false for built-in and temporary objects.
 func (c *Catalog) Protected(oid uint32) (access.Object, bool) {
 	s := c.snapshot()
 	if e := s.byOID[oid]; e != nil {
@@ -126,7 +127,7 @@ func (c *Catalog) Protected(oid uint32) (access.Object, bool) {
 	return access.Object{}, false
 }
 
-// ProtectedTable is Protected for the raw name of a table or view.
+// ProtectedTable is like Protected, but looks up a table or view by its name in the cluster state.
 func (c *Catalog) ProtectedTable(raw string) (access.Object, bool) {
 	e, _ := c.snapshot().find(raw, false)
 	return e.protected()
@@ -135,8 +136,8 @@ func (c *Catalog) ProtectedTable(raw string) (access.Object, bool) {
 // OID converts the ID of a table or object in the cluster state to its SQL OID.
 func OID(id uint32) uint32 { return tableOID(id) }
 
-// TableID returns the ID of the table with a raw name, or 0. It also finds tables that are hidden
-// from SQL.
+// TableID returns the ID of the table that has the given name in the cluster state, or 0. It also
+// finds tables that are hidden from SQL.
 func (c *Catalog) TableID(raw string) uint32 {
 	tables, _ := c.src.Tables()
 	if i := slices.IndexFunc(tables, func(t *schema.Table) bool { return t.Name == raw }); i >= 0 {
@@ -146,8 +147,8 @@ func (c *Catalog) TableID(raw string) uint32 {
 }
 
 // MaterializedSources returns the source relations and the query of a materialized view that stores
-// its own rows, or nil for any other relation. Sessions cannot run the query of a Pinot view, so
-// that relation carries a permission error.
+// its own rows, or nil for any other relation. Sessions cannot run the query of a Pinot
+// materialized view, so in that case query.ReadErr is a permission error.
 func (c *Catalog) MaterializedSources(oid uint32) (from []access.Object, query *plan.Relation, err error) {
 	s := c.snapshot()
 	e := s.byOID[oid]
@@ -167,7 +168,7 @@ func (c *Catalog) MaterializedSources(oid uint32) (from []access.Object, query *
 	return from, query, err
 }
 
-// pinotQuery returns the query of a table that is a materialized view of Pinot, "" for any other relation.
+// pinotQuery returns the defining query if e is a Pinot materialized view, and otherwise "".
 func (e *entry) pinotQuery() string {
 	if e == nil || !e.isTable() {
 		return ""
@@ -175,8 +176,9 @@ func (e *entry) pinotQuery() string {
 	return e.table.Config.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
 }
 
-// withSources is like withUsed for one relation, but also follows the queries of Pinot views. A
-// name in such a query matches in every schema.
+// withSources returns id and its transitive dependencies. Unlike withUsed, it also follows the
+// table names in the queries of Pinot materialized views. Such a name matches tables in every
+// schema.
 func (s *snapshot) withSources(id uint32) []uint32 {
 	ids := s.withUsed([]uint32{id})
 	for i := 0; i < len(ids); i++ {

@@ -37,7 +37,7 @@ func (c *Catalog) auditRows(d *vtable.Def) func(*fn.Context, []int, plan.Expr) (
 	}
 }
 
-// auditBounds returns the request for all entries that may pass a filter.
+// auditBounds converts a filter to a request for the range of audit entries that can match it.
 func auditBounds(d *vtable.Def, filter plan.Expr) *pb.AuditRequest {
 	r := &pb.AuditRequest{ProtocolVersion: api.ProtocolVersion, Backwards: true}
 	from, to := vtable.Bounds(filter, d.Index["seq"], schema.Int32, schema.Int64)

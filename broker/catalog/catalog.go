@@ -86,7 +86,7 @@ func (c *Catalog) scan(ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	return s.cached(d, func() *column.Batch { return build(c, s, d) }), nil
 }
 
-// snapshot returns the catalog of the current tables.
+// snapshot returns the snapshot of the current catalog version.
 func (c *Catalog) snapshot() *snapshot {
 	tables, version := c.src.Tables()
 	if s := c.current.Load(); s != nil && s.version == version {
@@ -112,7 +112,7 @@ func (c *Catalog) Relation(ctx context.Context, schemaName, name string, quoted 
 	return c.resolveOnPath(ctx, []string{schema.PublicSchema}, schemaName, name, quoted)
 }
 
-// In returns the catalog for a search path.
+// In returns a view of the catalog that resolves unqualified names with the given search path.
 func (c *Catalog) In(path []string) plan.Catalog { return &pathCatalog{c, path} }
 
 type pathCatalog struct {
@@ -142,7 +142,8 @@ func (c *Catalog) resolveOnPath(ctx context.Context, path []string, schemaName, 
 	if schemaName != "" && c.virtual[in] != nil {
 		return nil, nil
 	}
-	// The table may be too new for this broker's state, or belong to another tenant.
+	// The table may have been created so recently that this broker has not seen it yet, or it may
+	// belong to another tenant.
 	if err := c.src.Missing(ctx, schema.JoinSchema(schemaName, name)); err != nil {
 		return nil, err
 	}
@@ -196,8 +197,8 @@ func foldName(name string, quoted bool) string {
 	return strings.ToLower(name)
 }
 
-// RelationNames implements plan.Catalog: the tables, and the relations of the
-// system schema with their schema.
+// RelationNames implements plan.Catalog. It lists the user relations, and the system tables in the
+// form "system.name".
 func (c *Catalog) RelationNames() []string {
 	var out []string
 	for _, e := range c.snapshot().entries {

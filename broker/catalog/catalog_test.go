@@ -265,8 +265,8 @@ func TestManyTables(t *testing.T) {
 				best = min(best, took)
 			}
 		}
-		// Allocations do not depend on machine load. Building the rows of all tables takes a
-		// million.
+		// Count allocations, which unlike time do not depend on machine load. Building the rows of
+		// all tables would take a million allocations.
 		if n := testing.AllocsPerRun(1, func() { mustQuery(t, c, s) }); n > 100_000 {
 			t.Errorf("%.0f allocations: rows of unrelated tables were built for %s", n, s)
 		}

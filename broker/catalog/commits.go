@@ -34,7 +34,7 @@ func (c *Catalog) commitAccess(ctx *fn.Context, tables []string) commitview.Acce
 		return commitview.Everything
 	case !rights.Can(access.Monitor) && !c.readsAny(rights, tables):
 		return commitview.Nothing
-	case c.seesValues(ctx, tables...) || rights.Can(access.Audit): // the audit log has the statements themselves
+	case c.seesValues(ctx, tables...) || rights.Can(access.Audit): // AUDIT already reveals the statements themselves
 		return commitview.Everything
 	case c.holdsForAll(ctx, (*access.Rights).CanViewStats, tables...):
 		return commitview.Counts
@@ -85,8 +85,8 @@ func systemTags(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, erro
 	return r.Done(nil), nil
 }
 
-// erasedBy formats the commits that erased rows after a tag's commit. Reads at the tag may lack the
-// erased rows.
+// erasedBy formats the numbers of the ERASE commits that follow a tag's commit. A query as of the
+// tag may lack the rows that they erased.
 func erasedBy(commits []uint64) any {
 	var out []string
 	for _, n := range commits {

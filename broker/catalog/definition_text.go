@@ -9,11 +9,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Definitions are stored as written, together with the objects that their names resolved to. To
-// keep its meaning, a printed definition uses the current names and qualifies those that are not on
-// the search path.
+// View and function definitions are stored as written, together with the objects that their names
+// resolved to. When a definition is printed, each name is replaced with the object's current name,
+// and qualified if the object is not on the search path, so that the text keeps its meaning.
 
-// definedText returns the query of a view or function for a search path.
+// definedText returns the SQL of a view or function, with its names rewritten so that they resolve
+// correctly under the given search path.
 func (s *snapshot) definedText(o *object, path []string) string {
 	text := strings.TrimSuffix(strings.TrimSpace(o.SQL), ";")
 	stmt, err := o.statement()
@@ -117,7 +118,7 @@ func (c *Catalog) ViewDef(oid uint32) (string, bool) {
 	return c.ViewDefIn([]string{schema.PublicSchema}, oid)
 }
 
-// ViewDefIn is ViewDef for a search path.
+// ViewDefIn is like ViewDef, but qualifies the names that are not on the given search path.
 func (c *Catalog) ViewDefIn(path []string, oid uint32) (string, bool) {
 	s := c.snapshot()
 	e := s.byOID[oid]

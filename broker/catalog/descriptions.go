@@ -13,8 +13,9 @@ func (p *proc) description() string {
 	return ""
 }
 
-// addBuiltinDescriptions adds the rows of pg_description for a built-in relation. The rows of the
-// built-in functions go with pg_proc, so that a lookup of a few tables does not build them.
+// addBuiltinDescriptions adds the pg_description rows for a built-in relation. The descriptions of
+// all built-in functions are added only when d is pg_proc, so that a lookup of a few tables does
+// not build them.
 func addBuiltinDescriptions(r *vtable.Rowset, d *vtable.Def) {
 	for sub := range len(d.Cols) + 1 {
 		if text := d.Description(sub); text != "" {

@@ -225,7 +225,8 @@ func (s fakeSession) IsUpdatable(oid uint32) bool    { return s.c.IsUpdatable(oi
 func (s fakeSession) RelationBytes(oid uint32) int64 { return s.c.RelationBytes(oid) }
 func (s fakeSession) DatabaseBytes() int64           { return s.c.DatabaseBytes() }
 
-// query runs a statement over the catalog and prints its rows, cells divided by |.
+// query runs a statement over the catalog and returns its rows as strings, with | between the
+// values.
 func query(c *Catalog, text string) ([]string, error) {
 	ctx := &fn.Context{Context: context.Background(), NowMicros: now.UnixMicro(), User: "admin", Session: fakeSession{c: c}}
 	stmts, err := sql.Parse(text, false)

@@ -253,7 +253,7 @@ func (s *snapshot) indexNamed(space, name string) *index {
 	return nil
 }
 
-// SupportsFormat reports whether all brokers, servers and minions know a segment format.
+// SupportsFormat reports whether all brokers, servers and minions support a segment format version.
 func (c *Catalog) SupportsFormat(format uint32) bool {
 	return !slices.ContainsFunc(c.src.Instances(), func(i sysinfo.Instance) bool { return i.SegmentFormat != 0 && i.SegmentFormat < format })
 }

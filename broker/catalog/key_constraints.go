@@ -9,15 +9,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// This file presents unique and foreign key constraints to clients.
+// This file builds the catalog rows that describe unique and foreign key constraints.
 
-// Referrer is a foreign key of a table.
+// Referrer identifies a foreign key and the table that declares it.
 type Referrer struct {
 	Table *schema.Table
 	Key   schema.ForeignKey
 }
 
-// Referring returns the foreign keys that refer to a table, by its raw name.
+// Referring returns the foreign keys that reference a table, given the table's name in the cluster
+// state.
 func (c *Catalog) Referring(table string) []Referrer { return c.snapshot().refers[table] }
 
 // addReferrers indexes foreign keys by referenced table.
@@ -40,7 +41,8 @@ func (s *snapshot) hasForeignKeys(e *entry) bool {
 	return e.isTable() && (len(e.table.Schema.ForeignKeys) > 0 || len(s.refers[e.table.Name]) > 0)
 }
 
-// refersTo is the raw name of the table that a foreign key refers to.
+// refersTo returns the name, as stored in the cluster state, of the table that a foreign key
+// references.
 func (e *entry) refersTo(f *schema.ForeignKey) string {
 	if f.Table == "" {
 		return e.table.Name
@@ -96,7 +98,8 @@ type constraint struct {
 	rest              string // text after the referenced table's name
 }
 
-// text is the definition for a search path.
+// text returns the constraint's definition as SQL. It qualifies the referenced table unless that
+// table is on the search path.
 func (k *constraint) text(path []string) string {
 	if k.to == nil {
 		return k.definition

@@ -27,8 +27,8 @@ var keyColumns = map[string]bool{
 
 func isKeyColumn(d *vtable.Def, col int) bool { return keyColumns[d.Name+"."+d.Cols[col].Name] }
 
-// find builds a superset of the rows whose column col is in keys. It returns nil if a full scan is
-// needed.
+// find builds the rows of the catalog relation d whose column col has one of the given keys. It may
+// include other rows too. It returns nil if a full scan is needed.
 func (c *Catalog) find(d *vtable.Def, col int, keys *column.Vector) *column.Batch {
 	build := tableRelations[d.Schema+"."+d.Name]
 	if build == nil || !isKeyColumn(d, col) {
@@ -42,7 +42,9 @@ func (c *Catalog) find(d *vtable.Def, col int, keys *column.Vector) *column.Batc
 		case keys.Kind() == schema.KindBytes:
 			few.addNamed(s, string(keys.Bytes(i)))
 		case keys.Value(i).I == 0 && (d.Cols[col].Name == "reltype" || d.Cols[col].Name == "confrelid"):
-			return nil // 0 matches every index, or every constraint except foreign keys
+			// The key 0 needs a full scan: reltype is 0 for every index, and confrelid is 0 for
+			// every constraint other than a foreign key.
+			return nil
 		case d.Cols[col].Name == "confrelid":
 			few.addReferring(s, uint32(keys.Value(i).I))
 		case !few.addID(c, s, uint32(keys.Value(i).I)):
@@ -52,7 +54,7 @@ func (c *Catalog) find(d *vtable.Def, col int, keys *column.Vector) *column.Batc
 	return build(c, s.only(few.entries, few.defs), d)
 }
 
-// selection is the set of user and built-in relations that lookup keys match.
+// selection is the set of user and built-in relations that match the keys of a lookup.
 type selection struct {
 	entries []*entry
 	defs    []*vtable.Def
@@ -172,13 +174,15 @@ func (s *snapshot) byName() map[string][]*entry {
 	return m
 }
 
-// perTable estimates the rows per table of the relations that have a row per column.
+// perTable estimates how many rows each table contributes to the catalog relations that list
+// columns.
 var perTable = map[string]int{"pg_catalog.pg_attribute": 32, "information_schema.columns": 32}
 
 // liveRows is the row estimate for relations that show runtime state.
 const liveRows = 100
 
-// hasRowsPerObject reports whether the relation has rows for every table.
+// hasRowsPerObject reports whether a catalog relation has rows for every table, and therefore grows
+// with the number of tables.
 func hasRowsPerObject(d *vtable.Def) bool {
 	for i := range d.Cols {
 		if isKeyColumn(d, i) {
@@ -236,14 +240,16 @@ func (s *snapshot) only(entries []*entry, defs []*vtable.Def) *snapshot {
 	}
 }
 
-// maxCachedTables is the number of tables up to which per-column relations are cached.
+// maxCachedTables is the largest number of tables for which the catalog relations that list all
+// columns, such as pg_attribute, are still cached.
 const maxCachedTables = 1000
 
-// tablesPerBatch is the batch size of per-column relations that are not cached.
+// tablesPerBatch is the number of tables whose columns go into one batch when a relation such as
+// pg_attribute is streamed instead of cached.
 const tablesPerBatch = 64
 
-// batchesOf implements plan.Virtual.Batches for per-column relations. Above maxCachedTables, their
-// rows are streamed.
+// batchesOf implements plan.Virtual.Batches for the relations that list all columns, such as
+// pg_attribute. With more than maxCachedTables tables, their rows are streamed instead of cached.
 func (c *Catalog) batchesOf(d *vtable.Def) func(*fn.Context, []int) func() (*column.Batch, error) {
 	build := tableRelations[d.Schema+"."+d.Name]
 	if perTable[d.Schema+"."+d.Name] == 0 {

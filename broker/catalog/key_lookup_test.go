@@ -20,7 +20,7 @@ func TestKeyLookupMatchesScan(t *testing.T) {
 		d := vtable.Defs()[i]
 		full := d.Schema + "." + d.Name
 		if tableRelations[full] == nil {
-			continue // it has no rows
+			continue // this catalog relation is always empty
 		}
 		if c.find(d, d.Index[col], column.New(d.Cols[d.Index[col]].Type, 0)) == nil {
 			t.Errorf("%s does not find rows by %s", full, col)

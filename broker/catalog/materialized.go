@@ -12,7 +12,7 @@ import (
 type ViewDefinition struct {
 	Definition
 	ID   uint32
-	Name string // raw name
+	Name string // name in the cluster state
 	Stmt *sql.Statement
 	// Catalog resolves the names in Stmt.
 	Catalog plan.Catalog

@@ -48,8 +48,9 @@ type Definition struct {
 	// Refs binds the names in SQL to object IDs, so that the definition survives renames.
 	Refs []Ref `json:"refs,omitempty"`
 
-	// A materialized view is either stored in table Store or pre-aggregated in the segments of
-	// table Rollup. Empty is true until it is populated.
+	// A materialized view sets either Store, the ID of the table that stores its rows, or Rollup,
+	// the ID of the table in whose segments it is pre-aggregated. Empty is true until the view is
+	// populated.
 	Store  uint32 `json:"store,omitempty"`
 	Rollup uint32 `json:"rollup,omitempty"`
 	Empty  bool   `json:"empty,omitempty"`
@@ -233,7 +234,7 @@ type commentKey struct{ id, column uint32 }
 type namespace struct {
 	name string
 	oid  uint32
-	id   uint32 // object ID; 0 for a built-in or implied schema
+	id   uint32 // object ID; 0 unless the schema was created with CREATE SCHEMA
 }
 
 func (s *snapshot) addNamespace(x namespace) {
@@ -246,8 +247,9 @@ func (s *snapshot) addNamespace(x namespace) {
 	s.namespaces = append(s.namespaces, x)
 }
 
-// impliedNamespace returns the schema for a table that was created outside SQL, without CREATE
-// SCHEMA.
+// impliedNamespace returns a schema that exists only because a table's name refers to it. This
+// happens if the table was created outside SQL, without CREATE SCHEMA. The OID is a hash of the
+// name.
 func impliedNamespace(name string) namespace {
 	h := fnv.New32a()
 	h.Write([]byte(name))
@@ -390,8 +392,9 @@ func (d *boundCatalog) Relation(ctx context.Context, schemaName, name string, qu
 	return nil, nil
 }
 
-// half returns which table of a hybrid pair the reference names. If Half is unset, it uses the
-// name's _OFFLINE or _REALTIME suffix, which cannot be part of a raw table name.
+// half returns whether the reference names the OFFLINE or the REALTIME part of a hybrid table, or
+// "" if it names the whole table. If Half is unset, the name's suffix decides. That is unambiguous,
+// because a table's own name cannot end in _OFFLINE or _REALTIME.
 func (r *Ref) half() schema.TableType {
 	if r.Half != "" {
 		return r.Half
@@ -400,7 +403,8 @@ func (r *Ref) half() schema.TableType {
 	return typ
 }
 
-// referred returns the entry with an ID, or nil. Both IDs of a hybrid table match.
+// referred returns the entry with the given ID, or nil. A hybrid table is found by the ID of either
+// its OFFLINE or its REALTIME part.
 func (s *snapshot) referred(id uint32) *entry {
 	if e := s.byOID[tableOID(id)]; e != nil {
 		return e
@@ -408,7 +412,8 @@ func (s *snapshot) referred(id uint32) *entry {
 	return s.byHalf[id]
 }
 
-// columnsOf returns the columns as of the definition, or nil if the table's columns are unchanged.
+// columnsOf returns the columns that the referenced table had when the view or function was
+// defined, or nil if its current schema has the same columns.
 func (r *Ref) columnsOf(now *schema.Schema) []plan.KnownColumn {
 	same := len(now.Fields) == len(r.Columns)
 	var out []plan.KnownColumn

@@ -57,8 +57,8 @@ func (c *Catalog) lookupIn(schemaName, name string, quoted bool) (uint32, bool) 
 // indexName is the name of the index of a primary key.
 func indexName(e *entry) string { return e.name + "_pkey" }
 
-// RegclassName returns the SQL name of a relation, qualified unless it is
-// visible.
+// RegclassName returns the SQL name of a relation. It includes the schema only if the unqualified
+// name would not resolve to the relation.
 func (c *Catalog) RegclassName(oid uint32) (name string, ok bool) {
 	if d := c.defs[oid]; d != nil {
 		if d.Schema == "pg_catalog" {
@@ -186,7 +186,7 @@ func (c *Catalog) RegnamespaceName(oid uint32) (name string, ok bool) {
 	return c.snapshot().namespaceName(oid)
 }
 
-// TableVisible reports whether a relation is found without its schema.
+// TableVisible reports whether a relation can be referenced by its unqualified name.
 func (c *Catalog) TableVisible(searchPath []string, oid uint32) bool {
 	if d := c.defs[oid]; d != nil {
 		return d.Schema == "pg_catalog" || slices.Contains(searchPath, d.Schema)
@@ -211,7 +211,8 @@ func (c *Catalog) ConstraintDef(oid uint32) (string, bool) {
 	return c.ConstraintDefIn([]string{schema.PublicSchema}, oid)
 }
 
-// ConstraintDefIn is ConstraintDef for a search path.
+// ConstraintDefIn is like ConstraintDef, but qualifies the names that are not on the given search
+// path.
 func (c *Catalog) ConstraintDefIn(path []string, oid uint32) (string, bool) {
 	if k := c.check(oid); k != nil {
 		return "CHECK ((" + k.Expression + "))", true
@@ -278,7 +279,8 @@ func (c *Catalog) IsUpdatable(oid uint32) bool {
 	return e != nil && e.oid == oid && e.isWritable()
 }
 
-// isWritable reports whether SQL writes the relation's rows, as opposed to a stream.
+// isWritable reports whether SQL statements can write to the relation. That is true for temporary
+// tables and for tables without a REALTIME part.
 func (e *entry) isWritable() bool { return e.temp != nil || e.isTable() && e.realtime == nil }
 
 // RelationBytes returns the stored size of a table.

@@ -12,8 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// tableRelations holds the builders of relations that depend only on definitions. A relation that
-// is neither here nor in liveRelations is empty.
+// tableRelations maps catalog relations to the functions that build their rows, for the relations
+// whose contents change only with DDL. A relation that is neither here nor in liveRelations is
+// empty.
 var tableRelations = map[string]func(*Catalog, *snapshot, *vtable.Def) *column.Batch{
 	"pg_catalog.pg_type":            typeRows,
 	"pg_catalog.pg_range":           rangeRows,
@@ -74,7 +75,9 @@ func namespaceRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	for _, x := range s.namespaces {
 		model := s.roleSet().model
 		acl, _ := model.ACL(model.Schema(x.name))
-		if x.oid == oidPublic && acl.Owner == "" { // match PostgreSQL's default, or pg_dump emits the difference
+		if x.oid == oidPublic && acl.Owner == "" {
+			// Report PostgreSQL's default owner of schema public. Otherwise pg_dump would emit
+			// statements that change it.
 			r.Add(x.oid, x.name, oidDatabaseOwner, acl.Items(access.Schema, 0, databaseOwner, pgtype.QuoteIdent))
 			continue
 		}
@@ -156,7 +159,7 @@ func attributeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	add := func(rel uint32, f *schema.Field, num int, notNull, hasDefault bool, identity string) {
 		name, t := f.Name, f.Type
 		p, mod := physicalOf(t), f.Typmod()
-		if a, ok := t.Array(); ok { // see pgtype.FormatType
+		if a, ok := t.Array(); ok { // the typmod encodes the number of dimensions; see pgtype.FormatType
 			p.dims, mod = int(a.More)+1, -1-int32(a.More)
 		}
 		r.Add(rel, name, t.OID(), p.length, num, p.dims, mod, p.byVal, p.align, p.storage, notNull, p.collation, hasDefault, identity, generated, grants)
@@ -276,8 +279,8 @@ func constraintRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	})
 }
 
-// commented maps the other kinds of objects that take comments, besides relations, to their
-// catalog's OID.
+// commented lists the kinds of objects other than relations that support COMMENT ON. The value is
+// the OID of the pg_catalog table that lists such objects.
 var commented = map[string]int{KindSchema: oidPgNamespace, KindFunction: oidPgProc, KindIndex: oidPgClass}
 
 func descriptionRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {

@@ -36,7 +36,8 @@ func operatorClassRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
 	})
 }
 
-// operatorClassOf returns the operator class for a column type, and text_ops if it has no other.
+// operatorClassOf returns the default operator class of a column type. It falls back to text_ops
+// for types that have none.
 func operatorClassOf(t schema.Type) uint32 {
 	input := "anyarray"
 	if !t.List {
@@ -50,7 +51,8 @@ func operatorClassOf(t schema.Type) uint32 {
 	return oidTextOps
 }
 
-// operatorClassesOf returns pg_index.indclass. pg_attribute shows an expression as text.
+// operatorClassesOf returns pg_index.indclass. An index expression gets text_ops, because
+// pg_attribute reports its type as text.
 func operatorClassesOf(e *entry, x *index) []uint32 {
 	out := make([]uint32, len(x.columns))
 	for i, k := range x.columns {
@@ -62,7 +64,8 @@ func operatorClassesOf(e *entry, x *index) []uint32 {
 	return out
 }
 
-// statIndexRows lists the indexes in pg_stat_user_indexes. Their use is not counted.
+// statIndexRows lists the indexes in pg_stat_user_indexes. Alluvium does not collect index usage
+// statistics.
 func statIndexRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "relid", "indexrelid", "schemaname", "relname", "indexrelname")
 	for _, e := range s.entries {

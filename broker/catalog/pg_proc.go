@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// firstOperatorOID numbers the operators.
+	// firstOperatorOID is the start of the OID range for operators.
 	firstOperatorOID = 100_000
-	// firstCastOID numbers the casts. They stay below firstUserOID, or pg_dump would treat them as
-	// user-defined.
+	// firstCastOID is the start of the OID range for casts. The range must stay below firstUserOID,
+	// or pg_dump would treat the casts as user-defined.
 	firstCastOID = 10_000
 )
 
@@ -31,7 +31,7 @@ const (
 type proc struct {
 	oid      uint32
 	name     string
-	kind     string // f, a or w
+	kind     string // prokind: f (function), a (aggregate) or w (window)
 	args     []schema.Type
 	ret      schema.Type
 	set      bool
@@ -80,8 +80,9 @@ var procs = sync.OnceValue(func() *procTable {
 	return p
 })
 
-// addDocumented adds the signatures that the reference lists for an aggregate or window function.
-// Those functions check their arguments in code, so their registries have no signatures.
+// addDocumented adds an aggregate or window function with the signatures from the SQL reference
+// documentation. Such functions validate their arguments in code, so their registries have no
+// signatures.
 func (p *procTable) addDocumented(name, kind string) {
 	e := reference.Function(name)
 	if e == nil {
@@ -96,8 +97,8 @@ func (p *procTable) addDocumented(name, kind string) {
 	}
 }
 
-// signatureType parses a type name of the reference. "any" becomes the invalid type, which stands
-// for any type in the function registry as well.
+// signatureType parses a type name from a signature in the SQL reference documentation. "any"
+// becomes the invalid type, which the function registry also uses to mean any type.
 func signatureType(name string) schema.Type {
 	element, isArray := strings.CutSuffix(name, "[]")
 	t, _ := pgtype.ParseTypeName(element)
@@ -144,7 +145,7 @@ const (
 	oidSQL      = 14
 )
 
-// listOrNull is NULL for an empty list.
+// listOrNull returns a list as a column value, or NULL if the list is empty.
 func listOrNull[T any](list []T) any {
 	if len(list) == 0 {
 		return nil
@@ -243,7 +244,9 @@ func castRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
 			}
 			context := "e"
 			switch {
-			case from.ID == schema.TypeJSON && to.ID == schema.TypeJSONB: // as in PostgreSQL, though it is implicit here
+			case from.ID == schema.TypeJSON && to.ID == schema.TypeJSONB:
+				// Report an assignment cast, as PostgreSQL does, although Alluvium also applies
+				// this cast implicitly.
 				context = "a"
 			case pgtype.CanCast(from, to, false):
 				context = "i"

@@ -53,8 +53,8 @@ func rowTypes() (row, array pgtype.PGType) {
 	return row, array
 }
 
-// rangeRows describes the range types in pg_type. They have no values here, but drivers such as
-// Npgsql resolve the subtype of every range type when they connect.
+// rangeRows builds pg_range for the range types that pg_type lists. Alluvium does not support range
+// values, but drivers such as Npgsql resolve the subtype of every range type when they connect.
 func rangeRows(_ *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "rngtypid", "rngsubtype", "rngmultitypid", "rngsubopc")
 	r.Add(3904, 23, 4451, 1978)   // int4range

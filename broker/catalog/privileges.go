@@ -213,8 +213,9 @@ var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quo
 // exposesRowValues lists the system tables that expose row values.
 var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true, "json_paths": true}
 
-// visibleRows filters a system table by privilege. A table's statistics require MONITOR or
-// unrestricted read access, and its values require the latter. Rows that belong to no table require
+// visibleRows removes the rows of a system table that the session may not see. Statistics about a
+// user table require MONITOR or unrestricted read access to that table. Rows that expose the
+// table's values always require unrestricted read access. Rows that belong to no table require
 // MONITOR on the database.
 func (c *Catalog) visibleRows(rights *access.Rights, d *vtable.Def, rows *column.Batch) *column.Batch {
 	col, ofTables := d.Index["table_name"]
@@ -243,11 +244,12 @@ func (c *Catalog) CanViewSize(rights *access.Rights, oid uint32) bool {
 // hasHiddenSource reports whether a relation is a materialized view whose size would leak
 // information about hidden rows.
 func (c *Catalog) hasHiddenSource(rights *access.Rights, oid uint32) bool {
-	from, _, _ := c.MaterializedSources(oid) // the error concerns only the query
+	from, _, _ := c.MaterializedSources(oid) // the sources are valid even if the view's query is not
 	return slices.ContainsFunc(from, func(o access.Object) bool { return rights.Restricted(o) && !rights.CanViewStats(o) })
 }
 
-// storesHiddenRows is hasHiddenSource for the view's backing table.
+// storesHiddenRows is like hasHiddenSource, but takes the name of the table that stores a
+// materialized view's rows.
 func (c *Catalog) storesHiddenRows(rights *access.Rights, raw string) bool {
 	return slices.ContainsFunc(c.snapshot().entries, func(e *entry) bool { return e.store != nil && e.store.Name == raw && c.hasHiddenSource(rights, e.oid) })
 }

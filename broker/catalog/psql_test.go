@@ -10,9 +10,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the expected results of testdata anew")
 
-// TestClientStatements runs the statements that clients send for their catalog
-// commands, as they were captured, and compares the rows with goldens. In the
-// SQL, $EVENTS$ and $INDEX$ stand for OIDs.
+// TestClientStatements runs catalog queries that were captured from real clients, and compares the
+// results with golden files. In the SQL, $EVENTS$ and $INDEX$ stand for OIDs.
 func TestClientStatements(t *testing.T) {
 	files, err := filepath.Glob("testdata/*/*.sql")
 	if err != nil || len(files) == 0 {

@@ -34,7 +34,7 @@ type Reader interface {
 	ConstraintDefIn(searchPath []string, oid uint32) (string, bool)
 	RoleName(oid uint32) (string, bool)
 	DescribeCommit(ctx *fn.Context, commit uint64) (author, message string, err error)
-	// In returns the catalog for a search path.
+	// In returns a view of the catalog that resolves unqualified names with the given search path.
 	In(path []string) plan.Catalog
 	DefinitionReader
 }

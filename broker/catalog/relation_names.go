@@ -13,7 +13,7 @@ const TempSchema = "pg_temp"
 // FirstTempOID is the start of the OIDs of temporary relations, above those of all permanent ones.
 const FirstTempOID = 3 << 30
 
-// BaseName returns a raw name without its schema.
+// BaseName strips the schema from a relation name as it is stored in the cluster state.
 func BaseName(raw string) string {
 	_, name := schema.SplitSchema(raw)
 	return name
@@ -22,7 +22,8 @@ func BaseName(raw string) string {
 // FirstTempID is the start of the object IDs of temporary relations.
 var FirstTempID = ObjectID(FirstTempOID)
 
-// QualifiedName formats a raw name with its schema, quoted where necessary.
+// QualifiedName converts a relation name from the cluster state to a schema-qualified SQL name,
+// quoted where necessary.
 func QualifiedName(raw string) string {
 	space, name := schema.SplitSchema(raw)
 	if space == "" {

@@ -19,9 +19,9 @@ const pageBytes = 8192
 // while they connect, so an unresponsive server must not hold them up for an estimate.
 const consumingRowsTimeout = 250 * time.Millisecond
 
-// withRelationSizes fills in reltuples and relpages if rows are those of pg_class and the query
-// reads either column. The other columns change only with DDL and are cached, so rows is not
-// modified. A relation whose size is unknown or hidden from the user keeps reltuples = -1.
+// withRelationSizes fills in reltuples and relpages if rows belongs to pg_class and the query reads
+// either column. It returns a copy, because rows is cached until the next DDL. A relation whose
+// size is unknown or hidden from the user keeps reltuples = -1.
 func (c *Catalog) withRelationSizes(ctx *fn.Context, d *vtable.Def, rows *column.Batch, need []int) *column.Batch {
 	if rows == nil || d.OID != oidPgClass {
 		return rows
@@ -50,16 +50,18 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *vtable.Def, rows *column
 	return out
 }
 
-// tableSizes returns the rows and bytes of each table by its name without type. The rows of
-// consuming segments come from the servers, because their heartbeats lag behind a recent INSERT.
+// tableSizes returns the rows and bytes of each table, keyed by its name without the _OFFLINE or
+// _REALTIME suffix. It queries the servers for the row counts of consuming segments, because
+// heartbeats would not yet reflect a recent INSERT.
 func (c *Catalog) tableSizes(ctx context.Context) map[string]tableStats {
 	type segmentKey struct{ table, name string }
 	current := map[segmentKey]int64{}
-	// Observe goes first, without the timeout, because other queries share its cached result.
+	// Call Observe before applying the short timeout. Other queries share its cached result, so it
+	// must not be cut short.
 	seen, sizes := c.src.Observe(ctx), map[string]tableStats{}
 	ctx, cancel := context.WithTimeout(ctx, consumingRowsTimeout)
 	defer cancel()
-	consumers, _ := c.src.Consumers(ctx) // the heartbeats stand in for servers that do not respond
+	consumers, _ := c.src.Consumers(ctx) // falls back to the heartbeats of servers that do not respond
 	for _, k := range consumers {
 		if key := (segmentKey{rawName(k.Table), k.Segment}); k.Rows >= 0 {
 			current[key] = max(current[key], k.Rows)

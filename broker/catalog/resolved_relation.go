@@ -45,7 +45,8 @@ func (c *Catalog) ByID(id uint32) *ResolvedRelation {
 	return nil
 }
 
-// ByTableID is like ByID, but also accepts the ID of the newer table of a hybrid table.
+// ByTableID is like ByID, but finds a hybrid table by the ID of either its OFFLINE or its REALTIME
+// part.
 func (c *Catalog) ByTableID(id uint32) *ResolvedRelation {
 	if e := c.snapshot().referred(id); e != nil && id != 0 {
 		return e.resolved()
@@ -91,7 +92,7 @@ func (c *Catalog) Object(id uint32) *pb.SQLObject {
 	return nil
 }
 
-// ObjectNamed returns the object of a kind with a raw name, nil for none.
+// ObjectNamed returns the object that has the given kind and name in the cluster state, or nil.
 func (c *Catalog) ObjectNamed(kind, raw string) *pb.SQLObject {
 	for _, o := range c.Objects() {
 		if o.Kind == kind && strings.EqualFold(o.Name, raw) {
@@ -123,7 +124,7 @@ func (c *Catalog) Dependents(id uint32) []*pb.SQLObject {
 	return out
 }
 
-// TableNames returns the raw names of the tables of a schema.
+// TableNames returns the names of the tables in a schema, as they are stored in the cluster state.
 func (c *Catalog) TableNames(space string) (out []string) {
 	for _, e := range c.snapshot().entries {
 		if e.namespace == space && e.isTable() {

@@ -101,7 +101,9 @@ func enumOf(s sysinfo.Setting) any {
 func (c *Catalog) queryTextFilter(ctx *fn.Context) func(owner, text string) string {
 	user, all := ctx.User, c.Access().Role(ctx.User).GetAdmin()
 	if rights := rightsOf(ctx); rights != nil {
-		if all = rights.Can(access.Administer); rights.Name() == "" || len(rights.Filters()) > 0 || rights.Author() != nil { // other principals may share the name
+		if all = rights.Can(access.Administer); rights.Name() == "" || len(rights.Filters()) > 0 || rights.Author() != nil {
+			// Other principals, such as tokens with different row filters, may share this user
+			// name. A matching name therefore does not prove ownership of a query.
 			user = ""
 		}
 	}
@@ -137,7 +139,8 @@ type tableStats struct {
 	partial bool
 }
 
-// stats returns segment totals by table name with type suffix.
+// stats sums up the segments of each table. The result is keyed by table name with the _OFFLINE or
+// _REALTIME suffix.
 func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 	out := map[string]*tableStats{}
 	seen := c.src.Observe(ctx)

@@ -132,7 +132,7 @@ func (s *snapshot) add(t *schema.Table) {
 	}
 }
 
-// addEntry adds a relation under its raw name.
+// addEntry adds a relation, given its name in the cluster state.
 func (s *snapshot) addEntry(raw string, e *entry) {
 	s.exact[raw] = e
 	s.entries = append(s.entries, e)
@@ -160,7 +160,8 @@ func (e *entry) sequence() *Sequence {
 
 func (e *entry) materialized() bool { return e.view != nil && e.view.Kind == KindMaterialized }
 
-// storageTable returns the raw name of the table that stores the rows, or "".
+// storageTable returns the name in the cluster state of the table that stores the relation's rows,
+// or "".
 func (e *entry) storageTable() string {
 	switch {
 	case e.isTable():
@@ -171,7 +172,7 @@ func (e *entry) storageTable() string {
 	return ""
 }
 
-// kind is relkind of pg_class.
+// kind returns the value of pg_class.relkind.
 func (e *entry) kind() string {
 	if e.materialized() {
 		return "m"
@@ -206,9 +207,9 @@ func (e *entry) half(typ schema.TableType) *plan.Relation {
 	return &plan.Relation{Table: t, OID: e.oid}
 }
 
-// find resolves a name of a table: exact when quoted; otherwise the exact
-// lower-case match, else the only one that differs by case. x_REALTIME and
-// x_OFFLINE select one physical table of x.
+// find resolves a table name. A quoted name must match exactly. An unquoted name matches the
+// lower-case name or, failing that, the single name that differs only in case. x_REALTIME and
+// x_OFFLINE select one part of the table x.
 func (s *snapshot) find(name string, quoted bool) (*entry, *plan.Relation) {
 	if e := s.findEntry(name, quoted); e != nil {
 		if !e.isTable() {

@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
-// This file presents defaults, CHECK constraints and other stored expressions to clients.
+// This file builds the catalog rows that describe defaults, CHECK constraints and other stored
+// expressions.
 
 // defaultOf returns a column's DEFAULT as SQL, or nil. It omits identity columns, and Pinot's
 // default null values, which only substitute for NULL.
@@ -30,7 +31,8 @@ func defaultOf(e *entry, f *schema.Field) any {
 	case f.Type.IsNumeric() || f.Type == schema.Bool:
 		return f.Default
 	}
-	// PostgreSQL shows the type of the literal, which has no modifier.
+	// PostgreSQL casts the literal to the column's type without its modifier, for example to
+	// varchar rather than varchar(10).
 	typ := schema.Type{ID: f.Type.ID, List: f.Type.List}.String()
 	switch f.Type.ID {
 	case schema.TypeChar:
@@ -136,12 +138,12 @@ func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
 
 // ExpressionUse is a stored expression that depends on a sequence or a function.
 type ExpressionUse struct {
-	Table       string // raw name
+	Table       string // name in the cluster state
 	Description string // for example "constraint c on table t"
 }
 
-// ExpressionUses returns the stored expressions of tables by the OIDs of the sequences and
-// functions that they use.
+// ExpressionUses maps the OID of each sequence or function to the stored expressions, such as
+// column defaults, that use it.
 func (c *Catalog) ExpressionUses() map[uint32][]ExpressionUse {
 	uses := map[uint32][]ExpressionUse{}
 	for _, e := range c.snapshot().entries {

@@ -29,7 +29,8 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.
 		return rows
 	}
 	s, roles := c.snapshot(), rows.Cols[d.Index[name]]
-	// Clients join the owners of relations with roles, so the owners of usable relations are shown.
+	// Clients join the owners of relations with the list of roles, so the owner of every relation
+	// that the session can use must be visible.
 	visible := map[string]bool{"": true, "PUBLIC": true, databaseOwner: true, ctx.User: true}
 	if d.Name != "pg_stat_activity" && d.Name != "queries" {
 		visible[s.roleSet().admin] = true
@@ -39,8 +40,9 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.
 			}
 		}
 	}
-	// pg_dump looks up the owner of every object in pg_roles, also of those that it does not dump, and
-	// fails if one is missing. pg_get_userbyid reveals the same names.
+	// pg_dump looks up the owner of every object in pg_roles, even for objects that it does not
+	// dump, and fails if an owner is missing. Showing all owners leaks nothing, because
+	// pg_get_userbyid reveals the same names.
 	if d.Name == "pg_roles" {
 		for _, owner := range s.roleSet().model.Owners() {
 			visible[owner] = true
@@ -58,8 +60,8 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.
 	})
 }
 
-// holdsForAll reports whether a check of the session's rights passes for all tables with the given
-// raw names. If there are none, or one has been dropped, it passes only for administrators.
+// holdsForAll reports whether check accepts the session's privileges on each of the named tables.
+// If the list is empty or a table has been dropped, the result is true only for administrators.
 func (c *Catalog) holdsForAll(ctx *fn.Context, check func(*access.Rights, access.Object) bool, tables ...string) bool {
 	rights := rightsOf(ctx)
 	if rights == nil || rights.Can(access.Administer) {

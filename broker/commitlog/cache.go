@@ -14,20 +14,22 @@ import (
 )
 
 const (
-	// cacheBytes is the capacity of each of the three levels of a Cache.
+	// cacheBytes is the capacity of each of the three runCaches in a Cache.
 	cacheBytes = 32 << 20
 	// The approximate sizes of a decoded record and of a Summary, without their strings.
 	recordBytes, summaryBytes = 600, 80
 )
 
-// Cache holds archived runs, which are immutable. The zero value is ready for concurrent use.
+// Cache caches the records of archived commits, which are immutable. The zero value is ready to use
+// and safe for concurrent use.
 type Cache struct {
 	packed    runCache[[]byte]
 	records   runCache[[]*pb.Commit]
 	summaries runCache[*runSummary]
 }
 
-// runCache is a FIFO cache with one value per run, keyed by the run's hash.
+// runCache is a FIFO cache with one value per archive of commits (pb.CommitRun), keyed by the
+// archive's hash.
 type runCache[V any] struct {
 	mu     sync.Mutex
 	values map[string]V
@@ -64,7 +66,7 @@ func (c *runCache[V]) put(r *pb.CommitRun, v V, bytes int) {
 	}
 }
 
-// records returns the commits of a run, fetching them from the controllers on a cache miss.
+// records returns the commits in an archive, fetching them from the controllers on a cache miss.
 func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error) {
 	if list, ok := l.Cache.records.get(r); ok {
 		return list, nil
@@ -98,8 +100,8 @@ func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error)
 	return list, nil
 }
 
-// runSummary is the dictionary-encoded Summary of each commit of a run. The commits of a stream all
-// have the same summary, so the cache has room for millions of them.
+// runSummary holds the dictionary-encoded Summary of each commit in a pb.CommitRun. All commits
+// from one stream have the same Summary, so millions of them fit in the cache.
 type runSummary struct {
 	codes    []uint32
 	distinct []Summary

@@ -23,7 +23,7 @@ type Log struct {
 	Cache      *Cache
 }
 
-// Summary says who made a commit, why, and to which tables.
+// Summary holds the author, the message and the tables of a commit.
 type Summary struct {
 	Author, Message string
 	Tables          []uint32
@@ -40,7 +40,7 @@ func Summarize(c *pb.Commit) Summary {
 	return s
 }
 
-// runOf returns the run of an archived commit, or nil.
+// runOf returns the archive that contains a commit, or nil if the commit is not archived.
 func (l Log) runOf(number uint64) *pb.CommitRun {
 	runs := l.State.OldCommits()
 	if i := sort.Search(len(runs), func(i int) bool { return runs[i].Last >= number }); i < len(runs) && runs[i].First <= number {
@@ -115,11 +115,13 @@ func (l Log) Removals(ctx context.Context) (list []*pb.Commit, _ error) {
 	return list, nil
 }
 
-// streamToken matches the offset ranges that streams use as tokens, such as 0:100-250.
+// streamToken matches the offset ranges that stream ingestion uses as the idempotency tokens of its
+// commits, such as 0:100-250.
 var streamToken = regexp.MustCompile(`^\d+:.*-`)
 
-// WithToken returns the commits that have a token, oldest first. ok is false if the token may be a
-// stream's, because runs do not list such tokens.
+// WithToken returns the numbers of the commits with the given idempotency token, oldest first. ok
+// is false if the token looks like a stream's offset range, because the summaries of archived
+// commits omit such tokens.
 func (l Log) WithToken(token string) (numbers []uint64, ok bool) {
 	if streamToken.MatchString(token) {
 		return nil, false

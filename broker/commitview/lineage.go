@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/commitlog"
 )
 
-// totals combines the changes of a commit over its tables.
+// totals sums up a commit's changes across all its tables.
 type totals struct {
 	rows, removed     uint64
 	rollback, horizon uint64 // commit numbers, or 0

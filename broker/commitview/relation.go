@@ -24,8 +24,8 @@ const (
 	Nothing   Access = iota
 	Existence        // number, time, tables and rollback target
 	Counts           // numbers of rows
-	// Everything adds the author, the message and token, which can quote values, and the hash, which
-	// can confirm a guess.
+	// Everything also reveals the author, message, idempotency token and hash. The message and
+	// token can contain row values, and the hash can confirm a guess about the rows.
 	Everything
 )
 
@@ -114,7 +114,8 @@ func (r relation) scan(ctx *fn.Context, need []int, filter plan.Expr) (func() (*
 	}, nil
 }
 
-// bounds returns an inclusive range with all commits that pass filter. first is at least 1.
+// bounds returns an inclusive range of commit numbers that contains every commit that can match
+// filter. first is at least 1.
 func (r relation) bounds(log commitlog.Log, filter plan.Expr) (first, last uint64) {
 	st := log.State
 	from, to := vtable.Bounds(filter, r.def.Index["commit"], schema.Int32, schema.Int64)
@@ -123,8 +124,9 @@ func (r relation) bounds(log commitlog.Log, filter plan.Expr) (first, last uint6
 	return max(uint64(max(from, 1)), st.CommitAt(min(since, latest))), min(uint64(max(to, 0)), st.CommitAt(min(until, latest)))
 }
 
-// candidates returns a function that finds the next commit of a range in scan order, or a number
-// outside the range. With a predicate 'name' = ANY (tables), it skips the commits of other tables.
+// candidates returns a function that finds the next commit to examine in [first, last], in scan
+// order. A result outside the range means that there is none. If filter has a predicate 'name' =
+// ANY (tables), the function skips the commits of other tables.
 func (r relation) candidates(log commitlog.Log, filter plan.Expr) func(first, last uint64) uint64 {
 	t := r.filteredTable(log, filter)
 	return func(first, last uint64) uint64 {
@@ -166,7 +168,8 @@ func (r relation) rows(ctx *fn.Context, log commitlog.Log, need []int, numbers [
 		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(need, r.def.Index[name]) })
 	}
 	needsTime, needsRecord := needs("committed_at"), needs("token", "rows", "rollback_to", "hash", "removed_rows")
-	// Privileges depend on a commit's tables, unless the session even sees commits without tables.
+	// The summary is also needed for authorization, because it lists the commit's tables. The
+	// exception is a session that may see commits regardless of their tables.
 	needsSummary := needs("author", "message", "tables") || r.access(ctx, nil) == Nothing
 	out := vtable.NewRowset(r.def.Only(need), "commit", "committed_at", "parent", "author", "message", "token", "tables", "rows", "rollback_to", "hash", "removed_rows")
 	for _, n := range numbers {

@@ -23,7 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// archive serves the records of runs and counts the requests.
+// archive is a fake controller that serves archived commit records and counts the requests.
 type archive struct {
 	api.Controller
 	runs    map[uint64][]byte
@@ -35,7 +35,8 @@ func (a *archive) ReadCommits(_ context.Context, r *pb.CommitRecordsRequest) (*p
 	return &pb.CommitRecords{Data: a.runs[r.First]}, nil
 }
 
-// newLog returns 5,050 commits, one per second since 1970. The first 5,000 are in runs of 100.
+// newLog returns a log of 5,050 commits, one per second from the Unix epoch. The first 5,000 are
+// archived in groups of 100.
 func newLog(t *testing.T) (commitlog.Log, *archive) {
 	a := &archive{runs: map[uint64][]byte{}}
 	var changes []*pb.Change
@@ -99,7 +100,8 @@ func query(t *testing.T, v *plan.Virtual, text string) (values []string) {
 	}
 }
 
-// TestSkipsCommits compares queries with a full scan, and bounds the runs and commits that they read.
+// TestSkipsCommits checks that queries return the same rows as a full scan while reading only a
+// limited number of archives and commits.
 func TestSkipsCommits(t *testing.T) {
 	log, a := newLog(t)
 	d := vtable.Defs()[slices.IndexFunc(vtable.Defs(), func(d *vtable.Def) bool { return d.Name == "commits" })]

@@ -82,7 +82,8 @@ func abs(n int64) int64 {
 	return max(n, -n)
 }
 
-// absolute goes to row n, from the end if it is negative, or before the first for 0.
+// absolute moves the cursor to row n. A negative n counts from the end, and 0 is the position
+// before the first row.
 func (f *fetchedRows) absolute(n int64) error {
 	c := f.c
 	if n < 0 {
@@ -120,8 +121,8 @@ func (f *fetchedRows) skip() (n int64, err error) {
 	}
 }
 
-// step advances by up to one batch. It covers k rows of b, from index i in the direction of the
-// fetch. k is 0 when the fetch is complete.
+// step advances the cursor by at most one batch. The rows that it passed are the k rows of b that
+// start at index i, in the direction of the fetch. k is 0 when the fetch is complete.
 func (f *fetchedRows) step() (k int, b *column.Batch, i int, err error) {
 	c := f.c
 	if f.left == 0 {
@@ -199,7 +200,8 @@ func (c *Cursor) FetchRest(r *stmt.Execution) {
 	r.Tag, r.Columns, r.Rows = "SELECT", c.Columns, &fetchedRows{c: c, r: r, generation: c.generation, left: fetchAll}
 }
 
-// Unread moves the cursor that r reads, if any, back over the last rows of the latest batch.
+// Unread moves a cursor back by the given number of rows from its latest batch, so that they are
+// returned again. It does nothing unless r reads from a cursor.
 func Unread(r *stmt.Execution, rows int) {
 	if f, ok := r.Rows.(*fetchedRows); ok && rows > 0 {
 		f.c.pos -= int64(rows)

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
 
-// spool stores encoded rows for access by row number: the first in memory, the rest in a temporary
-// file.
+// spool stores encoded rows for access by row number. The leading rows stay in memory, and the rest
+// spill to a temporary file.
 type spool struct {
 	spill *resource.Spill
 	// inMemory makes add fail with errSpoolFull instead of using a file.

@@ -29,7 +29,7 @@ func StoreResult(ctx *fn.Context, id string, columns []plan.OutCol, query Source
 	return k, nil
 }
 
-// QueryID is the id that the query had.
+// QueryID returns the ID of the query that produced the result.
 func (k *StoredResult) QueryID() string { return k.id }
 
 // Columns describes the rows.
@@ -58,7 +58,8 @@ func (k *StoredResult) Stats() leaf.Stats {
 	return *k.cursor.stats
 }
 
-// Page calls f with up to n rows after the first skip. Each batch is valid during the call.
+// Page skips the first skip rows and passes up to n of the following rows to f. Each batch is valid
+// only during the call.
 func (k *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
 	if err := k.cursor.watch.Check(); err != nil {
 		return err

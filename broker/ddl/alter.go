@@ -72,7 +72,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 				return nil
 			}
 		}
-		if t.Foreign(c.Name) != nil { // validated when it was added
+		if t.Foreign(c.Name) != nil { // foreign keys are always validated when they are added
 			return nil
 		}
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", c.Name, t.Schema.Name)
@@ -106,11 +106,12 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 type Validation struct {
 	Check   string // an expression that must not be false
 	NotNull string // a column that must not be NULL
-	Err     error  // is returned if a row violates the constraint
+	Err     error  // returned if a row violates the constraint
 }
 
-// requireCheck schedules the validation of a CHECK constraint before the change, unless Rechecks
-// covers it.
+// requireCheck schedules a CHECK constraint to be validated against existing rows before the ALTER
+// TABLE is applied. A constraint on a new or retyped column is validated afterward instead (see
+// Rechecks).
 func (t *Table) requireCheck(k schema.Check) {
 	if !t.usesChangedColumn(k) {
 		t.Validations = append(t.Validations, t.validationOf(k))
@@ -126,8 +127,8 @@ func (t *Table) validationOf(k schema.Check) Validation {
 		"check constraint %q of relation %q is violated by some row", k.Name, t.Schema.Name)}
 }
 
-// Rechecks returns the CHECK constraints to validate after the change, because one of their columns
-// is new or has another type.
+// Rechecks returns the CHECK constraints that must be validated after the ALTER TABLE is applied,
+// because they reference a column that is new or whose type has changed.
 func (t *Table) Rechecks() (proofs []Validation) {
 	for _, k := range t.Schema.Checks {
 		if t.usesChangedColumn(k) {
@@ -302,7 +303,8 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 			return nil
 		}
 		if t.config["temporalConfig"] != nil {
-			// The converted values would form a new column, which is NULL in every earlier commit.
+			// A rewrite stores the converted values in a new column, so queries as of earlier
+			// commits would see NULL.
 			return sqlerr.Unsupported("changing a column of a temporal table to a type that requires a rewrite").
 				WithDetail("The history of column %q cannot be converted.", f.Name).
 				WithHint("Add a column of the new type and fill it with UPDATE.")
@@ -364,7 +366,8 @@ func unbounded(typ schema.Type) schema.Type {
 	return typ
 }
 
-// Replace completes a rewrite: it drops the old column and gives its name to the new one.
+// Replace completes a column type change after the backfill: it drops the old column and gives its
+// name to the new column.
 func (t *Table) Replace(x Rewrite) {
 	i := t.Schema.Index(x.Column)
 	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)

@@ -43,8 +43,8 @@ func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	return nil
 }
 
-// constant returns the text of a literal default for a column of type typ. A cast of the literal
-// counts only if omitting the cast gives the same value.
+// constant returns the text of a DEFAULT expression if it is a literal. A literal with a cast
+// qualifies only if a column of type typ would store the same value without the cast.
 func constant(n *pg.Node, typ schema.Type) (text string, null, ok bool) {
 	switch e := n.GetNode().(type) {
 	case *pg.Node_AConst:
@@ -102,7 +102,7 @@ type SerialColumn struct {
 	Column  string
 	Type    schema.Type
 	Options []*pg.Node
-	// Sequence is the raw name that the sequence gets.
+	// Sequence is the name under which the sequence will be stored in the cluster state.
 	Sequence string
 }
 

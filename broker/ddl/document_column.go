@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
-// mapDocumentColumn makes the only column of a new stream table store whole records, if it is a
-// jsonb column without a path or a transform. The path is stored, so adding a column later does not
-// change what the column reads.
+// mapDocumentColumn configures a new stream table to store each whole record in its only column, if
+// that is a jsonb column without a path or a transform. The mapping is saved in the schema, so
+// adding a second column later does not change what the first one reads.
 func (t *Table) mapDocumentColumn() {
 	f := t.Schema.DocumentColumn()
 	if f == nil || f.Path != "" {

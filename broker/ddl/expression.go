@@ -14,12 +14,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// invalidObjectDefinition is the SQLSTATE of an expression that is not allowed in its place.
+// invalidObjectDefinition is the SQLSTATE for an expression that is not allowed in the clause where
+// it appears.
 const invalidObjectDefinition = "42P17"
 
-// storedText returns the text that an expression over one row of the table is stored as. Column
-// references lose their table qualifier, so the text stays valid when the table is renamed. place
-// names the clause in errors.
+// storedText returns the SQL to store for an expression over the table's columns, such as a CHECK
+// constraint. It removes table qualifiers from column references, so that the SQL stays valid when
+// the table is renamed. place names the clause in errors.
 func (t *Table) storedText(n *pg.Node, place string) (string, error) {
 	n = proto.Clone(n).(*pg.Node)
 	var err error
@@ -55,8 +56,9 @@ func (t *Table) unqualify(ref *pg.ColumnRef, place string) error {
 	return nil
 }
 
-// mutableCall returns the name of something in an expression that is not immutable whatever its
-// argument types are, or "". The session checks the other calls when it binds the expression.
+// mutableCall returns the name of a function in the expression that has no immutable overload, such
+// as random or current_date, or "" if there is none. Calls whose volatility depends on the argument
+// types are checked when the session binds the expression.
 func mutableCall(root *pg.Node) (name string) {
 	sql.Walk(root, func(n *pg.Node) {
 		if v := n.GetSqlvalueFunction(); v != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
-// indexKeys maps access methods to the column lists of tableIndexConfig.
+// indexKeys maps each index access method to the key in tableIndexConfig that lists the columns
+// with such an index.
 var indexKeys = map[string]string{
 	"inverted": "invertedIndexColumns", "hash": "invertedIndexColumns", "range": "rangeIndexColumns", "bloom": "bloomFilterColumns",
 	"json": "jsonIndexColumns", "text": "textIndexColumns",
@@ -25,7 +26,8 @@ type Index struct {
 	Columns []string `json:"columns"`
 	// IDs identifies Columns across renames.
 	IDs []uint32 `json:"ids,omitempty"`
-	// Lists names the config list of each column. If absent, Method determines the list.
+	// Lists gives, for each column, the key of the list in tableIndexConfig to which the column was
+	// added. If Lists is absent, the key is derived from Method.
 	Lists []string `json:"lists,omitempty"`
 	// Paths maps positions in Columns to the JSON paths that are indexed instead of the columns.
 	Paths map[int]string `json:"paths,omitempty"`
@@ -62,7 +64,8 @@ func (x *Index) field(s *schema.Schema, i int) int {
 	return s.Index(x.Columns[i])
 }
 
-// list returns the config list of index column i, which is field at of s.
+// list returns the key of the list in tableIndexConfig that holds the index's ith column. at is the
+// position of that column in s.
 func (x *Index) list(s *schema.Schema, i, at int) string {
 	if i < len(x.Lists) {
 		return x.Lists[i]
@@ -70,7 +73,8 @@ func (x *Index) list(s *schema.Schema, i, at int) string {
 	return indexKeys[methodFor(x.Method, s.Fields[at].Type)]
 }
 
-// listed reports whether the index puts field at in the config list key.
+// listed reports whether the index adds the column s.Fields[at] to the tableIndexConfig list with
+// the given key.
 func (x *Index) listed(s *schema.Schema, at int, key string) bool {
 	for i := range x.Columns {
 		if x.field(s, i) == at && x.list(s, i, at) == key {
@@ -104,7 +108,7 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 		e := n.GetIndexElem()
 		out.Options = append(out.Options, partOptions(e))
 		switch {
-		case e.Expr != nil && x.Unique: // enforced by scanning
+		case e.Expr != nil && x.Unique: // no segment index is built; uniqueness is checked by a scan
 			continue
 		case e.Expr != nil:
 			err = t.indexExpression(out, special.Parts[i], e.Expr)
@@ -136,7 +140,7 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 	return out, t.checkRules()
 }
 
-// indexColumn gives a column an index of its own.
+// indexColumn adds a column to x, and configures a single-column segment index for it.
 func (t *Table) indexColumn(x *Index, name string) error {
 	i, err := t.Find(name)
 	if err != nil {
@@ -156,7 +160,9 @@ func (t *Table) indexColumn(x *Index, name string) error {
 	}
 	x.Columns, x.IDs, x.Lists = append(x.Columns, f.Name), append(x.IDs, f.ID), append(x.Lists, key)
 	if x.Unique && f.Type.Kind() == schema.KindInterval {
-		return nil // intervals do not sort by their stored form, so key checks scan
+		// The stored form of intervals does not sort by value, so no index is built and uniqueness
+		// is checked by a scan.
+		return nil
 	}
 	if !f.Type.AllowsDictionary() && strings.EqualFold(x.Method, "btree") {
 		t.noticeScanned(f)
@@ -166,7 +172,8 @@ func (t *Table) indexColumn(x *Index, name string) error {
 	return nil
 }
 
-// noticeScanned reports that an index was accepted for a column that segments cannot index.
+// noticeScanned notifies the client that CREATE INDEX was accepted although segments cannot index
+// the column.
 func (t *Table) noticeScanned(f *schema.Field) {
 	t.notice("queries will scan column " + f.Name + " because values of type " + f.Type.String() + " cannot be indexed")
 }

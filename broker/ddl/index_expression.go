@@ -68,7 +68,9 @@ func (x *Index) ExpressionIndex(s *schema.Schema, name string) *schema.UniqueInd
 		if renamed, err := storedexpr.RenameColumns(text, schema.ColumnExpression, names); err == nil {
 			return renamed
 		}
-		return text // An absent predicate does not parse. Everything else did when it was stored.
+		// Only an empty predicate fails to parse. All other expressions were parsed before they
+		// were stored.
+		return text
 	}
 	out := &schema.UniqueIndex{Name: name, Where: rename(x.Where)}
 	for _, part := range x.Parts {
@@ -89,8 +91,8 @@ func (x *Index) UsesDroppedColumn(s *schema.Schema) bool {
 	return slices.ContainsFunc(x.IDs, gone) || slices.ContainsFunc(x.Include, gone)
 }
 
-// Renumber maps the index's column IDs through now after a rewrite, and reports whether any
-// matched.
+// Renumber updates the index's column IDs after a type change has replaced columns. now maps old
+// IDs to new IDs. Renumber reports whether the index changed.
 func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
 	next := func(id uint32) uint32 {
 		if n := now[id]; n != 0 {

@@ -14,8 +14,8 @@ import (
 // pathIndexes is the key in tableIndexConfig that maps jsonb columns to their indexed paths.
 const pathIndexes = "jsonPathIndexes"
 
-// indexPath indexes the sub-columns of a path of column f. It returns false if expr is not such a
-// path, or if path indexes are not available yet.
+// indexPath configures an index on the JSON path that expr extracts from the jsonb column f. It
+// returns false if expr is not such a path, or if some nodes do not support path indexes yet.
 func (t *Table) indexPath(x *Index, f *schema.Field, expr *pg.Node) bool {
 	for expr.GetTypeCast() != nil {
 		expr = expr.GetTypeCast().Arg
@@ -37,7 +37,8 @@ func (t *Table) indexPath(x *Index, f *schema.Field, expr *pg.Node) bool {
 	return true
 }
 
-// dropPath removes a path of a column from the config, unless an index in others has it too.
+// dropPath removes an indexed JSON path from the config, unless one of the indexes in others also
+// uses that path.
 func (t *Table) dropPath(f *schema.Field, path string, others []*Index) {
 	for _, o := range others {
 		for i, p := range o.Paths {
@@ -71,8 +72,8 @@ func (t *Table) setPathIndexed(column, path string, indexed bool) {
 // plainArray matches an array literal without quotes, escapes or nesting.
 var plainArray = regexp.MustCompile(`^\{[^{}"\\]+\}$`)
 
-// pathKeys returns the object keys that the operators ->, ->>, #> and #>>, or subscripts, apply to
-// a column.
+// pathKeys returns the object keys of a JSON path expression that uses ->, ->>, #>, #>> or
+// subscripts. For example, doc->'a'->>'b' yields a and b.
 func pathKeys(n *pg.Node) (keys []string, ok bool) {
 	if x := n.GetAIndirection(); x != nil {
 		keys, ok = pathKeys(x.Arg)

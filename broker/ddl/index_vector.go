@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// The method, operator classes and options of vector indexes have the names of pgvector.
+// vectorMethod is the access method of vector indexes. The method, its operator classes and its
+// options have the same names as in pgvector.
 const vectorMethod = "hnsw"
 
 var vectorClasses = map[string]schema.Distance{

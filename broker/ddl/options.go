@@ -158,8 +158,8 @@ func merge(into, patch map[string]any) {
 	}
 }
 
-// PostgreSQL's storage parameters have nothing to act on here. They are accepted with a notice, so
-// that schemas written for PostgreSQL load.
+// PostgreSQL's storage parameters have no effect in Alluvium. They are accepted with a notice, so
+// that schemas written for PostgreSQL can be loaded.
 var (
 	tableStorageParameters = []string{
 		"fillfactor", "parallel_workers", "oids", "user_catalog_table", "toast_tuple_target", "log_autovacuum_min_duration",
@@ -209,9 +209,9 @@ func optionName(d *pg.DefElem) string {
 	return name
 }
 
-// CheckStreamOptions rejects stream options that nothing reads. known reports whether the stream's
-// source reads a property. Keys that come from a JSON config are not checked: as in Pinot, an
-// unknown one only causes a warning.
+// CheckStreamOptions rejects stream options that the table's type of stream does not support. known
+// reports whether the stream source reads a property. Keys that come from a JSON config are not
+// checked: as in Pinot, an unknown key only causes a warning.
 func (t *Table) CheckStreamOptions(known func(cfg *schema.StreamConfig, key string) bool) error {
 	if len(t.streamOptions) == 0 {
 		return nil
@@ -233,7 +233,8 @@ func (t *Table) CheckStreamOptions(known func(cfg *schema.StreamConfig, key stri
 	return nil
 }
 
-// Set applies options. The kind of the stream comes first: other keys depend on it.
+// Set applies table options. It applies the stream type first, because the config keys of other
+// options depend on it.
 func (t *Table) Set(list []*pg.Node) error {
 	values := map[string]string{}
 	for _, n := range list {
@@ -399,7 +400,8 @@ func (t *Table) setMode(mode string) error {
 	return nil
 }
 
-// keyOption sets a key of upsertConfig to a column.
+// keyOption returns the setter for an option whose value is a column name. The setter stores that
+// name under key in upsertConfig.
 func keyOption(option, key string) func(*Table, string) error {
 	return func(t *Table, name string) error {
 		if t.config["upsertConfig"] == nil {
@@ -481,7 +483,7 @@ func (t *Table) setTimeFormat(text string) error {
 	return nil
 }
 
-// retentionUnits are the words for units of a retention, in the singular.
+// retentionUnits lists the time units that the retention option accepts, in the singular.
 var retentionUnits = map[string]string{
 	"minute": "MINUTES", "min": "MINUTES", "hour": "HOURS", "h": "HOURS", "day": "DAYS", "d": "DAYS",
 }

@@ -66,7 +66,7 @@ func treeDocument(c *schema.StarTreeConfig) (any, error) {
 }
 
 func sameDocument(want any) func(any) bool {
-	b, _ := json.Marshal(want) // it was read from JSON
+	b, _ := json.Marshal(want) // cannot fail, because want was decoded from JSON
 	return func(v any) bool {
 		other, err := json.Marshal(v)
 		return err == nil && bytes.Equal(b, other)

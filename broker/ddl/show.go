@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// listOptions are the options that name columns in lists of tableIndexConfig.
+// listOptions holds the table options that correspond to a list of columns in tableIndexConfig.
 var listOptions = map[string]string{
 	"sorted_by": "sortedColumn", "inverted": "invertedIndexColumns", "range": "rangeIndexColumns", "bloom": "bloomFilterColumns",
 	"json_index": "jsonIndexColumns", "text_index": "textIndexColumns", "no_dictionary": "noDictionaryColumns",
@@ -44,7 +44,9 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 		}
 		if f.Path != "" && f.Path != f.Name {
 			paths = append(paths, f.Name+"="+f.Path)
-		} else if f == t.Schema.DocumentColumn() && (f.Path != "" || t.Source().HasStream()) { // override the default
+		} else if f == t.Schema.DocumentColumn() && (f.Path != "" || t.Source().HasStream()) {
+			// Without an explicit path, a stream table's only jsonb column would store whole
+			// records.
 			paths = append(paths, f.Name+"="+f.Name)
 		}
 	}

@@ -51,11 +51,13 @@ type Table struct {
 	// temporalKey is the PRIMARY KEY of a new temporal table, without its period.
 	temporalKey []string
 	exists      bool // false during CREATE TABLE
-	// changed names the columns that are new, or whose values or operators changed with their type.
+	// changed names the columns that are new, and those whose type change affects their values or
+	// the behavior of operators.
 	changed []string
 	// unpadded names the new columns of type bpchar without a length, which are stored as varchar.
 	unpadded []string
-	// streamOptions maps the keys of streamConfigs that options have set to the options' names.
+	// streamOptions maps each key of streamConfigs that the statement has set to the name of the
+	// SQL option that set it.
 	streamOptions map[string]string
 }
 
@@ -91,7 +93,7 @@ func (t *Table) Documents() (schemaJSON, configJSON []byte, err error) {
 	return schemaJSON, configJSON, err
 }
 
-// Rename gives the table another raw name.
+// Rename changes the name under which the table is stored in the cluster state.
 func (t *Table) Rename(name string) error {
 	t.Schema.Name = name
 	return t.editConfig(func(doc []byte) ([]byte, error) { return pinotconf.RenameTable(doc, name) })
@@ -217,7 +219,7 @@ func (t *Table) like(l *pg.TableLikeClause, find func(*pg.RangeVar) (*schema.Tab
 	if err != nil {
 		return err
 	}
-	const constraints, defaults, generatedToo, all = 1 << 2, 1 << 3, 1 << 4, 0x7fffffff // CREATE_TABLE_LIKE_…
+	const constraints, defaults, generatedToo, all = 1 << 2, 1 << 3, 1 << 4, 0x7fffffff // PostgreSQL's CREATE_TABLE_LIKE_* flags
 	for i := range from.Schema.Fields {
 		f := from.Schema.Fields[i]
 		field := schema.Field{Name: f.Name, Type: f.Type, NotNull: f.NotNull, MaxLength: f.MaxLength, TimePrecision: f.TimePrecision, HasTimePrecision: f.HasTimePrecision}

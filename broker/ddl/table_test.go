@@ -18,7 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// stored converts a definition to its documents and back, as a round trip to the controller does.
+// stored encodes a table definition as JSON and decodes it again, as a round trip through the
+// controller does.
 func stored(t *testing.T, def *Table) *schema.Table {
 	t.Helper()
 	schemaJSON, configJSON, err := def.Documents()
@@ -73,7 +74,8 @@ func run(t *testing.T, text string) (def *Table, indexes []*Index, err error) {
 	return def, indexes, err
 }
 
-// describe prints a definition and the work that the last statement leaves to the session.
+// describe formats a table definition and the follow-up work, such as backfills and validations,
+// that its last statement requires.
 func describe(t *testing.T, def *Table) string {
 	var out []string
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
@@ -181,7 +183,7 @@ func TestExpressionIndexFollowsItsColumns(t *testing.T) {
 	if got := x.ExpressionIndex(s, "x"); got.Parts[0] != "lower(c)" || got.Where != "b > 0" {
 		t.Errorf("after the rename: %+v", got)
 	}
-	s.Fields[1].ID = 9 // as after a rewrite
+	s.Fields[1].ID = 9 // simulate a type change, which assigns a new column ID
 	if !x.UsesDroppedColumn(s) {
 		t.Error("the index does not depend on the column of its predicate")
 	}

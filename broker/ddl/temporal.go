@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// temporalPrimaryKey applies the PRIMARY KEY of a temporal table, which is the standard's spelling
-// of KEY.
+// temporalPrimaryKey applies the PRIMARY KEY constraint of a temporal table. It is the SQL
+// standard's equivalent of Alluvium's KEY clause.
 func (t *Table) temporalPrimaryKey(c *pg.Constraint, f *schema.Field) (err error) {
 	v, names, loc := t.Versioning, c.Keys, int(c.Location)
 	period := cmp.Or(v.Period, "valid_time")
@@ -156,7 +156,8 @@ func (t *Table) checkComputedOnRead() error {
 	return nil
 }
 
-// computedOnRead is storedexpr.ComputedOnRead for a definition that is being changed.
+// computedOnRead reports whether a temporal table computes column f at query time. It is like
+// storedexpr.ComputedOnRead, but reads the config that is being edited.
 func (t *Table) computedOnRead(f *schema.Field) bool {
 	config, _ := t.config["temporalConfig"].(map[string]any)
 	if key, _ := config["keyColumns"].([]any); slices.Contains(key, any(f.Name)) {

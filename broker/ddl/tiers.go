@@ -59,7 +59,9 @@ func (t *Table) setTiers(text string) error {
 	return nil
 }
 
-// takeTiers moves the tiers from the config to found, if the tiers option can express them exactly.
+// takeTiers converts tierConfigs to the text of the tiers option, stores the text in found, and
+// removes tierConfigs from the config. It does nothing if the option cannot express the tiers
+// exactly.
 func (t *Table) takeTiers(found map[string]string) {
 	list, _ := t.config["tierConfigs"].([]any)
 	var texts []string

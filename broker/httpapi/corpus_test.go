@@ -131,7 +131,8 @@ func TestPinotCorpus(t *testing.T) {
 	}
 }
 
-// differs runs a corpus query and returns its result if that is not want, and "" otherwise.
+// differs runs a query from the test corpus. It returns "" if the result is want, and otherwise the
+// actual result.
 func differs(t *testing.T, h *Handler, query, want string) string {
 	t.Helper()
 	single := !beginsStatement.MatchString(query)
@@ -218,8 +219,8 @@ func TestDefaultsKeepConditionsPlain(t *testing.T) {
 	f("SELECT tags, count(*) FROM shop GROUP BY tags", "ELSE tags END), #1")
 }
 
-// ADD expands to a chain of additions, so nested calls can exceed the depth limit although their
-// text does not.
+// Pinot's ADD(a, b, c, …) expands to a chain of binary additions. The depth limit must apply to the
+// expanded expression, which can be much deeper than the SQL text.
 func TestChainsAreBounded(t *testing.T) {
 	h := shopHandler(t)
 	ones := strings.Repeat(", 1", 600) + ")"
@@ -231,8 +232,8 @@ func TestChainsAreBounded(t *testing.T) {
 	}
 }
 
-// Composite aggregates bind their arguments several times, so nesting them would take exponential
-// time.
+// Aggregates such as minMaxRange bind their arguments several times, so planning time is
+// exponential in their nesting depth. Deep nesting must be rejected.
 func TestRepeatedBindingIsBounded(t *testing.T) {
 	h := shopHandler(t)
 	for _, around := range []string{

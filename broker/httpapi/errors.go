@@ -28,8 +28,8 @@ const (
 	errorQueryPlanning      = 720
 )
 
-// codeBySQLState maps SQLSTATEs to Pinot's codes where the class alone does
-// not decide.
+// codeBySQLState gives Pinot's error code for the SQLSTATEs whose two-character class is not enough
+// to determine it.
 var codeBySQLState = map[string]int{
 	sqlerr.SyntaxError:           errorSQLParsing,
 	sqlerr.UndefinedTable:        errorTableDoesNotExist,

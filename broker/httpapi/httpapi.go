@@ -227,7 +227,7 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 	h.write(w, resp)
 }
 
-// failed is the response to a request that failed.
+// failed builds the response for a request that failed.
 func failed(err error) *response {
 	var oe *optionError
 	if errors.As(err, &oe) {
@@ -263,7 +263,7 @@ func (h *Handler) execute(ctx context.Context, r *http.Request, req request) (*r
 	return resp, nil
 }
 
-// open begins the session of a request.
+// open opens the session in which a request runs.
 func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
 	return h.openInDialect(r, fn.Pinot, limit)
 }
@@ -274,7 +274,7 @@ func (h *Handler) openInDialect(r *http.Request, dialect fn.Dialect, limit int64
 	}
 	var author *auth.Principal
 	header := r.Header.Get(api.ReadsOnlyHeader)
-	if strings.HasPrefix(header, "{") { // otherwise the user is the author
+	if strings.HasPrefix(header, "{") { // any other value means that the caller wrote the SQL
 		if err := json.Unmarshal([]byte(header), &author); err != nil {
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid header %s: %w", api.ReadsOnlyHeader, err)
 		}
@@ -379,8 +379,9 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 
 func (h *Handler) reader(r *http.Request) bool { return h.cfg.Reader != nil && h.cfg.Reader(r) }
 
-// owner returns the user whose statements a non-administrator may list and cancel. For a token with
-// row filters it matches no user, because other tokens of the same creator share the user name.
+// owner returns the user whose statements a non-administrator may list and cancel. For an API token
+// with row filters, it returns a name that matches no user. Such a token shares its user name with
+// its creator's other tokens, whose statements it must not see.
 func (h *Handler) owner(r *http.Request) string {
 	if p := auth.PrincipalOf(r.Context()); p != nil && len(p.Filters) > 0 {
 		return h.identity(r)

@@ -293,7 +293,7 @@ func TestPartialResult(t *testing.T) {
 	}
 }
 
-// A stopped partition adds a warning to those about options.
+// The warning about a stopped partition is appended to the warnings about ignored query options.
 func TestStoppedTableWarns(t *testing.T) {
 	c := testengine.New(t)
 	c.Stop("a partition is stopped")
@@ -340,7 +340,7 @@ func TestListAndCancel(t *testing.T) {
 	}
 }
 
-// TestClientHangsUp checks that a statement ends with its request.
+// TestClientHangsUp checks that a statement is canceled when its HTTP request ends.
 func TestClientHangsUp(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		h := newHandler(t, testengine.New(t), nil)

@@ -182,7 +182,7 @@ func (q *ingestRequest) run() (report bulk.RecordsReport, _ error) {
 	in := res.CopyIn()
 	defer in.Close()
 	if records.Body, err = q.readBody(in); err != nil {
-		_ = in.Fail(sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %w", err)) // for the logs
+		_ = in.Fail(sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %w", err)) // records the cause in the logs
 		return report, err
 	}
 	if report, err = in.LoadRecords(records); err != nil {
@@ -191,13 +191,15 @@ func (q *ingestRequest) run() (report bulk.RecordsReport, _ error) {
 	return report, res.Finish()
 }
 
-// readBody returns the decompressed body. The body is buffered, because the idempotency digest must
-// be known even if the rows are rejected, and so that a slow client keeps no blocks staged.
+// readBody reads the whole request body and returns it decompressed. There are two reasons not to
+// stream it: the idempotency digest must be known even if the rows are rejected, and a slow client
+// must not keep uncommitted blocks on the servers.
 func (q *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
 	if q.r.ContentLength > maxIngestBody {
 		return nil, errBodyTooLarge
 	}
-	// Both calls fail only if the connection has no deadlines.
+	// Errors from SetReadDeadline are ignored. It fails only if the connection does not support
+	// deadlines.
 	control := http.NewResponseController(q.w)
 	_ = control.SetReadDeadline(time.Now().Add(ingestReadTimeout))
 	src, err := q.openBody()

@@ -41,9 +41,9 @@ var optionSettings = map[string]string{
 	"star_tree":              "star_tree",
 }
 
-// optionIgnored lists Pinot options that cannot affect a result here. They tune Pinot's engine,
-// request the only behavior, or set truncation limits, and results are never truncated. Using one
-// adds a warning.
+// optionIgnored lists the Pinot query options that cannot affect a result in Alluvium. They tune
+// Pinot's engine, request behavior that is always on, or set truncation limits, although Alluvium
+// never truncates results. Using such an option adds a warning.
 var optionIgnored = strings.Fields(strings.ToLower(`
 	accurateGroupByWithoutOrderBy allowReverseOrder AndScanReordering chunkSizeExtractFinalResult collectGCStats
 	enableMaterializedViewRewrite errorOnNumGroupsLimit excludeVirtualColumns explainAskingServers explainPlanVerbose
@@ -65,8 +65,8 @@ var optionIgnored = strings.Fields(strings.ToLower(`
 	vectorExactRerank vectorMaxCandidates vectorNprobe vectorUseBoundedQueue vectorUseRelativeDistance
 	windowOverflowMode workloadName`))
 
-// optionRejected maps unsupported Pinot options that would change the result to a hint. Only the
-// value false is accepted.
+// optionRejected lists the unsupported Pinot query options that would change the result, each with
+// a hint for the error message. Only the value false is accepted.
 var optionRejected = map[string]string{
 	"skipupsert":                          "rows superseded by an upsert cannot be read",
 	"skipupsertdelete":                    "rows that mark a key as deleted cannot be read",
@@ -79,16 +79,18 @@ var optionRejected = map[string]string{
 	"dropresults":                         "use EXPLAIN ANALYZE to run a query without returning its rows",
 }
 
-// optionClientID names the option whose value the response repeats.
+// optionClientID is the query option that carries the client's own query ID, which the response
+// echoes.
 const optionClientID = "clientqueryid"
 
 // requestOptions holds the query options that are not session settings.
 type requestOptions struct {
 	clientID *string
-	// warnings name options without effect.
+	// warnings tells the client which of its options were ignored.
 	warnings []string
 	rules    plan.PinotRules
-	// cursor requests a stored result. pageRows is the size of its first page; 0 defers to the URL.
+	// cursor is true if the result must be stored for paging. pageRows is the size of the first
+	// page; if it is 0, the URL parameter applies.
 	cursor   bool
 	pageRows int64
 }

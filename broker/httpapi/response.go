@@ -184,7 +184,7 @@ func appendValue(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	case schema.TypeFloat64:
 		return appendFloat(dst, v.Float64s[i], 64)
 	case schema.TypeTimestamp, schema.TypeTimestampTZ:
-		if micros := v.Int64s[i]; micros != math.MaxInt64 && micros != math.MinInt64 { // infinities
+		if micros := v.Int64s[i]; micros != math.MaxInt64 && micros != math.MinInt64 { // neither infinity nor -infinity
 			return append(pinotfn.AppendPinotTimestamp(append(dst, '"'), micros), '"')
 		}
 	case schema.TypeBytea:

@@ -46,7 +46,7 @@ type storedResponse struct {
 
 	mu     sync.Mutex // serializes page reads with drop; never acquired before responseStore.mu
 	result *cursor.StoredResult
-	resp   response // without rows
+	resp   response // the response without its rows
 }
 
 // cursorPage is Pinot's metadata for a page.
@@ -165,7 +165,8 @@ func (s *responseStore) add(k *storedResponse) error {
 	return nil
 }
 
-// get returns a stored result of the user by, or nil. An empty by matches all users.
+// get returns a stored result, or nil. Unless the argument by is empty, the result must belong to
+// that user.
 func (s *responseStore) get(id, by string) *storedResponse {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -191,7 +192,7 @@ func (s *responseStore) drop(id string) {
 	k.result = nil
 }
 
-// list returns a user's stored results, oldest first. An empty by matches all users.
+// list returns the stored results of the given user, or of all users for "", oldest first.
 func (s *responseStore) list(by string) []*response {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 // Separate blocks avoid copying the whole result as it grows.
 type rowBlocks struct {
 	blocks [][]byte
-	limit  int64 // bytes; 0: none
+	limit  int64 // in bytes; 0 means no limit
 	held   int64
 }
 

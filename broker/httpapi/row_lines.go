@@ -68,7 +68,7 @@ func (l *rowLines) add(b *column.Batch) (all bool, err error) {
 func (l *rowLines) flush() error {
 	_, err := l.out.Write(l.buf)
 	l.buf = l.buf[:0]
-	l.out.control.Flush() // if unsupported, rows are only delayed
+	l.out.control.Flush() // an error only means that the rows reach the client later
 	return err
 }
 

@@ -175,7 +175,7 @@ func (c *csvLines) end() error { return nil }
 type jsonLines struct {
 	w     io.Writer
 	ctx   *fn.Context
-	names [][]byte // `{"a":`, `,"b":`
+	names [][]byte // the text before each value: `{"a":`, `,"b":`
 	buf   []byte
 }
 
@@ -347,7 +347,8 @@ func (f *rowFormat) send(out *streamWriter, res *session.Result, warnings []stri
 		return sqlerr.New(sqlerr.PartialResult, "partial result: missing %s", strings.Join(st.Missing, ", ")).
 			WithHint("Streaming formats cannot return partial results. Request application/json instead.")
 	}
-	if st := res.Stats(); st.Snapshot != nil { // known only after the rows, so it is a trailer
+	if st := res.Stats(); st.Snapshot != nil {
+		// The snapshot is known only after the last row, so it is sent as an HTTP trailer.
 		h.Set(http.TrailerPrefix+"Alluvium-Snapshot", st.Snapshot.String())
 	}
 	if err := commit(); err != nil {
@@ -451,7 +452,7 @@ func listText(raw []byte) ([]byte, error) {
 	return append(out, '}'), nil
 }
 
-// readParameters reads the parameter "parameters" of a GET: a JSON array.
+// readParameters parses the URL parameter "parameters" of a GET request, which is a JSON array.
 func readParameters(text string) (out []json.RawMessage, err error) {
 	if text == "" {
 		return nil, nil

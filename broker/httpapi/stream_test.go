@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 )
 
-// accept posts a query and asks for a media type.
+// accept posts a query with the given Accept header.
 func accept(t *testing.T, h http.Handler, mediaType string, body map[string]any) *httptest.ResponseRecorder {
 	t.Helper()
 	raw, err := json.Marshal(body)

@@ -12,8 +12,9 @@ import (
 )
 
 // Manifests are uncompressed Avro container files. The header and blocks are encoded as the records
-// that the Avro specification defines for them. The library's ocf package is not used because it
-// omits avro.codec, and the previous release takes a file without that key for another program's.
+// that the Avro specification defines for them. The Avro library's ocf package is not used because
+// it omits the header key avro.codec, and the previous Alluvium release assumes that a file without
+// that key was written by another program.
 var (
 	// An array of pairs has the same encoding as the specification's map, and keeps its order.
 	headerCodec = lazyCodec(`{"type":"record","name":"header","fields":[

@@ -107,8 +107,8 @@ func (m *metadata) defaults() tableDefaults {
 	return tableDefaults{m.SchemaID, m.SpecID, m.SortID, m.Properties[propertyColumns]}
 }
 
-// snapshot writes a snapshot's manifests and adds it to m. A snapshot older than the current one
-// restores the defaults in before.
+// snapshot writes a snapshot's manifests and adds the snapshot to m. If it is older than the
+// current snapshot, the table's default schema, partition spec and sort order are reset to before.
 func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before tableDefaults) (list string, changed bool, err error) {
 	parent, current, err := m.place(s.ID)
 	if err != nil {
@@ -164,7 +164,8 @@ func (m *metadata) place(id int64) (parent *snapshot, current bool, err error) {
 	return parent, true, nil
 }
 
-// before returns Alluvium's newest snapshot with a lower ID, or nil.
+// before returns the newest snapshot written by Alluvium whose ID is lower than the given ID, or
+// nil.
 func (m *metadata) before(id int64) (found *snapshot) {
 	for i := range m.Snapshots {
 		if s := &m.Snapshots[i]; s.ID < id && s.Summary[propertySource] != "" && (found == nil || s.ID > found.ID) {
@@ -176,7 +177,7 @@ func (m *metadata) before(id int64) (found *snapshot) {
 
 // counts holds the totals for a snapshot summary.
 type counts struct {
-	added, removed, total                int64 // files
+	added, removed, total                int64 // numbers of data files
 	addedRows, removedRows, totalRows    int64
 	addedBytes, removedBytes, totalBytes int64
 }

@@ -198,7 +198,8 @@ func (m *metadata) setPartition(s *Shape, l *layout) error {
 	return nil
 }
 
-// partitionField returns the id that a field has in an earlier spec, 0 for none.
+// partitionField returns the ID of an identical field in an earlier partition spec, or 0 if there
+// is none.
 func (m *metadata) partitionField(f partitionField) int32 {
 	for _, s := range m.Specs {
 		for _, old := range s.Fields {
@@ -238,7 +239,8 @@ func (m *metadata) kinds(spec *partitionSpec) []string {
 	return out
 }
 
-// ParsePartition reads a column, or year(column) and the like.
+// ParsePartition parses a partition field, which is a column name or a transform such as
+// year(column).
 func ParsePartition(text string, columns []string) (Partition, error) {
 	p, name := Partition{Transform: "identity"}, text
 	if word, rest, ok := strings.Cut(text, "("); ok && strings.HasSuffix(rest, ")") && !slices.Contains(columns, text) {

@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// TestColumns: a column keeps its id as long as Iceberg can read its old values.
+// TestColumns checks that a column keeps its Iceberg field ID as long as its old values remain
+// readable under the new type.
 func TestColumns(t *testing.T) {
 	m := newMetadata("", "")
 	f := func(want string, cols ...Column) {

@@ -92,7 +92,7 @@ func mapSchema(key int, value string) string {
 
 func compact(text string) string { return strings.NewReplacer("\n", "", "\t", "").Replace(text) }
 
-// schemaOf is the schema of manifests with files of a partition spec.
+// schemaOf returns the Avro schema of the manifests for a partition spec.
 func schemaOf(spec *partitionSpec, kinds []string) string {
 	fields := make([]string, len(spec.Fields))
 	for i, f := range spec.Fields {
@@ -176,7 +176,7 @@ func (x *entry) record() entryRecord {
 	return r
 }
 
-// entry converts a record of manifest m.
+// entry converts an Avro record that was read from manifest m to an entry.
 func (r *entryRecord) entry(m *manifest) *entry {
 	f := &r.File
 	x := &entry{status: r.Status, snapshot: r.Snapshot, file: &dataFile{

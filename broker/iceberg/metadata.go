@@ -38,7 +38,7 @@ type metadata struct {
 }
 
 type tableSchema struct {
-	Type   string  `json:"type"` // struct
+	Type   string  `json:"type"` // always "struct"
 	ID     int32   `json:"schema-id"`
 	Fields []field `json:"fields"`
 	Keys   []int32 `json:"identifier-field-ids,omitempty"`
@@ -63,7 +63,7 @@ type fieldType struct {
 
 // listType is the JSON form of a list type.
 type listType struct {
-	Type     string `json:"type"` // list
+	Type     string `json:"type"` // always "list"
 	ID       int32  `json:"element-id"`
 	Element  string `json:"element"`
 	Required bool   `json:"element-required"`
@@ -216,7 +216,7 @@ func (m *metadata) latest() (int64, error) {
 	}
 	for id := *m.Current; ; {
 		switch s := m.snapshot(id); {
-		case m.Properties[propertyLatest] == strconv.FormatInt(id, 10): // it may have expired
+		case m.Properties[propertyLatest] == strconv.FormatInt(id, 10): // s is nil if the snapshot has expired
 			return id, nil
 		case s != nil && s.Summary["operation"] == "replace" && s.Parent != nil:
 			id = *s.Parent

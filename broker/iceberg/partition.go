@@ -59,7 +59,7 @@ func partitionKind(transform, typ string) string {
 	return `"int"`
 }
 
-// value returns the value of a partition for a row of a flat vector.
+// value applies the partition transform to row i of the flat vector v.
 func (p Partition) value(v *column.Vector, i int) any {
 	if v.IsNull(i) || isInfinite(v, i) {
 		return nil

@@ -112,7 +112,7 @@ func TestSnapshots(t *testing.T) {
 	}
 	const two = "2: 2 rows 1 files +1 -0"
 	f(2, "x", january, two+", current 2", "")
-	f(2, "x", january, two+", current 2", "") // idempotent
+	f(2, "x", january, two+", current 2", "") // repeating a snapshot changes nothing
 	f(2, "y", january, two+", current 2", duplicateFile)
 	const four = two + ", 4: 3 rows 2 files +1 -0"
 	f(4, "x", slices.Concat(january, march), four+", current 4", "")
@@ -120,7 +120,7 @@ func TestSnapshots(t *testing.T) {
 	f(3, "x", march, three+", current 4", "") // an older snapshot does not become current
 	const five = three + ", 5: 0 rows 0 files +0 -2"
 	f(5, "x", nil, five+", current 5", "")
-	f(0, "", nil, five+", current 5", "") // no ID and unchanged rows
+	f(0, "", nil, five+", current 5", "") // without an ID, unchanged rows add no snapshot
 	f(0, "", january, five+", 6: 2 rows 1 files +1 -0, current 6", "")
 
 	tab, err := Open(context.Background(), store, "lake/t/")
@@ -196,8 +196,8 @@ func TestOtherPrograms(t *testing.T) {
 	}
 }
 
-// Rows that reappear get a new file, because snapshot expiry deletes removed files. So do rows
-// whose file is missing.
+// Rows that were removed and later reappear must get a new file, because snapshot expiry deletes
+// removed files. Rows whose file is missing from the store must get a new file too.
 func TestRemovedFilesAreNotReused(t *testing.T) {
 	store, ctx := openTempStore(t), context.Background()
 	january, march := []row{{"a", 3}, {"b", 4}}, []row{{"a", 70}}

@@ -27,12 +27,12 @@ type Writer struct {
 	table  *Table
 	shape  *Shape
 	layout *layout
-	old    map[string]string // URIs of the parent snapshot's files, by stemOf
+	old    map[string]string // URIs of the parent snapshot's files, by content hash (see stemOf)
 	prefix string            // name prefix for new files
-	open   map[string]*part  // by the values of the partition
+	open   map[string]*part  // keyed by the encoded partition values
 	size   int64             // approximate bytes of buffered rows and open files
 	files  []*dataFile
-	ended  map[string]bool // stems of finished files
+	ended  map[string]bool // content hashes of the finished files (see stemOf)
 }
 
 // part is a partition that is being written.
@@ -194,7 +194,7 @@ func vectorSize(v *column.Vector, from, to int) int64 {
 	}
 }
 
-// block writes rows to the file of a partition, and begins one if there is none.
+// block writes a batch of rows to a partition's current file, and creates that file if necessary.
 func (w *Writer) block(p *part, b *column.Batch) (err error) {
 	if p.file == nil {
 		if p.file, err = newRowFile(w.layout); err != nil {
@@ -248,8 +248,9 @@ func (w *Writer) end(ctx context.Context, p *part) error {
 	return err
 }
 
-// reusableFile returns the URI of the parent snapshot's file with a stem, or "". It checks the
-// store, because another program may have deleted the file after compaction.
+// reusableFile returns the URI of the parent snapshot's file that has the given content hash (see
+// stemOf), or "". It checks that the file still exists, because another program may have deleted it
+// after a compaction.
 func (w *Writer) reusableFile(ctx context.Context, stem string) (string, error) {
 	path := w.old[stem]
 	if path == "" {

@@ -28,10 +28,10 @@ type Options struct {
 	Trace       bool
 	// Writes are the uncommitted writes that the query must see.
 	Writes *txn.WriteSet
-	// CheckConflicts, when not nil, must be called before a version of a table is read together with
-	// Writes. It fails if the two conflict.
+	// CheckConflicts, if not nil, must be called before the uncommitted Writes are read on top of
+	// version v of a table. It returns an error if they conflict with that version.
 	CheckConflicts func(ctx context.Context, table uint32, v txn.WriteVersion) error
-	// Settings are the session settings that change results, for servers.
+	// Settings holds the session settings that affect query results. They are sent to the servers.
 	Settings map[string]string
 	// Snapshot, when not "", names the snapshot that all tables are read as of.
 	Snapshot string
@@ -40,7 +40,9 @@ type Options struct {
 	SystemTime, ValidTime *plan.TimeClause
 	// Present, if not 0, overrides the latest commit of temporal tables.
 	Present uint64
-	// ForReceipt rejects reads of raw events, whose result Present does not determine.
+	// ForReceipt is true if the result must be reproducible from the commit in Present, because it
+	// will be signed in a receipt. Reading a temporal table's raw events is then rejected, since
+	// that commit does not determine them.
 	ForReceipt bool
 	// CatchUp, if not nil, must be called before the query reads the cluster state. It waits for
 	// commits from other brokers.
@@ -67,7 +69,7 @@ type Stats struct {
 	stats.Leaf
 	ServersQueried   int
 	ServersResponded int
-	// PrunedByBroker counts segments that no fragment was sent for.
+	// PrunedByBroker counts the segments that the broker pruned without contacting a server.
 	PrunedByBroker int
 	// Missing names segments or servers left out under allow_partial.
 	Missing []string
@@ -78,7 +80,8 @@ type Stats struct {
 	Erased []string
 	// ClampedTables holds the IDs of the tables whose retention horizon may have limited the result.
 	ClampedTables []uint32
-	// TagWarnings has a message for each input of a query at a tag that the tag does not cover.
+	// TagWarnings applies to queries as of a tag. It has a message for each input whose state the
+	// tag does not fix.
 	TagWarnings []string
 	// Leaves holds the lines of EXPLAIN ANALYZE, per leaf.
 	Leaves map[*plan.Leaf][]string
@@ -102,6 +105,6 @@ type Exchanger interface {
 	ServersRunWindows() bool
 	// Finished reports whether servers can finalize most groups of a leaf without an exchange.
 	Finished(l *plan.Leaf) bool
-	// ExplainGather says where the operators below a Gather run.
+	// ExplainGather returns the EXPLAIN lines that describe where the operators below a Gather run.
 	ExplainGather(g *plan.Gather) []string
 }

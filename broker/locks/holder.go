@@ -20,7 +20,8 @@ const (
 	// A waiting session repeats its request at intervals that grow from minPoll to maxPoll.
 	minPoll = 5 * time.Millisecond
 	maxPoll = 250 * time.Millisecond
-	// maxAdvisoryLocks bounds the advisory locks of a session, because each command lists them all.
+	// maxAdvisoryLocks limits the number of advisory locks per session, because every lock command
+	// sent to the controllers lists all of them.
 	maxAdvisoryLocks = 4096
 )
 
@@ -62,12 +63,13 @@ func (r Rows) message() *pb.Lock {
 	l := &pb.Lock{TableId: r.Table, Segment: r.Segment, Shared: r.Mode == ForShare, BlocksReferences: r.Mode == ForUpdate}
 	if r.Numbers != nil {
 		r.Numbers.RunOptimize()
-		l.Rows, _ = r.Numbers.ToBytes() // writes to memory
+		l.Rows, _ = r.Numbers.ToBytes() // serializing to memory cannot fail
 	}
 	return l
 }
 
-// Wait says how to wait for a lock that another session holds. A nil *Wait means not to wait.
+// Wait configures how a session waits for a lock that another session holds. With a nil *Wait, the
+// session does not wait.
 type Wait struct {
 	// Timeout is lock_timeout; 0 means no limit.
 	Timeout time.Duration
@@ -258,8 +260,9 @@ func (h *Holder) held() []*pb.Lock {
 	return list
 }
 
-// publish sends the session's current locks to the controllers, which release all others and
-// withdraw any pending request. A failed release is retried in the background. The caller holds mu.
+// publish sends the complete list of the session's locks to the controllers. They release any lock
+// of the session that is not listed, and withdraw its pending request. A failed release is retried
+// in the background. The caller holds mu.
 func (h *Holder) publish() {
 	if h.lease == nil {
 		return
@@ -354,7 +357,7 @@ func (h *Holder) poll(ctx context.Context, request *pb.SessionLocks, wait *Wait)
 	}
 }
 
-// requestError gives the failure of a lock request its SQLSTATE.
+// requestError converts the failure of a lock request to an error with the matching SQLSTATE.
 func requestError(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:

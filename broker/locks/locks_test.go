@@ -148,7 +148,7 @@ func TestFailedCommandsLeakNoLocks(t *testing.T) {
 
 		tryLock(t, a, 2, true)
 		tryLock(t, a, 3, true)
-		for _, key := range []int64{2, 3} { // with another lock remaining, then without
+		for _, key := range []int64{2, 3} { // the first unlock leaves another lock held; the second leaves none
 			one.partitioned.Store(true)
 			a.Unlock(Advisory{Key: key})
 			one.partitioned.Store(false)

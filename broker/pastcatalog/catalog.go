@@ -1,8 +1,9 @@
-// Package pastcatalog resolves names with the definitions that the hash chain of temporal tables
-// has recorded, for queries at a tag and for receipts.
+// Package pastcatalog resolves names against past definitions of tables, views and functions, as
+// recorded in the hash chain of commits. It serves queries as of a tag and queries for signed
+// receipts.
 //
-// Privileges and policies are always the current ones. An owner may have replaced a view in order to
-// hide data, so a definition that is no longer current never runs with its owner's privileges.
+// Privileges and policies are always the current ones. An owner may have replaced a view in order
+// to hide data, so a definition that is no longer current never runs with its owner's privileges.
 package pastcatalog
 
 import (
@@ -30,11 +31,12 @@ type Source struct {
 	State   func() *clusterview.State
 }
 
-// version is the catalog at one point of the chain.
+// version is the catalog as of one commit in the hash chain.
 type version struct {
 	st   *clusterview.State
 	defs clusterstate.Definitions
-	// Tables have the columns of commit latest, unless a column was dropped since commit.
+	// commit is the commit whose definitions apply, and latest is the same or a later commit. A
+	// table has its columns as of latest, unless one of its columns was dropped after commit.
 	commit, latest uint64
 	built          *catalog.Catalog // nil until it is needed
 }
@@ -45,8 +47,9 @@ func versionAt(st *clusterview.State, commit uint64) *version {
 	return v
 }
 
-// versionOfTag returns the definitions of the tagged commit, plus the objects that were added before
-// the tag was created. It returns nil if the chain has no such tag at commit present.
+// versionOfTag returns the catalog for a tag: the definitions as of the tagged commit, plus the
+// objects that were added between that commit and the creation of the tag. It returns nil if the
+// tag did not exist as of the commit present.
 func versionOfTag(st *clusterview.State, name string, present uint64) *version {
 	history := st.DefinitionHistory(present)
 	tag, created := clusterstate.FindTag(history, name)
@@ -82,7 +85,8 @@ func (v *version) names() map[string]bool {
 	return names
 }
 
-// findRelation returns the table or view that had a name in the first of the schemas, or nil.
+// findRelation searches the given schemas in order for the table or view that had the given name in
+// this version. It returns nil if there is none.
 func (v *version) findRelation(schemas []string, name string, quoted bool) *pb.Definition {
 	for _, space := range schemas {
 		raw := schema.JoinSchema(space, name)
@@ -95,7 +99,8 @@ func (v *version) findRelation(schemas []string, name string, quoted bool) *pb.D
 	return nil
 }
 
-// anyDependency reports whether f is true for a view or function, or for one that it uses.
+// anyDependency reports whether f is true for a view or function, or for any view or function that
+// it depends on.
 func (v *version) anyDependency(id uint32, seen map[uint32]bool, f func(*pb.Definition) bool) bool {
 	d := v.defs[id]
 	if d == nil || d.Kind == clusterstate.KindTable || seen[id] {
@@ -107,15 +112,17 @@ func (v *version) anyDependency(id uint32, seen map[uint32]bool, f func(*pb.Defi
 		slices.ContainsFunc(body.Refs, func(r catalog.Ref) bool { return v.anyDependency(r.ID, seen, f) })
 }
 
-// superseded reports whether a view or function, or one that it uses, has been changed or dropped.
+// superseded reports whether a view or function, or any of its dependencies, has been changed or
+// dropped since this version.
 func (v *version) superseded(id uint32) bool {
 	return v.anyDependency(id, map[uint32]bool{}, func(d *pb.Definition) bool {
 		return !bytes.Equal(d.Body, v.st.Objects[d.Id].GetDefinition())
 	})
 }
 
-// readsSupersededView reports whether the current definition of an object depends on a superseded
-// view. The past definition of that view could select rows that the object's owner never exposed.
+// readsSupersededView reports whether the current definition of an object depends on a view that
+// has changed since this version. The past definition of that view could select rows that the
+// object's owner never exposed.
 func (v *version) readsSupersededView(id uint32, seen map[uint32]bool) bool {
 	if seen[id] {
 		return false
@@ -150,7 +157,8 @@ func (v *version) catalog(current sysinfo.Source) (*catalog.Catalog, error) {
 	}
 	objects := map[uint32]*pb.SQLObject{}
 	for id, o := range v.st.Objects {
-		// A later function could change the outcome of overload resolution.
+		// Leave out the current functions, because an overload that was created later could change
+		// which function a past definition calls.
 		if o.Kind == catalog.KindSchema || o.Kind != catalog.KindFunction && !taken[strings.ToLower(o.Name)] {
 			objects[id] = o
 		}
@@ -191,7 +199,9 @@ func (v *version) columnsOf(t *clusterview.Table) (*schema.Table, error) {
 	return latest.Visible(), nil
 }
 
-// object converts a recorded view or function. A superseded view becomes a security_invoker view.
+// object converts the recorded definition of a view or function to an SQL object. A view that has
+// changed since then becomes a security_invoker view, so that it does not run with its owner's
+// privileges.
 func (v *version) object(d *pb.Definition) (o *pb.SQLObject, err error) {
 	o = &pb.SQLObject{Id: d.Id, Kind: d.Kind, Name: d.Name, Definition: d.Body}
 	if d.Kind != clusterstate.KindView || !v.superseded(d.Id) {
@@ -219,5 +229,6 @@ func (s *fixedSource) Tables() ([]*schema.Table, uint64) { return s.tables, 1 }
 // Objects implements sysinfo.Source.
 func (s *fixedSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) { return s.objects, nil }
 
-// Missing implements sysinfo.Source. Waiting cannot add a table to the past.
+// Missing implements sysinfo.Source. It does not wait for a newer cluster state, because the past
+// catalog cannot change.
 func (*fixedSource) Missing(context.Context, string) error { return nil }

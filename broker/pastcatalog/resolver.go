@@ -24,14 +24,16 @@ type Resolver struct {
 	src     *Source
 	current catalog.Reader
 	path    []string
-	// pinned is the catalog in which the query of a receipt is planned, and otherwise nil.
+	// pinned is the past catalog in which the whole statement is planned after a call to Pin, as
+	// for a receipt. It is nil otherwise.
 	pinned *version
 	tags   map[string]*version
 
 	readsTag  bool
-	uncovered []string         // inputs that no tag covers
-	functions []*plan.Function // called by the statement itself
-	// Tables lists the IDs of the tables that a pinned statement reads.
+	uncovered []string         // inputs whose state no tag fixes, for Warnings
+	functions []*plan.Function // functions that the statement calls directly
+	// Tables lists the IDs of the tables that the statement reads. Planning fills it in if Pin was
+	// called.
 	Tables []uint32
 }
 
@@ -120,7 +122,9 @@ func idOf(rel *plan.Relation) uint32 {
 
 func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation, error) {
 	name, ok := ref.Tag.(*plan.Const)
-	if !ok && r.pinned != nil { // checkNeverChanged could reject the query when it is recomputed
+	if !ok && r.pinned != nil {
+		// A receipt's query must remain runnable. With a non-constant tag, checkNeverChanged would
+		// reject it after a later change of a definition.
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the tag of %q must be a constant", ref.Name)
 	}
 	if !ok {
@@ -131,7 +135,9 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 	if v == nil && r.pinned != nil {
 		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist at commit %d", tag, r.pinned.commit)
 	}
-	if v == nil { // the tag predates the upgrade, or execution reports that it does not exist
+	if v == nil {
+		// Either the tag was created before the hash chain recorded definitions, or it does not
+		// exist, which execution reports.
 		return ref.Current, nil
 	}
 	d := v.defs[id]
@@ -173,8 +179,9 @@ func asInvoker(rel *plan.Relation) *plan.Relation {
 	return &out
 }
 
-// schemasOf returns the schemas in which a reference is looked up. The search ends at the schema of
-// the current match, so that an unrecorded relation is not replaced by one later in the path.
+// schemasOf returns the schemas in which a name is looked up in a past catalog. It cuts the search
+// path after the schema in which the name resolves today. Otherwise, if the hash chain does not
+// record today's relation, a relation of the same name later in the path would replace it.
 func (r *Resolver) schemasOf(ref plan.RelationRef) []string {
 	if ref.Schema != "" {
 		return []string{ref.Schema}
@@ -187,8 +194,8 @@ func (r *Resolver) schemasOf(ref plan.RelationRef) []string {
 	return r.path
 }
 
-// checkNeverChanged accepts a tag that is unknown at planning time only if the reference has the same
-// meaning at every tag.
+// checkNeverChanged handles a tag that is unknown at planning time, such as a parameter. It returns
+// an error unless the referenced relation has the same definition at every tag.
 func (r *Resolver) checkNeverChanged(ref plan.RelationRef) error {
 	st, id := r.src.State(), idOf(ref.Current)
 	now, history := versionAt(st, st.Head()), st.DefinitionHistory(st.Head())
@@ -211,7 +218,7 @@ func (r *Resolver) checkNeverChanged(ref plan.RelationRef) error {
 	return nil
 }
 
-// recorded reports whether a past catalog of this statement has an object.
+// recorded reports whether an object is part of one of the past catalogs that this statement uses.
 func (r *Resolver) recorded(id uint32) bool {
 	for _, v := range r.tags {
 		if v != nil && v.defs[id] != nil {
@@ -232,7 +239,8 @@ func (r *Resolver) checkCovered(found *plan.Relation, ref plan.RelationRef) erro
 	return nil
 }
 
-// Warnings describes the inputs of a query at a tag that can still change.
+// Warnings returns a message for each input of a query as of a tag that the tag does not freeze,
+// and that can therefore change the result later.
 func (r *Resolver) Warnings() []string {
 	if !r.readsTag {
 		return nil
@@ -267,7 +275,9 @@ func (g guard) dropped(oid uint32) bool {
 // Relation implements plan.Guard.
 func (g guard) Relation(rel *plan.Relation, use plan.Use) (*plan.Restriction, error) {
 	if rel.View != nil && rel.View.Invoker && g.dropped(rel.OID) {
-		return nil, nil // the user needs privileges on everything that the view reads
+		// A dropped view has no ACL. Allowing it is safe, because the user still needs privileges
+		// on everything that the view reads.
+		return nil, nil
 	}
 	if rel.Table != nil && g.r.recorded(rel.Table.ID) { // policies use the current column names
 		if now := g.r.current.ByID(rel.Table.ID); now != nil && now.Table != nil {
@@ -287,7 +297,8 @@ func (g guard) Function(f *plan.Function, within []uint32) error {
 	return g.Guard.Function(f, within)
 }
 
-// SideEffect implements plan.Guard. The privileges of the author of a past definition are unknown.
+// SideEffect implements plan.Guard. It rejects side effects in past definitions, because the
+// privileges of their authors are unknown, and in queries for receipts.
 func (g guard) SideEffect(call *plan.Call, within []uint32) error {
 	past := func(oid uint32) bool {
 		for _, v := range g.r.tags {

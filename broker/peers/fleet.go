@@ -32,8 +32,8 @@ var (
 )
 
 const (
-	// pingTimeout separates busy servers, which respond within milliseconds, from frozen or
-	// partitioned ones.
+	// pingTimeout is how long a server may take to respond to a ping. Even a busy server responds
+	// within milliseconds, so a timeout indicates a frozen or partitioned server.
 	pingTimeout = 300 * time.Millisecond
 	// An unresponsive server is pinged with exponential backoff from minProbe to maxProbe.
 	minProbe = 100 * time.Millisecond

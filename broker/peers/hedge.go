@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// hedgeShare is the number of requests that earn one hedge. It bounds the extra load.
+	// hedgeShare limits the extra load from hedging to one hedged request per hedgeShare ordinary
+	// requests.
 	hedgeShare = 20
 	// hedgeBurst is the number of hedges that the budget can accumulate.
 	hedgeBurst = 10
@@ -18,7 +19,8 @@ const (
 	// MaxHedge is the largest hedge delay. Requests that normally take longer are too expensive to
 	// duplicate.
 	MaxHedge = 2 * time.Second
-	// minSamples is the number of samples needed to trust a kind's percentiles.
+	// minSamples is the number of latency samples that a Kind of request needs before its
+	// percentiles are used.
 	minSamples = 32
 	// PingAfter is how long a request may run before its server is pinged.
 	PingAfter = 200 * time.Millisecond
@@ -36,7 +38,7 @@ func (f *Fleet) HedgeDelay(kind Kind) time.Duration {
 // budget is a token bucket that limits hedges to a fraction of all requests.
 type budget struct{ left atomic.Int64 }
 
-// earn credits one request.
+// earn adds the tokens for one ordinary request to the budget.
 func (b *budget) earn() {
 	if b.left.Load() < hedgeBurst*hedgeUnit {
 		b.left.Add(1)

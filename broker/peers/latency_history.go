@@ -38,7 +38,8 @@ func bucketOf(d time.Duration) int {
 	if x < historySteps {
 		return 0
 	}
-	octave := bits.Len64(x) - 3 // values 4 to 7 are in octave 0
+	// octave is the power-of-two range that contains x: 0 for 4 to 7, 1 for 8 to 15, and so on.
+	octave := bits.Len64(x) - 3
 	step := int(x>>octave) - historySteps
 	return min(octave*historySteps+step+1, historyBuckets-1)
 }
@@ -77,7 +78,8 @@ func (h *history) percentiles() percentiles {
 	return h.cached
 }
 
-// quantile returns an upper bound for the sample with zero-based rank before.
+// quantile returns the upper bound of the bucket that contains the sample with the given zero-based
+// rank.
 func (h *history) quantile(before uint32) time.Duration {
 	for i, n := range h.buckets {
 		if n > before {

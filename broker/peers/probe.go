@@ -81,14 +81,15 @@ func (p *Peer) markSilent(err error) {
 	p.fleet.spawn(p.watch)
 }
 
-// setRank requires p.mu.
+// setRank changes the server's health rank and publishes it. The caller holds p.mu.
 func (p *Peer) setRank(g routing.HealthRank) {
 	p.rank.Store(uint32(g))
 	p.since = time.Now()
 	p.fleet.publishRank(p.instance, g)
 }
 
-// recoverFrom marks the server as Good if its rank is still from.
+// recoverFrom marks the server as Good and resets its latency statistics, provided that it still
+// has the given rank.
 func (p *Peer) recoverFrom(from routing.HealthRank) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestAggregationTypes reads the types of aggregations' results, with constant
-// arguments as parameters.
+// TestAggregationTypes checks the result types of aggregate functions whose constant arguments are
+// passed as parameters.
 func TestAggregationTypes(t *testing.T) {
 	conn := mustDial(t, serve(t, newServer(t, nil)))
 	f := func(call string, oid uint32, want any, args ...any) {

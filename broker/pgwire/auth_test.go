@@ -103,7 +103,8 @@ func TestUnknownUserLooksLikeAnyOther(t *testing.T) {
 	}
 }
 
-// TestLoginWaitsForTheStart logs in while the users are not known yet.
+// TestLoginWaitsForTheStart checks that a login waits until a starting broker has loaded the user
+// accounts.
 func TestLoginWaitsForTheStart(t *testing.T) {
 	var asked atomic.Int32
 	addr := serve(t, newServer(t, func(c *Config) { c.Starting = func() bool { return asked.Add(1) < 3 } }))

@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// BenchmarkSimpleSelect runs a prepared statement over a small table through a
-// client on the same machine. cpu-µs/op is the time of the whole process: the
-// client's part, about half, is in it.
+// BenchmarkSimpleSelect runs a prepared statement over a small table. The metric cpu-µs/op covers
+// the whole process, including the client, which accounts for about half of it.
 func BenchmarkSimpleSelect(b *testing.B) {
 	f := func(name, sql string, args ...any) {
 		b.Run(name, func(b *testing.B) {

@@ -248,7 +248,8 @@ func elementType(oid uint32, t schema.Type) (schema.Type, error) {
 	return elem, nil
 }
 
-// maxArrayElems bounds the memory that one array parameter can ask for.
+// maxArrayElems limits the number of elements in an array parameter, and thereby the memory that a
+// client can make the broker allocate.
 const maxArrayElems = 1 << 20
 
 func decodeBinaryList(b []byte, t schema.Type) (column.Value, error) {

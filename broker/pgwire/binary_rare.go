@@ -14,7 +14,7 @@ import (
 
 // This file implements the binary formats of less common types.
 
-// Families of addresses on the wire.
+// The address family codes in the binary format of inet and cidr.
 const (
 	familyIPv4 = 2
 	familyIPv6 = 3
@@ -44,12 +44,13 @@ func appendBinaryRare(dst []byte, v *column.Vector, i int) []byte {
 	case schema.TypeBit, schema.TypeVarbit:
 		return appendBinaryBits(dst, b)
 	case schema.TypeJSONPath:
-		dst = append(dst, 1) // version
+		dst = append(dst, 1) // format version
 	}
 	return append(dst, b...)
 }
 
-// appendBinaryRecord writes a row: the number of its fields, and each with its type.
+// appendBinaryRecord appends a composite value: the number of fields, followed by each field with
+// its type.
 func appendBinaryRecord(dst, b []byte) []byte {
 	fields, _ := column.Record(b) // a malformed record has no fields
 	be := binary.BigEndian

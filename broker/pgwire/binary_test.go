@@ -30,7 +30,7 @@ func list(t schema.Type, values ...column.Value) column.Value {
 	return column.Value{Type: t.AsList(), List: l}
 }
 
-// The wanted bytes are what PostgreSQL 15 sends (int4send, numeric_send, …).
+// The expected bytes are the output of PostgreSQL 15's send functions (int4send, numeric_send, …).
 func TestBinaryFormat(t *testing.T) {
 	f := func(v column.Value, wantHex string) {
 		t.Helper()
@@ -112,7 +112,8 @@ func FuzzDecodeBinary(f *testing.F) {
 	})
 }
 
-// TestBinaryOfRareTypes compares with what PostgreSQL 15 sends.
+// TestBinaryOfRareTypes compares the binary encoding of less common types with that of PostgreSQL
+// 15.
 func TestBinaryOfRareTypes(t *testing.T) {
 	f := func(id schema.TypeID, text, want string) {
 		t.Helper()

@@ -61,15 +61,15 @@ func (p Peers) Activities(ctx context.Context, addr string) (list []session.Acti
 	return list
 }
 
-// listCipher encrypts lists of activities.
+// listCipher returns the cipher that encrypts the session lists which brokers send to each other.
 func listCipher(clusterSecret string) cipher.AEAD {
 	block, err := aes.NewCipher(forwardedMAC(clusterSecret, []byte("activities")))
 	if err != nil {
-		panic(err) // the key has 32 bytes
+		panic(err) // unreachable: 32 bytes is a valid key size
 	}
 	c, err := cipher.NewGCMWithRandomNonce(block)
 	if err != nil {
-		panic(err) // AES has blocks of 16 bytes
+		panic(err) // unreachable: AES has the required 16-byte block size
 	}
 	return c
 }

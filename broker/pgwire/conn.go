@@ -28,12 +28,12 @@ type conn struct {
 	srv     *Server
 	ctx     context.Context // canceled on shutdown or session termination
 	cancel  context.CancelCauseFunc
-	raw     net.Conn // as accepted
+	raw     net.Conn // the accepted TCP connection
 	net     net.Conn // raw, or TLS over it
 	tls     *tls.Conn
 	in      *boundedReader
 	out     *writer
-	client  *deadlineWriter // underlies out; nil before attach
+	client  *deadlineWriter // the writer below out; nil until attach is called
 	backend *pgproto3.Backend
 	session *session.Session
 	// preAuthSlot counts the connection against the limit on unauthenticated connections. hasSlot
@@ -116,8 +116,7 @@ func (c *conn) drain() {
 	}
 }
 
-// serve runs the connection from the first byte to the last. A panic ends this
-// connection only.
+// serve handles the connection until it closes. A panic ends only this connection.
 func (c *conn) serve() {
 	defer c.close()
 	defer func() {
@@ -141,7 +140,7 @@ func (c *conn) serve() {
 // it.
 func (c *conn) hangUp() { c.end(errShutdown) }
 
-// end is hangUp with a reason for the client.
+// end is like hangUp, but also sets the error that is sent to the client.
 func (c *conn) end(why error) {
 	c.cancel(why)
 	c.raw.SetReadDeadline(longPast)
@@ -275,8 +274,8 @@ func (c *conn) loop() error {
 			return err
 		}
 		c.begin()
-		// If a drain has found the connection idle, its read deadline would interrupt the work that
-		// this message starts.
+		// A drain that has already seen this connection as idle has set a read deadline in the
+		// past. That deadline would interrupt the statement halfway, so do not start it.
 		if !c.inUse.Swap(true) && c.draining.Load() {
 			return errShutdown
 		}
@@ -351,7 +350,8 @@ func (c *conn) receive() (msg pgproto3.FrontendMessage, err error) {
 	return c.backend.Receive()
 }
 
-// messageName is the name of a message in the protocol's description.
+// messageName returns the name of a message type as the PostgreSQL protocol documentation spells
+// it.
 func messageName(msg pgproto3.FrontendMessage) string {
 	name := fmt.Sprintf("%T", msg)
 	return name[strings.LastIndexByte(name, '.')+1:]
@@ -415,7 +415,7 @@ func (c *conn) ready() error {
 	return err
 }
 
-// statementError reports a failed statement and marks the transaction.
+// statementError sends a statement's error to the client and marks the transaction as failed.
 func (c *conn) statementError(err error, text string) {
 	if c.ctx.Err() != nil {
 		return // reportDisconnect sends the error

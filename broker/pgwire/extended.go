@@ -30,7 +30,7 @@ func (c *conn) parse(m *pgproto3.Parse) error {
 	types := make([]schema.Type, len(m.ParameterOIDs))
 	for i, oid := range m.ParameterOIDs {
 		if oid == 0 || oid == schema.Unknown.OID() {
-			continue // to be inferred
+			continue // the planner infers the type
 		}
 		t, ok := schema.TypeByOID(oid)
 		if !ok {

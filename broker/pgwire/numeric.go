@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// The signs of numeric_send.
+// The values of the sign field in PostgreSQL's binary numeric format (numeric_send).
 const (
 	numericPos    = 0x0000
 	numericNeg    = 0x4000
@@ -19,8 +19,8 @@ const (
 	numericNegInf = 0xF000
 )
 
-// appendBinaryNumeric writes base-10000 digits: count, weight of the first,
-// sign, display scale, digits.
+// appendBinaryNumeric appends a numeric in PostgreSQL's binary format: the number of base-10000
+// digits, the weight of the first digit, the sign, the display scale, and the digits.
 func appendBinaryNumeric(dst []byte, d column.Numeric) []byte {
 	be := binary.BigEndian
 	switch {
@@ -50,8 +50,9 @@ func appendBinaryNumeric(dst []byte, d column.Numeric) []byte {
 	return dst
 }
 
-// base10000 returns the decimal digits of base-10000 digits, most significant first,
-// without zeros at either end; weight is the power of 10000 of the first.
+// base10000 converts d to base 10000. digits has four decimal characters per base-10000 digit, most
+// significant first, without leading or trailing zero digits. weight is the exponent of the first
+// digit. For example, 12345.6 yields "000123456000" with weight 1.
 func base10000(d column.Numeric) (digits string, weight int) {
 	if d.Coef.Sign() == 0 {
 		return "", 0
@@ -104,7 +105,7 @@ func decodeBinaryNumeric(b []byte, t schema.Type) (column.Value, error) {
 	return column.NumericValue(schema.Numeric, d), nil
 }
 
-// fromBase10000 reads digits, most significant first.
+// fromBase10000 converts base-10000 digits, most significant first, to an integer.
 func fromBase10000(b []byte, t schema.Type) (*big.Int, error) {
 	digits := make([]byte, 1, 2*len(b)+1)
 	digits[0] = '0'
@@ -119,7 +120,7 @@ func fromBase10000(b []byte, t schema.Type) (*big.Int, error) {
 	return c, nil
 }
 
-// shifted returns c × 10^exp, cutting digits off where exp is negative.
+// shifted returns c × 10^exp, truncated to an integer if exp is negative.
 func shifted(c *big.Int, exp int) *big.Int {
 	if exp >= 0 {
 		return c.Mul(c, column.Pow10(exp))

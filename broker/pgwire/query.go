@@ -151,7 +151,9 @@ func (c *conn) rows(p *portal, limit int) error {
 		p.next = upTo
 		if limit > 0 && n == limit {
 			if p.name != "" {
-				p.result.Return(p.batch.N - p.next) // for FETCH and MOVE
+				// Return the unsent rows to the cursor, so that a later FETCH or MOVE starts at the
+				// right position.
+				p.result.Return(p.batch.N - p.next)
 			}
 			p.result.Suspend()
 			c.out.send(&pgproto3.PortalSuspended{})
@@ -286,7 +288,9 @@ func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (colu
 			return column.Value{}, err
 		}
 		whole := t
-		whole.More = 0 // the literal determines the dimensions, and the session plans for them
+		// Take the number of array dimensions from the value instead of the declared type. The
+		// session plans the statement for the actual dimensions.
+		whole.More = 0
 		v, err := textio.ParseText(ctx, raw, textio.LiteralType(raw, whole))
 		if err == nil && v.B != nil {
 			v.B = append([]byte(nil), v.B...) // the message buffer is reused

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A single statement before Sync must keep committing by itself, with retries and group commit.
+// The connection must detect that a statement is directly followed by Sync. Only then can the
+// statement run in autocommit mode, with automatic retries and group commit.
 func TestSyncFollows(t *testing.T) {
 	const (
 		sync        = "S\x00\x00\x00\x04"

@@ -41,8 +41,8 @@ var (
 	errHandshake = errors.New("TLS handshake failed")
 )
 
-// negotiate reads startup packets until the client's StartupMessage, switching
-// to TLS on the way where asked and possible.
+// negotiate reads startup packets until it receives the client's StartupMessage. It switches to TLS
+// if the client requests it and TLS is configured.
 func (c *conn) negotiate() (*startup, error) {
 	for range 4 { // a real client sends at most SSL, GSS and startup packets
 		packet, err := readStartupPacket(c.in.r)

@@ -264,8 +264,8 @@ func TestPortalSuspends(t *testing.T) {
 	}
 }
 
-// TestCancelAndTimeout interrupts a statement that computes. It runs in real time, because the
-// clock of a synctest bubble stands still while a goroutine computes.
+// TestCancelAndTimeout interrupts a CPU-bound statement. It runs in real time, because the clock of
+// a synctest bubble does not advance while a goroutine is running.
 func TestCancelAndTimeout(t *testing.T) {
 	s := newServer(t, nil)
 	conn := mustDial(t, serve(t, s))
@@ -288,7 +288,7 @@ func TestCancelAndTimeout(t *testing.T) {
 	if _, err := conn.Exec(ctx, "BEGIN; SET LOCAL statement_timeout = 50; "+long); sqlstate(err) != "57014" {
 		t.Errorf("timed out: %v", err)
 	}
-	// ROLLBACK removes the timeout, which any statement could miss on a loaded machine.
+	// ROLLBACK resets statement_timeout. On a loaded machine, even SELECT 1 could exceed 50 ms.
 	if _, err := conn.Exec(ctx, "ROLLBACK; SELECT 1"); err != nil {
 		t.Errorf("afterwards: %v", err)
 	}

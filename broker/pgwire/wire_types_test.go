@@ -2,7 +2,7 @@ package pgwire
 
 import "github.com/jackc/pgx/v5/pgproto3"
 
-// Messages of the client's side, which pgx's own pgproto3 encodes.
+// The frontend messages that the tests send. They are encoded by the pgproto3 package of pgx.
 type (
 	parseMsg     = pgproto3.Parse
 	bindMsg      = pgproto3.Bind

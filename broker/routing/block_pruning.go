@@ -15,7 +15,8 @@ import (
 // are pruned as a whole.
 const blockSegments = 32
 
-// block is a run of segments with merged statistics, the first level of pruning.
+// block is a group of adjacent segments with their merged statistics. Pruning checks blocks before
+// it checks individual segments.
 type block struct {
 	segs []listedSegment
 	rows int64
@@ -49,8 +50,8 @@ func newBlocks(segs []listedSegment, old *listing) (out []*block) {
 	return out
 }
 
-// newBlock returns a block for segs. It reuses the statistics of was, which may be nil, if that has
-// the same segments.
+// newBlock returns a block for segs. was is the corresponding block of the previous table version,
+// or nil. Its merged statistics are reused if it has the same segments.
 func newBlock(segs []listedSegment, was *block) *block {
 	if was != nil && slices.EqualFunc(segs, was.segs, func(a, b listedSegment) bool { return a.stats == b.stats }) {
 		return &block{segs, was.rows, was.ranges}

@@ -20,8 +20,8 @@ type BucketKey struct {
 	fields  []*schema.Field
 }
 
-// BucketKeyOf returns the key of t, or nil unless t is divided into several buckets by a key. t may
-// be nil.
+// BucketKeyOf returns the columns by which t is hashed into buckets. It returns nil if t is nil or
+// is not divided into several buckets by a key.
 func BucketKeyOf(t *clusterview.Table) *BucketKey {
 	if !hashesKeys(t) || t.Def.Buckets() == 1 {
 		return nil
@@ -43,13 +43,14 @@ func (k *BucketKey) Matches(o *BucketKey) bool {
 	return k.Buckets == o.Buckets && slices.EqualFunc(k.fields, o.fields, func(a, b *schema.Field) bool { return hashAlike(a.Type, b.Type) })
 }
 
-// is reports whether c, which may be nil, is column i of the key.
+// is reports whether c, which may be nil, is column i of the bucket key.
 func (k *BucketKey) is(i int, c *plan.LeafCol) bool {
 	return c != nil && c.ID == k.fields[i].ID && hashAlike(c.Type, k.fields[i].Type)
 }
 
-// Positions returns, for each column of the key, its position among n columns of a leaf. It returns nil
-// if one is missing or k is nil. col returns nil for anything but a table column.
+// Positions finds the columns of the bucket key in a list of n expressions, such as join keys, and
+// returns the position of each. col(i) returns the table column that expression i refers to, or
+// nil. Positions returns nil if a key column is missing or k is nil.
 func (k *BucketKey) Positions(n int, col func(i int) *plan.LeafCol) (out []int) {
 	if k == nil {
 		return nil
@@ -67,7 +68,8 @@ func (k *BucketKey) Positions(n int, col func(i int) *plan.LeafCol) (out []int) 
 	return out
 }
 
-// columnOf returns the column that e is, possibly converted to another integer type, or nil.
+// columnOf returns the table column if e is a column reference, optionally cast between integer
+// types. It returns nil for any other expression.
 func columnOf(leaf *plan.Leaf, e plan.Expr) *plan.LeafCol {
 	if c, ok := e.(*plan.Cast); ok && c.Typ.IsInteger() && c.Arg.Type().IsInteger() {
 		e = c.Arg
@@ -78,8 +80,9 @@ func columnOf(leaf *plan.Leaf, e plan.Expr) *plan.LeafCol {
 	return nil
 }
 
-// JoinPositions is Positions for the keys of a leaf's join. If the result is not nil, a build row can
-// affect only the rows of one bucket.
+// JoinPositions returns the positions of the bucket key's columns among the keys of a join, or nil
+// if the join is not on the bucket key. If the result is not nil, each build row can affect only
+// the rows of one bucket.
 func (k *BucketKey) JoinPositions(leaf *plan.Leaf, j *plan.LeafJoin) []int {
 	if j.NullAware { // NOT IN depends on all build rows
 		return nil

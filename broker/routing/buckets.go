@@ -47,8 +47,9 @@ func hashesKeys(t *clusterview.Table) bool {
 	return isColocated(t) && t.Def.Source() != schema.SourceStream
 }
 
-// PlaceBuckets is like Place for whole buckets of the leaf's table, which must exist in st. It reads
-// the segments that the buckets have in st, so it also succeeds after a merge.
+// PlaceBuckets is like Place, but reassigns whole buckets of the leaf's table, which must exist in
+// st. It uses the segments that the buckets have in st, so it succeeds even if a merge has replaced
+// the segments that were first routed.
 func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets BucketSet, avoid []string) (parts []Assignment, unserved []string) {
 	var current Assignment
 	x := r.listings.of(st, leaf.Table.ID, r.decoded())
@@ -57,13 +58,13 @@ func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets Bu
 			current.add(x.table, seg, seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING)
 		}
 	})
-	parts, unserved, _ = r.Place(st, leaf.Table.ID, current, avoid) // no segment of st is gone from st
+	parts, unserved, _ = r.Place(st, leaf.Table.ID, current, avoid) // gone is always false, because the segments come from st
 	return parts, unserved
 }
 
-// Colocate returns the share of parts that is in the given buckets. It moves a bucket to instance if that
-// server has the whole bucket and is as healthy as the bucket's current server. parts must have been
-// routed in st, and must not read uncommitted blocks.
+// Colocate restricts the assignments in parts to the given buckets. It reassigns a bucket to
+// instance if that server has the whole bucket and is as healthy as the bucket's current server.
+// parts must have been routed in st, and must not read uncommitted blocks.
 func (r *Router) Colocate(st *clusterview.State, tableID uint32, parts []Assignment, buckets BucketSet, instance string) (out []Assignment) {
 	t, h := st.Tables[tableID], r.health()
 	var incomplete BucketSet
@@ -91,8 +92,9 @@ func (r *Router) Colocate(st *clusterview.State, tableID uint32, parts []Assignm
 	return out
 }
 
-// byBucket is like byPartition for buckets, which have about the same size whether or not their rows
-// are sealed. A query waits for its busiest server, so byBucket minimizes that server's buckets.
+// byBucket builds a routing table that assigns whole buckets to servers. Unlike byPartition, it
+// treats all buckets as equally large, whether or not their rows are sealed. A query waits for its
+// busiest server, so byBucket minimizes the maximum number of buckets per server.
 func (c *replicaSelector) byBucket(n int) []int32 {
 	buckets := int(c.listing.table.Def.Buckets())
 	m := bucketMatching{
@@ -118,9 +120,9 @@ func (c *replicaSelector) byBucket(n int) []int32 {
 
 // bucketMatching is a bipartite matching of buckets to servers that take up to limit buckets each.
 type bucketMatching struct {
-	replicas [][]int32 // by bucket, in order of preference
-	server   []int32   // by bucket; -1 if unassigned
-	load     []int     // by server
+	replicas [][]int32 // candidate servers of each bucket, in order of preference
+	server   []int32   // assigned server of each bucket, or -1
+	load     []int     // number of buckets assigned to each server
 	limit    int
 }
 

@@ -18,11 +18,12 @@ func isColocated(t *clusterview.Table) bool {
 	return t != nil && t.Def.Model().Versioned()
 }
 
-// partitionKey returns the rendezvous key of a colocated partition.
+// partitionKey returns the rendezvous hashing key for a partition that must be read on a single
+// server.
 func partitionKey(seg *pb.Segment) uint32 { return (seg.TableId*16777619 ^ seg.Partition) * 16777619 }
 
-// completeReplicas returns the registered servers that serve all of segs, by descending rank and
-// then rendezvous score.
+// completeReplicas returns the registered servers that serve all of segs, ordered by descending
+// health rank and then by rendezvous hash score.
 func completeReplicas(st *clusterview.State, segs []*pb.Segment, h *Health) []string {
 	if len(segs) == 0 {
 		return nil
@@ -37,7 +38,8 @@ func completeReplicas(st *clusterview.State, segs []*pb.Segment, h *Health) []st
 	return all
 }
 
-// requireCompleteReplicas restricts each partition to its highest-ranked complete replicas.
+// requireCompleteReplicas limits the candidates for each partition to the healthiest servers that
+// have all of its segments.
 func (c *replicaSelector) requireCompleteReplicas(st *clusterview.State, h *Health) {
 	of := map[uint32][]*pb.Segment{}
 	for i := range c.listing.segs {
@@ -61,7 +63,8 @@ func (c *replicaSelector) requireCompleteReplicas(st *clusterview.State, h *Heal
 	c.busy = c.inUse()
 }
 
-// byPartition is like balanced, but assigns whole partitions.
+// byPartition builds a routing table like the method balanced, but assigns whole partitions instead
+// of single segments.
 func (c *replicaSelector) byPartition(n int) []int32 {
 	rows, total := map[uint32]int64{}, int64(0)
 	for i := range c.listing.segs {
@@ -84,8 +87,8 @@ func (c *replicaSelector) byPartition(n int) []int32 {
 	return at
 }
 
-// pickCompleteReplica returns the best complete replica of a partition, or "". It uses one in avoid
-// only as a last resort.
+// pickCompleteReplica returns the best server that has all segments of a partition, or "". It picks
+// a server in avoid only as a last resort.
 func pickCompleteReplica(st *clusterview.State, t *clusterview.Table, partition uint32, h *Health, avoid []string) string {
 	var segs []*pb.Segment
 	for seg := range t.From(partition, 0) {

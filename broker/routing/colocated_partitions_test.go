@@ -69,14 +69,14 @@ func TestPartitionsAreReadWhole(t *testing.T) {
 		return []string{"a", "b"}
 	}
 	f(nil, moving, "0:a", "1:a", "1:b")
-	f(silent("a"), moving, "0:a", "1:b") // completeness outranks health
+	f(silent("a"), moving, "0:a", "1:b") // an unresponsive server with all segments beats a healthy one without
 	st := colocatedState(servers, 20, func(i int) []string { return servers[i/2%2 : i/2%2+1] })
 	if r := route(t, &Router{}, st, leafOf(nil)); len(r.Parts) != 0 || len(r.Unserved) != 20 {
 		t.Errorf("partitions without a complete replica were routed: %s", show(r))
 	}
 }
 
-// A failed part is reassigned only to servers that have every segment of a partition.
+// After a failed request, a partition is reassigned only to servers that have all of its segments.
 func TestPlaceColocated(t *testing.T) {
 	st := colocatedState([]string{"a", "b", "c"}, 20, func(i int) []string {
 		if i == 6 {

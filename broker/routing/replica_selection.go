@@ -238,7 +238,8 @@ func (c *replicaSelector) balanced(n int) []int32 {
 	return at
 }
 
-// weigh returns the sealed rows and the number of other segments.
+// weigh returns the total number of rows in the segments that have statistics, and the number of
+// segments without statistics, such as consuming segments.
 func (c *replicaSelector) weigh() (rows, open int64) {
 	for i := range c.listing.segs {
 		if s := &c.listing.segs[i]; s.stats != nil {
@@ -250,13 +251,14 @@ func (c *replicaSelector) weigh() (rows, open int64) {
 	return rows, open
 }
 
-// share returns the load limit for each of n servers: 1/16 above the mean.
+// share returns the load limit for each of n servers, which is 1/16 above the mean load.
 func share(total int64, n int) int64 {
 	return (total*17/16 + int64(n) - 1) / int64(n)
 }
 
-// take adds weight to the first candidate, starting at n, that stays within limit, or else to the
-// least loaded one. It returns that candidate.
+// take picks one of the candidate servers in may, adds weight to its load, and returns it. It tries
+// the candidates round-robin from index n and picks the first whose load stays within limit. If
+// there is none, it picks the least loaded candidate.
 func take(may []int32, n int, load []int64, weight, limit int64) int32 {
 	least := may[n%len(may)]
 	for i := range may {
@@ -332,8 +334,8 @@ func (c *replicaSelector) preferCompleteReplicas() {
 	}
 }
 
-// route builds the route for the segments at the ascending indexes in some, or for all segments if
-// some is nil.
+// route assigns segments of x to servers. some holds the indexes of these segments in ascending
+// order; nil means all segments.
 func (w *routingTable) route(x *listing, some []int32) *Route {
 	n := len(some)
 	if some == nil {
@@ -380,7 +382,8 @@ func (w *routingTable) route(x *listing, some []int32) *Route {
 		p.Segments = append(p.Segments, s.seg.Name)
 		p.Rows += int64(s.seg.Rows)
 		p.Replicated = p.Replicated && len(clusterstate.Serving(s.seg)) > 1
-		if s.seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING { // consuming segments sort last, so a count identifies them
+		if s.seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			// Consuming segments sort last, so they are the last p.open elements of p.Segments.
 			p.open++
 		}
 		if hashed {

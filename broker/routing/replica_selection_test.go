@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// replicated returns n sealed segments, the i-th on the servers that place returns.
+// replicated returns n sealed segments. place(i) returns the servers that hold segment i.
 func replicated(n int, place func(i int) []string) []*pb.Segment {
 	var out []*pb.Segment
 	for i := range n {

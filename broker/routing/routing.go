@@ -17,7 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Assignment is the part of a leaf that one server runs.
+// Assignment is the set of segments that one server scans for a leaf of a query plan. Package
+// scatter calls it a part.
 type Assignment struct {
 	Instance string
 	Segments []string
@@ -41,9 +42,9 @@ type Assignment struct {
 // Route assigns a leaf's segments to servers. Routes are shared between queries and must not be
 // modified.
 type Route struct {
-	// Index is the state index that the route was made with.
+	// Index is the log index of the cluster state from which the route was computed.
 	Index uint64
-	Parts []Assignment // by instance id
+	Parts []Assignment // sorted by instance ID
 	// Pruned counts the segments that cannot match, and PrunedDocs their rows. Total counts all
 	// segments of the table.
 	Pruned, Total int
@@ -68,8 +69,8 @@ type Router struct {
 	tables   routingCache
 }
 
-// Fork returns a router for other cluster states, such as snapshots. Of r's caches it shares only
-// the decoded statistics.
+// Fork returns a router for other cluster states, such as snapshots. It shares r's cache of decoded
+// statistics, but no other cache.
 func (r *Router) Fork() *Router {
 	return &Router{Health: r.Health, Load: r.Load, stats: r.decoded()}
 }
@@ -167,13 +168,13 @@ func (r *Router) Rows(st *clusterview.State, leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// Place reassigns the segments of a failed part. It uses an instance in avoid only if there is no
-// other replica. unserved lists the segments without a known server.
+// Place reassigns the segments of a failed Assignment. It uses an instance in avoid only if there
+// is no other replica. unserved lists the segments without a known server.
 //
 // A segment that was consuming when first routed stays in Consuming even if it has since ended,
-// because no other part covers its successors. gone is true if a segment no longer exists, or if no
-// suitable server has both an ended segment and its successors. The caller must then route the
-// whole leaf again.
+// because no other assignment covers the segments that follow it in its partition. gone is true if
+// a segment no longer exists, or if no suitable server has both an ended segment and its
+// successors. The caller must then route the whole leaf again.
 func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, avoid []string) (parts []Assignment, unserved []string, gone bool) {
 	h, whole := r.health(), map[uint32]string{} // whole maps each colocated partition to its server
 	for _, name := range lost.Segments {
@@ -205,7 +206,8 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 	return parts, unserved, false
 }
 
-// partOn returns the part of an instance in a list that is sorted by instance, adding it if necessary.
+// partOn returns the Assignment of an instance in parts, which is sorted by instance. It inserts an
+// empty Assignment if there is none.
 func partOn(parts *[]Assignment, instance string) *Assignment {
 	i, ok := slices.BinarySearchFunc(*parts, instance, func(a Assignment, inst string) int { return strings.Compare(a.Instance, inst) })
 	if !ok {

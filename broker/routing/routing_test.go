@@ -225,8 +225,8 @@ func TestPlace(t *testing.T) {
 	f("gone", "m", "x")
 }
 
-// If a segment has ended since it was routed, no other part covers its successors, so it must stay
-// in Consuming.
+// If a consuming segment has ended since it was routed, a retry must still list it in Consuming. No
+// other request covers the segments that were created after it.
 func TestPlaceRemembersConsuming(t *testing.T) {
 	was := &pb.Segment{Name: "c", Replicas: []string{"a"}, Status: pb.SegmentStatus_SEGMENT_CONSUMING}
 	r := &Router{}
@@ -275,12 +275,13 @@ func TestPlaceAvoids(t *testing.T) {
 	f("a:one b:two", "", "a")
 	f("a:one,two", "", "b")
 	f("a:one b:two", "a")
-	// A server that has just failed ranks below one that is only suspected.
+	// A server that has just failed for this query is less preferred than a server that is only
+	// marked as unresponsive.
 	f("a:one b:two", "b", "a")
 	f("a:one,two", "b", "a", "b")
 }
 
-// No comparison prunes a segment that has a matching row.
+// Pruning by a comparison predicate must never drop a segment that has a matching row.
 func TestPruningIsSound(t *testing.T) {
 	matches := map[string]func(a, b int64) bool{
 		"=": func(a, b int64) bool { return a == b }, "<>": func(a, b int64) bool { return a != b },

@@ -69,7 +69,7 @@ type listings struct {
 	m  map[uint32]*listing
 }
 
-// of returns the listing of a table of a state.
+// of returns the listing of a table's segments in the given cluster state.
 func (l *listings) of(st *clusterview.State, id uint32, stats *statsCache) *listing {
 	t := st.Tables[id]
 	l.mu.RLock()

@@ -18,7 +18,8 @@ type Span struct {
 	Nulls    bool // the column has NULLs as well
 }
 
-// Spans returns a column's span for each segment of parts that has one.
+// Spans returns the value range of a column in each of the assigned segments for which the range is
+// known.
 func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) (out []Span) {
 	r.eachSealed(st, leaf, parts, func(instance string, s *listedSegment) {
 		b := s.ranges(col)
@@ -30,7 +31,7 @@ func (r *Router) Spans(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol
 }
 
 // Partitioned reports whether the segments' partition metadata proves that no value of col occurs
-// in two parts.
+// in more than one of the assignments.
 func (r *Router) Partitioned(st *clusterview.State, leaf *plan.Leaf, col *plan.LeafCol, parts []Assignment) bool {
 	known, segments := map[string][]*segment.Partitions{}, 0
 	r.eachSealed(st, leaf, parts, func(instance string, s *listedSegment) {

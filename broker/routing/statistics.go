@@ -15,7 +15,8 @@ import (
 const maxSampled = 500
 
 // Statistics returns planner statistics for a table. It returns nil if the table does not exist, or
-// has no sealed rows and few written ones. Column statistics are cached until the table changes.
+// if it has no sealed rows and few unsealed rows written by SQL. Column statistics are cached until
+// the table changes.
 func (r *Router) Statistics(st *clusterview.State, table uint32) plan.Statistics {
 	if st.Tables[table] == nil {
 		return nil
@@ -59,7 +60,9 @@ func (x *listing) Rows() float64 {
 			open++
 		}
 		if i > maxSampled {
-			break // consuming segments sort last and are negligible among this many
+			// Stop early. This skips the consuming segments, which sort last, but they are
+			// negligible in a table with this many segments.
+			break
 		}
 	}
 	return float64(x.rows) * (1 + float64(open)/float64(max(sealed, 1)))

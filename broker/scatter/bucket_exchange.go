@@ -12,13 +12,14 @@ import (
 // bucket then goes to a single receiver, without hashing or broadcasting its rows. The receiver reads
 // the bucket itself if it has a replica, so colocated tables are joined without network traffic.
 
-// bucketKey returns the key by which the leaf's table is divided, or nil.
+// bucketKey returns the columns by which the leaf's table is hashed into buckets, or nil.
 func (l *leafRun) bucketKey() *routing.BucketKey {
 	return routing.BucketKeyOf(l.src.st.Tables[l.leaf.Table.ID])
 }
 
-// keyPositions returns the positions of the bucket key in keys, which are over the scan's output. It
-// returns nil if the scan cannot be sent by bucket.
+// keyPositions returns the positions of the bucket key's columns in keys, which are expressions
+// over the scan's output. It returns nil if the scan's rows cannot be sent one whole bucket at a
+// time.
 func (s *scan) keyPositions(keys []plan.Expr) []int {
 	if slices.ContainsFunc(s.parts, func(p routing.Assignment) bool { return p.Uncommitted }) {
 		return nil
@@ -26,8 +27,9 @@ func (s *scan) keyPositions(keys []plan.Expr) []int {
 	return s.run.bucketKey().Positions(len(keys), func(i int) *plan.LeafCol { return s.run.leaf.ColumnOf(keys[i]) })
 }
 
-// sendByBucket divides the scan into parts that each send to one receiver. to holds the instance and the
-// buckets of each receiver. Buckets without a receiver are not read.
+// sendByBucket splits the scan's server assignments so that each one sends all its rows to a single
+// receiver. The argument to lists each receiver's instance and buckets. Buckets without a receiver
+// are not read.
 func (s *scan) sendByBucket(to []routing.Assignment) {
 	src, routed := &s.run.src, s.parts
 	s.parts = nil
@@ -60,7 +62,8 @@ func (x *gatherRun) partitionByBucket(st *stage) bool {
 			return false
 		}
 	}
-	// A bucket belongs to the server that reads it for the largest input.
+	// Assign each bucket to the server that scans it for the largest input, so that this input's
+	// rows stay local.
 	slices.SortStableFunc(inputs, func(a, b *scan) int { return cmp.Compare(b.tableRows(), a.tableRows()) })
 	owners := make([]routing.Assignment, len(x.servers))
 	var assigned routing.BucketSet
@@ -79,14 +82,16 @@ func (x *gatherRun) partitionByBucket(st *stage) bool {
 
 func (s *scan) tableRows() uint64 { return s.run.src.st.Tables[s.run.leaf.Table.ID].Written() }
 
-// followProbeSide sends each bucket of a build side only to the part that probes it, if the join is on
-// matching bucket keys. The parts of the probe side must be final.
+// followProbeSide avoids broadcasting a build side if both tables are bucketed by the join key.
+// Each build bucket is then sent only to the server that scans the same bucket of the probe side.
+// The probe side's assignments must not change afterward.
 func (s *scan) followProbeSide() {
 	if len(s.to.scans) != 1 {
 		return
 	}
 	probe := s.to.scans[0]
-	if len(probe.parts) == 0 { // the probe side is itself a build side that no part needs
+	if len(probe.parts) == 0 {
+		// The probe side is itself the build side of another join, which needs none of its rows.
 		s.parts = nil
 		return
 	}
@@ -104,12 +109,14 @@ func (s *scan) followProbeSide() {
 	}
 }
 
-// readsWholeBuckets reports whether each key is read by only one of the parts.
+// readsWholeBuckets reports whether the assignments read whole buckets, so that all rows with the
+// same key belong to a single assignment.
 func readsWholeBuckets(parts []routing.Assignment) bool {
 	return !slices.ContainsFunc(parts, func(p routing.Assignment) bool { return p.Buckets.Empty() })
 }
 
-// send returns the instructions for sending the rows of a part, or nil if they go to the broker.
+// send returns the destination of the rows of one of the scan's assignments, or nil if they go to
+// the broker.
 func (s *scan) send(part int) *plan.Send {
 	all := s.to.send()
 	if s.receivers == nil {
@@ -122,7 +129,8 @@ func (s *scan) send(part int) *plan.Send {
 	return &one
 }
 
-// senders returns how many parts send to a receiver of the targets that match.
+// senders counts the scan fragments that send rows to the receiver with the given index. It
+// considers only scans whose target satisfies match.
 func (x *gatherRun) senders(receiver int, match func(*target) bool) (n int) {
 	for _, s := range x.scans {
 		if s.to == nil || !match(s.to) {

@@ -50,8 +50,8 @@ func (s *encodedBuildSides) whole(l *plan.Leaf, i int) ([]byte, error) {
 	return s.raw[i], err
 }
 
-// encoder returns a function that encodes the build sides for a part within a byte limit, or nil if
-// the leaf has no joins.
+// encoder returns a function that encodes the join build sides for one server's request within a
+// byte limit. It returns nil if the leaf has no joins.
 func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, error) {
 	if len(l.leaf.Joins) == 0 {
 		return nil
@@ -98,9 +98,9 @@ func (l *leafRun) encodeBuildSide(p *routing.Assignment, i int) ([]byte, error) 
 	return l.sides.whole(l.leaf, i)
 }
 
-// spansOfKeys returns, for each join key column, the sorted disjoint ranges of its values in the
-// part's segments, or nil if unknown. Segment bounds do not apply to temporal tables, whose periods
-// are computed at query time.
+// spansOfKeys returns, for each join key column, the sorted disjoint ranges of its values in one
+// server's assigned segments, or nil if they are unknown. The segments' min/max statistics do not
+// apply to temporal tables, whose periods are computed at query time.
 func (l *leafRun) spansOfKeys(p *routing.Assignment, j *plan.LeafJoin) [][]plan.Interval {
 	if j.NullAware || p.Uncommitted || len(p.Consuming) > 0 || l.leaf.Temporal != nil {
 		return nil
@@ -135,8 +135,8 @@ func mergeSpans(spans []routing.Span) (out []plan.Interval) {
 	return out
 }
 
-// maxFilteredFraction is the fraction of build rows above which the cached full encoding is sent
-// instead.
+// maxFilteredFraction limits when a build side is filtered for each server. If more than this
+// fraction of the rows would remain, the cached encoding of all rows is sent instead.
 const maxFilteredFraction = 0.8
 
 // filterBuildRows returns the build rows whose keys are within spans. It returns false if filtering

@@ -48,7 +48,8 @@ func TestFilterBuildRows(t *testing.T) {
 	}
 }
 
-// TestSpansOfKeys checks that segment bounds filter a build side only if they bound all probe rows.
+// TestSpansOfKeys checks that the segments' min/max statistics are used to filter a build side only
+// if they cover all probe rows.
 func TestSpansOfKeys(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a")

@@ -35,8 +35,9 @@ func (r *runner) ExchangesBuildSide(leaf, build *plan.Leaf) bool {
 	return true
 }
 
-// buildRows estimates the rows that a build side scans. Rows counts only sealed segments, which misses
-// much of a table that has a consuming segment in each bucket.
+// buildRows estimates how many rows a build side scans. For a bucketed table it adds the rows of
+// consuming segments, which r.Rows omits. They can be a large share, because each bucket has a
+// consuming segment.
 func (r *runner) buildRows(build *plan.Leaf) int64 {
 	rows := r.Rows(build)
 	if t := r.pinned().Tables[build.Table.ID]; build.Filter == nil && routing.BucketKeyOf(t) != nil {

@@ -17,7 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// join runs a join whose build side, the segment names, is exchanged between servers.
+// join runs a join whose build side is exchanged between servers. The rows of the build side are
+// the segment names.
 func (g *rig) join(ctx context.Context, o leaf.Options) (string, error) {
 	name := &plan.ColRef{Typ: schema.Text}
 	from := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Limit: -1, Out: []plan.OutCol{{Name: "name", Type: schema.Text}}}

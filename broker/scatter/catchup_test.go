@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// A failed catch-up fails the statement under every execution strategy. The transaction's next
-// statement retries the catch-up.
+// If the broker fails to catch up with the controllers, the statement must fail under every
+// execution strategy. The transaction's next statement retries the catch-up.
 func TestFailedCatchUp(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g, all := twoReplicas(t)

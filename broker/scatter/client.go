@@ -33,8 +33,9 @@ type Dialer struct {
 
 	mu    sync.Mutex
 	conns map[string]*grpc.ClientConn
-	// known is the address of the instance map that conns was last checked against. The state
-	// replaces the map when instances change.
+	// known is the memory address of the cluster state's instance map when conns was last pruned.
+	// The map is replaced whenever instances change, so an unchanged address means that there is
+	// nothing to prune.
 	known uintptr
 }
 

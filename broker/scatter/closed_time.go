@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// closedTime tracks the system time up to which this broker knows all commits, including those that
-// were still being proposed at that time.
+// closedTime tracks the closed timestamp: the system time up to which this broker knows every
+// commit, and at or before which no new commit can appear.
 type closedTime struct {
 	close  func(ctx context.Context, micros int64) error // nil if there is no controller
 	micros atomic.Int64
@@ -24,7 +24,8 @@ func (s *Scatter) CloseTimeWith(f func(ctx context.Context, micros int64) error)
 	s.closedTime.close = f
 }
 
-// await returns when system time is closed up to at, which is not after now.
+// await blocks until the broker knows every commit that will ever have a timestamp up to at. at
+// must not be later than now. Both are Unix microseconds.
 func (c *closedTime) await(ctx context.Context, at, now int64) error {
 	if c.close == nil || at <= c.micros.Load() {
 		return nil
@@ -32,16 +33,21 @@ func (c *closedTime) await(ctx context.Context, at, now int64) error {
 	if err := c.close(ctx, now); err != nil {
 		return err
 	}
-	c.micros.Store(now) // overwriting a later value only costs another barrier
+	// This may overwrite a later value from a concurrent call, which only causes an extra call to
+	// the controllers.
+	c.micros.Store(now)
 	return nil
 }
 
-// includePastCommits makes m resolve the past timestamps of a clause as every later statement will.
-// It reports whether that takes commits that the statement's pinned state lacks.
+// includePastCommits makes reads at a past timestamp repeatable. It waits until the broker knows
+// all commits up to the timestamps in c. If the statement's pinned state lacks some of these
+// commits, it advances m to a newer state and returns true.
 func (s *Scatter) includePastCommits(m *timeResolver, c *plan.TimeClause) (advanced bool, err error) {
 	now := time.Now().UnixMicro()
 	at, err := m.latestTimestamp(c, now)
-	if err != nil || at == math.MinInt64 || m.st.CommitAt(at) < m.st.Head() { // commit timestamps increase
+	// Commit timestamps increase, so if a commit after at is already known, no earlier commit can
+	// be missing.
+	if err != nil || at == math.MinInt64 || m.st.CommitAt(at) < m.st.Head() {
 		return false, err
 	}
 	if err := s.closedTime.await(m.ctx, at, now); err != nil {

@@ -75,8 +75,9 @@ func (c *columnSampler) cached(key sampledColumn) *plan.Distribution {
 	return nil
 }
 
-// refresh queues take if the column's sample is missing or stale. If it queues the column's first
-// sample, it returns a channel that is closed when that sample is stored, and otherwise nil.
+// refresh schedules a background call of take, which samples a column, if the cached sample is
+// missing or stale. If this is the column's first sample, refresh returns a channel that is closed
+// once the sample is stored. Otherwise it returns nil.
 func (c *columnSampler) refresh(key sampledColumn, tableRows float64, take func(context.Context) *plan.Distribution) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,8 +133,8 @@ func (c *columnSampler) close() {
 	c.wg.Wait()
 }
 
-// canSample reports whether sampling a table is cheap: it opens few segments, resolves no history,
-// and reads no cold tier.
+// canSample reports whether sampling a table is cheap: the table has few segments, needs no
+// resolution of temporal versions, and has no segments in a cold tier.
 func canSample(table *clusterview.Table) bool {
 	t := table.Def
 	return t != nil && t.Config != nil && t.Model() != schema.ModelTemporal && len(t.Config.Placement.Tiers) == 0 &&

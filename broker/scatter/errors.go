@@ -17,11 +17,12 @@ var errStale = errors.New("the table's segments changed during the query")
 // lacks.
 type missingSegments interface{ MissingSegments() []string }
 
-// behindPartition is implemented by errors that can describe a partition which is catching up to
-// rows that queries have already seen. Behind returns "" otherwise.
+// behindPartition is implemented by errors that can report a lagging replica. Behind describes the
+// partition in which the replica has not yet ingested rows that earlier queries saw. It returns ""
+// if the error has another cause.
 type behindPartition interface{ Behind() string }
 
-// unserved names segments that no server is known for.
+// unserved is an error that lists segments for which no server is known.
 type unserved []string
 
 func (u unserved) Error() string             { return unavailable(u, nil).Error() }
@@ -80,7 +81,8 @@ func isReplicaSpecific(err error) bool {
 	return errors.As(err, &refused) || !isOutage(err) && sqlerr.Code(err) == sqlerr.InternalError
 }
 
-// outage converts the last error of an unavailable part into a client error.
+// outage converts the last error from the servers of unavailable segments into the error for the
+// client.
 func outage(err error) error {
 	var behind behindPartition
 	if errors.As(err, &behind) && behind.Behind() != "" {

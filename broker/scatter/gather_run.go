@@ -58,7 +58,7 @@ type gatherRun struct {
 // stage is the part of a plan between exchanges.
 type stage struct {
 	root  plan.Node
-	to    *stage             // nil: the broker
+	to    *stage             // nil if the output goes to the broker
 	by    *plan.Redistribute // how rows are distributed to the parent stage
 	at    []plan.Receiver
 	split *plan.Split      // key ranges for range partitioning; nil for hash partitioning
@@ -90,7 +90,7 @@ func (x *gatherRun) run(ctx *fn.Context) error {
 	defer x.cancel()
 	x.begin()
 	x.wg.Wait()
-	switch { // all goroutines have exited
+	switch { // no lock is needed, because all goroutines have exited
 	case x.err != nil:
 		return x.err
 	case x.exchangeErr != nil:
@@ -99,7 +99,8 @@ func (x *gatherRun) run(ctx *fn.Context) error {
 	return x.release()
 }
 
-// stage finds the stages below a Gather or Redistribute, and the segments of their leaves.
+// stage adds the stage that computes root, and recursively the stages and scans that feed it. The
+// new stage sends its rows to the stage to through the exchange by.
 func (x *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to *stage, by *plan.Redistribute) error {
 	s := &stage{root: root, to: to, by: by}
 	x.stages = append(x.stages, s)
@@ -117,7 +118,8 @@ func (x *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to 
 	return nil
 }
 
-// launch is a fragment to start. run calls began once the fragment can receive rows.
+// launch is a fragment that is ready to be started. Its run function calls began as soon as the
+// fragment can receive rows.
 type launch struct {
 	depth  int
 	result bool // the fragment sends rows to the broker
@@ -231,7 +233,8 @@ func (x *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 	return f
 }
 
-// send returns the instructions for sending rows to the stage's port for by.
+// send returns the plan.Send with which a producer delivers rows to this stage through the exchange
+// by.
 func (s *stage) send(by *plan.Redistribute) *plan.Send {
 	return &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split}
 }
@@ -259,7 +262,8 @@ func (x *gatherRun) execute(instance string, f *plan.Fragment, emit func(*column
 	return st, err
 }
 
-// rootCauseWait is how long an exchange error waits for the other server's own error.
+// rootCauseWait is how long the broker waits, after a connection between two servers has failed,
+// for the other server to report the root cause.
 const rootCauseWait = time.Second
 
 // fail ends the attempt. The first error wins, except that an exchange error counts only if no

@@ -16,19 +16,21 @@ type scan struct {
 	of    *plan.Leaf
 	run   *leafRun
 	parts []routing.Assignment
-	want  *plan.GroupPushdown // lets servers finalize groups; nil unless each part has all rows of its groups
-	to    *target             // nil: the broker
-	// receivers holds the index of each part's only receiver. If it is nil, parts send to all receivers.
+	// want lets servers finalize groups. It is nil unless all rows of each group are on one server.
+	want  *plan.GroupPushdown
+	to    *target             // nil if the rows go to the broker
+	// receivers holds, for each element of parts, the index of the only receiver that it sends to.
+	// If receivers is nil, every element sends to all receivers.
 	receivers []int
-	// inputs lists, by port, the build sides that other servers send. id prefixes their receiver
-	// IDs.
+	// inputs lists the join build sides that this scan receives from other servers, indexed by
+	// input port. id is the prefix of the IDs under which the scan's fragments receive them.
 	inputs []plan.Input
 	id     string
 	rows   int64
 }
 
-// target is the destination of a leaf's rows: a port of a stage, or a build-side port of another
-// leaf's scans.
+// target is the destination of a leaf's rows: either an input of a stage, or the build side of a
+// join in another leaf's scans.
 type target struct {
 	stage *stage
 	by    *plan.Redistribute
@@ -91,8 +93,8 @@ func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.GroupPushdow
 	return nil
 }
 
-// scan routes a leaf on one table. Partition-wise aggregation adds a second scan for the shared
-// groups.
+// scan routes a leaf on one physical table. With partition-wise aggregation, it returns a second
+// scan for the groups that span servers.
 func (x *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown) ([]*scan, error) {
 	run := &leafRun{r: x.r, leaf: leaf, want: want}
 	route, err := run.route(ctx, x.st)
@@ -152,11 +154,12 @@ func (t *target) send() *plan.Send {
 	return t.sides
 }
 
-// inputsOf returns the cluster-wide receiver ID for a part's build sides.
+// inputsOf returns the cluster-wide ID under which one of the scan's fragments receives its build
+// sides.
 func (s *scan) inputsOf(part int) string { return fmt.Sprintf("%s.%d", s.id, part) }
 
-// buildFilter returns the key ranges of the build rows that can match a part's segments, or nil for
-// all rows.
+// buildFilter returns the key ranges of the build rows that can match in one server's assigned
+// segments, or nil if all rows are needed.
 func (l *leafRun) buildFilter(p *routing.Assignment, j *plan.LeafJoin) *plan.RangeFilter {
 	for k, in := range l.spansOfKeys(p, j) {
 		if in != nil && isIntegerType(j.From.Out[j.BuildKeys[k]].Type) {
@@ -166,8 +169,8 @@ func (l *leafRun) buildFilter(p *routing.Assignment, j *plan.LeafJoin) *plan.Ran
 	return nil
 }
 
-// read runs one part of a scan. A part that receives build sides signals readiness with an empty
-// first batch.
+// read runs a scan on one server's assigned segments. If the server receives build sides, it
+// signals its readiness with an empty first batch.
 func (x *gatherRun) read(s *scan, part int, ready func()) {
 	p := &s.parts[part]
 	f := s.run.fragment(x.ctx, x.st, p, s.want)

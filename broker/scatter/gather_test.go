@@ -173,8 +173,8 @@ func TestGatherReportsRootCause(t *testing.T) {
 	})
 }
 
-// TestGatherWithEmptyStage has a stage without input finish immediately while its receiver is slow
-// to start.
+// TestGatherWithEmptyStage covers a stage that has no input and therefore finishes immediately,
+// while its receiver is slow to start.
 func TestGatherWithEmptyStage(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")

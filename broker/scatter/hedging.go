@@ -21,7 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// attemptResult is the outcome of a possibly hedged request for a part.
+// attemptResult is the outcome of a possibly hedged request for one server's assigned segments.
 type attemptResult struct {
 	err error
 	// retryable is true if no rows were emitted and a retry may succeed.
@@ -32,8 +32,9 @@ type attemptResult struct {
 	outOfMemory bool
 }
 
-// sendHedged sends a part to its server. If the server is unusually slow or misses a ping, the part
-// is also sent to other replicas, and the first complete response wins.
+// sendHedged sends the request for the segments in p to their assigned server. If the server is
+// unusually slow or misses a ping, the request is also sent to other replicas, and the first
+// complete response wins.
 func (l *leafRun) sendHedged(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown, tried []string) attemptResult {
 	o := &responseBuffer{l: l}
 	if !p.Replicated {
@@ -77,7 +78,7 @@ func (l *leafRun) kind(p *routing.Assignment) peers.Kind {
 	return peers.KindOf(l.leaf.Table.ID, p.Rows, l.leaf.Aggregate)
 }
 
-// runPrimary makes the first attempt at a part.
+// runPrimary sends the original request, as opposed to the hedged one, to the assigned server.
 func (l *leafRun) runPrimary(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown, o *responseBuffer) attemptResult {
 	err, again := l.try(ctx, st, p, want, o)
 	if err == nil {
@@ -92,7 +93,8 @@ func (l *leafRun) runPrimary(ctx *fn.Context, st *clusterview.State, p *routing.
 	return attemptResult{err, again, []string{p.Instance}, outOfMemory}
 }
 
-// runHedge sends a running part to other replicas once it is overdue.
+// runHedge waits until the original request is overdue, and then requests the same segments from
+// other replicas.
 func (l *leafRun) runHedge(ctx *fn.Context, p *routing.Assignment, want *plan.GroupPushdown, tried []string, r *hedgeRace, hedgeDelay time.Duration) {
 	fctx, cancel := withCancel(ctx)
 	defer cancel()

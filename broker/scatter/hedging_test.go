@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// frozen takes a fragment and never responds, as a stopped process does.
+// frozen is a handler that accepts a fragment and never responds, like a stopped process.
 func frozen(ctx context.Context, _ *plan.Fragment, _ func(*column.Batch) error) (stats.Leaf, error) {
 	<-ctx.Done()
 	return stats.Leaf{}, ctx.Err()
@@ -69,7 +69,7 @@ func TestFrozenServer(t *testing.T) {
 		g.servers["a"].setPing(frozenPing)
 		start := time.Now()
 		var wg sync.WaitGroup
-		for range 50 { // more than any budget of hedges
+		for range 50 { // more queries than the hedge budget could cover
 			wg.Go(func() {
 				if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != all {
 					t.Errorf("got %q, %v", got, err)
@@ -136,8 +136,7 @@ func TestSlowPartsAreHedged(t *testing.T) {
 	})
 }
 
-// One server that is slower than the others is left out after a few queries, and tried
-// again later.
+// A server that is slower than the others is avoided after a few queries, and retried later.
 func TestSlowServerIsAvoided(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
@@ -165,7 +164,7 @@ func TestSlowServerIsAvoided(t *testing.T) {
 	})
 }
 
-// However one server fails, the result is prompt, complete and free of duplicates.
+// No matter how a single server fails, the result is prompt, complete and free of duplicates.
 func TestOneFaultyServerFailsNoQuery(t *testing.T) {
 	failing := func(err error) func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 		return func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {

@@ -31,8 +31,9 @@ func (r *runner) applyHorizon(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.
 	}
 	t := *leaf.Temporal
 	if c := t.Clauses.System; c != nil && c.PerRow {
-		// The plan checks each probe row against the horizon at the start of the statement, so the
-		// horizon must not have advanced.
+		// Each probe row has its own system time, which the plan checks against the retention
+		// horizon as of the start of the statement. That check is valid only if the horizon has not
+		// advanced since.
 		if then, ok := c.To.Expr.(*plan.Const); !ok || uint64(then.Value.I) < h.Commit {
 			return nil, sqlerr.New(sqlerr.PastForgotten, "the history of table %q before commit %d expired during the query", leaf.Table.Name, h.Commit).
 				WithHint("Run the statement again.")
@@ -64,7 +65,8 @@ func (r *runner) applyHorizon(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.
 	return &out, nil
 }
 
-// noteClamped records that a table's horizon may hide versions or shorten their periods.
+// noteClamped records that the table's history retention may have removed row versions from the
+// result or shortened their periods.
 func (r *runner) noteClamped(table uint32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,14 +75,16 @@ func (r *runner) noteClamped(table uint32) {
 	}
 }
 
-// retainedValidTime returns the valid time that is retained at the requested commits. It moves the
-// start of an unbounded range to the horizon.
+// retainedValidTime returns the range of valid time that the table still retains at the commits in
+// asked, or an error if these commits have expired. If asked has no lower bound, it is changed to
+// start at the retention horizon h.
 func retainedValidTime(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, asked *plan.TimeSpan) (plan.TimeSpan, error) {
 	known := plan.Always
 	if !asked.AsOf {
 		if _, kept := clusterstate.Retains(h, uint64(asked.From)); kept && asked.Changes && !leaf.Temporal.Clauses.System.Current && uint64(asked.From) < h.Commit {
-			// DIFF from a tagged commit: the changes between the tag and the horizon have expired,
-			// so start at the horizon. If the changes substitute for states (Current), they expired
+			// This is a DIFF from a commit that a tag retains. The changes between that commit and
+			// the horizon have expired, so start at the horizon. This does not apply if the plan
+			// reads the changes in place of table states (Current). In that case they expired
 			// during the query, which fails below.
 			asked.From = min(int64(h.Commit), asked.To-1)
 			return known, nil
@@ -121,8 +125,8 @@ func expiredError(leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit 
 		WithHint("RETAIN SYSTEM_TIME sets how long history is retained. Use tags or holds to retain individual versions.")
 }
 
-// heldAt returns the valid time that a legal hold retains at a commit before the horizon. The
-// leaf's filter must include the hold's condition, because other keys are not retained.
+// heldAt returns the range of valid time that a legal hold retains at an otherwise expired commit.
+// The leaf's filter must include the hold's predicate, because other keys are not retained.
 func heldAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit uint64) (plan.TimeSpan, bool) {
 	for _, p := range h.Pins {
 		_, hold := clusterstate.ParseTagOrHold(st.Objects[p.Hold])

@@ -88,8 +88,8 @@ func (r *runner) runHybrid(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPus
 	})
 }
 
-// recordOffline adds the OFFLINE table to the snapshot if only the REALTIME table was read. Another
-// query on the snapshot may need it.
+// recordOffline adds the OFFLINE part of a hybrid table to the query's snapshot if the query read
+// only the REALTIME part. A later query on the same snapshot may need both.
 func (r *runner) recordOffline(leaf, half *plan.Leaf) {
 	b := r.pinned().Tables[leaf.Offline.ID].Boundary()
 	if half.Table.ID == leaf.Table.ID && b != nil && leaf.AsOf == "" && r.opt.Snapshot == "" {
@@ -97,9 +97,9 @@ func (r *runner) recordOffline(leaf, half *plan.Leaf) {
 	}
 }
 
-// coversPinnedBoundary reports whether one table of a hybrid pair still has, in state now, all rows
-// that the query's time boundary assigns to it. After the boundary moves, segments that the other
-// table covers may be deleted.
+// coversPinnedBoundary reports whether the OFFLINE or REALTIME part of a hybrid table still has, in
+// the newer state now, all rows on its side of the query's time boundary. After the boundary moves,
+// segments that the other part covers may be deleted.
 func (r *runner) coversPinnedBoundary(half *plan.Leaf, now *clusterview.State) bool {
 	if half.AsOf != "" || r.opt.Snapshot != "" || r.reading.PinBeforeRead {
 		return true // snapshot reads include retired segments

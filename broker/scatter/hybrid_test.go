@@ -71,7 +71,7 @@ func boundaryAt(at int64) *pb.Change {
 func (g *hybridRig) ask(ctx context.Context, r leaf.Runner) (string, error) {
 	var got []string
 	err := r.RunLeaf(&fn.Context{Context: ctx}, g.leaf, func(b *column.Batch) error {
-		got = append(got, string(b.Cols[0].Bytes(0))) // the race detector finds concurrent calls
+		got = append(got, string(b.Cols[0].Bytes(0))) // unsynchronized, so that -race detects concurrent calls
 		return nil
 	})
 	slices.Sort(got)

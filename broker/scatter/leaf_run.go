@@ -21,9 +21,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// leafRun is one attempt at a leaf. It reads each segment of one route exactly once. A failed part
-// is retried on the current replicas without affecting other parts, until it has emitted rows or
-// the retry deadline passes.
+// leafRun is one attempt to execute a leaf. It reads each segment of one route exactly once. The
+// route has one part per server. A failed part is retried on the current replicas without affecting
+// other parts, until it has emitted rows or the retry deadline passes.
 type leafRun struct {
 	r        *runner
 	leaf     *plan.Leaf
@@ -40,8 +40,9 @@ type leafRun struct {
 	sides            encodedBuildSides
 	// sharedOnly, if not nil, means that the run reads only the groups that span servers.
 	sharedOnly *groupPartitioning
-	// codes is taken by the first request of a route with one part. Hedges and retries return
-	// strings, because they can be spread over several servers.
+	// codes requests dictionary codes instead of string keys. Codes from different executions are
+	// not comparable, so only the first request of a single-server route uses it. Hedges and
+	// retries return strings, because they can be spread over several servers.
 	codes atomic.Pointer[plan.KeyCodes]
 
 	mu    sync.Mutex // serialises emit, guards the fields below
@@ -150,8 +151,8 @@ func (l *leafRun) routeConsuming(st *clusterview.State) (*routing.Route, error) 
 	return out, nil
 }
 
-// parts runs the parts of a route concurrently. want must be nil unless each part has all rows of
-// its groups.
+// parts runs the server assignments of a route concurrently. want, which lets servers finalize
+// groups, must be nil unless all rows of each group are in one assignment.
 func (l *leafRun) parts(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.GroupPushdown, tried ...string) error {
 	return parallel(ctx, len(parts), func(ctx *fn.Context, i int) error { return l.part(ctx, st, parts[i], want, tried...) })
 }
@@ -183,8 +184,9 @@ func (l *leafRun) empty() error {
 	return l.deliver(b, false)
 }
 
-// part runs one assignment with retries. tried lists the instances that have already failed for its
-// segments. want must be nil unless the part has all rows of its groups.
+// part runs one server's assignment with retries. tried lists the instances that have already
+// failed for its segments. want, which lets the server finalize groups, must be nil unless the
+// assignment has all rows of its groups.
 func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignment, want *plan.GroupPushdown, tried ...string) error {
 	for {
 		a := l.sendHedged(ctx, st, &p, want, tried)
@@ -238,8 +240,9 @@ func (l *leafRun) interrupted(ctx context.Context, err error) error {
 // restarts.
 const retryBackoff = 200 * time.Millisecond
 
-// failover reassigns a failed part. Untried replicas are used immediately. Segments without one are
-// dropped if partial results are allowed; otherwise failover waits before a retry.
+// failover reassigns the segments of a failed request. Replicas that have not been tried are used
+// immediately. Segments without such a replica are dropped if partial results are allowed;
+// otherwise failover waits before a retry.
 func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	st := l.r.s.view.State()
 	if p.Uncommitted && len(p.Segments) == 0 {
@@ -269,8 +272,8 @@ func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string
 	return l.wait(ctx, st, p, cause)
 }
 
-// wait backs off until all segments of a failed part have a known server, possibly the same one, or
-// the retry deadline passes.
+// wait backs off until every segment of a failed request has a known server, which may be the one
+// that failed, or until the retry deadline passes.
 func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, p routing.Assignment, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	for time.Now().Before(l.until) {
 		wctx, cancel := context.WithTimeout(ctx, retryBackoff)
@@ -291,8 +294,8 @@ func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, p routing.Assignm
 	return nil, st, outage(cause)
 }
 
-// untried splits parts into those of instances that were not tried and the
-// segments of the others.
+// untried returns the assignments whose servers have not been tried yet, and the segments of all
+// other assignments.
 func untried(parts []routing.Assignment, tried []string) (fresh []routing.Assignment, stuck []string) {
 	for _, p := range parts {
 		if slices.Contains(tried, p.Instance) {
@@ -355,7 +358,8 @@ func (l *leafRun) end(instance string) {
 	}
 }
 
-// recordReply records the read positions and statistics of a part whose rows were emitted.
+// recordReply records the read positions and statistics of a server response whose rows were
+// emitted.
 func (l *leafRun) recordReply(a *reply) {
 	l.r.s.watermarks.note(l.r.s.view.State(), l.leaf.Table.ID, a.marks, a.stats.Shown[:min(a.shared, len(a.stats.Shown))])
 	if len(a.stats.Shown) < len(a.marks) { // a server of an older release
@@ -363,7 +367,7 @@ func (l *leafRun) recordReply(a *reply) {
 	}
 	for i, shown := range a.stats.Shown {
 		if i < len(a.marks) && schema.IsWritePartition(shown.Partition) {
-			shown.Rows = a.marks[i].Seq // the server excluded later rows
+			shown.Rows = a.marks[i].Seq // the server read a write partition only up to the requested position
 		}
 		l.reached(shown.Partition, shown.Rows)
 	}
@@ -378,7 +382,7 @@ func (l *leafRun) recordReply(a *reply) {
 	l.tally.stats.Merge(&a.stats)
 }
 
-// gaveUp records servers whose part is missing from a partial result.
+// gaveUp records the servers whose rows are missing from a partial result.
 func (l *leafRun) gaveUp(instances []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

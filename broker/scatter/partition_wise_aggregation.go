@@ -18,16 +18,17 @@ import (
 
 // groupPartitioning describes how a leaf's groups are distributed over servers.
 type groupPartitioning struct {
-	col    int             // index of the leaf column that separates the servers
+	col    int             // index of the leaf column whose values are mostly confined to one server
 	shared []plan.Interval // values that occur on several servers
 }
 
 const (
-	// Minimum row count and key range at which a second leaf pays off.
+	// The minimum row count and key range for partition-wise aggregation. Below them, it does not
+	// pay for the extra scan of the groups that span servers.
 	minPartitionWiseRows   = 200_000
 	minPartitionWiseValues = 10_000
-	// maxShared limits the shared ranges, because each adds a predicate that is evaluated for every
-	// segment.
+	// maxShared limits the number of key ranges that span servers, because each range adds a
+	// predicate that is evaluated for every segment.
 	maxShared = 64
 )
 
@@ -128,8 +129,8 @@ func sharedValues(spans []routing.Span, eager bool) (shared []plan.Interval, ok 
 	return shared, (width >= minPartitionWiseValues && common <= width/20 || eager) && len(shared) <= maxShared
 }
 
-// runPartitionWise has servers finalize their own groups, and concurrently reads the shared groups
-// as partial aggregates.
+// runPartitionWise lets each server finalize the groups that only it has. It concurrently fetches
+// partial aggregates for the groups that span servers.
 func (l *leafRun) runPartitionWise(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, a *groupPartitioning) error {
 	if len(a.shared) == 0 {
 		return l.parts(ctx, st, parts, l.want)
@@ -153,8 +154,8 @@ func (l *leafRun) runPartitionWise(ctx *fn.Context, st *clusterview.State, parts
 	return err
 }
 
-// splitShared excludes the shared groups from l.leaf, and returns a run and parts that read only
-// those groups.
+// splitShared excludes the groups that span servers from l.leaf. It returns a second leafRun, with
+// its server assignments, that reads only those groups.
 func (l *leafRun) splitShared(a *groupPartitioning) (*leafRun, []routing.Assignment, error) {
 	own, common, err := l.leaf.SplitByRanges(a.col, a.shared)
 	if err != nil || len(a.shared) == 0 {
@@ -171,7 +172,7 @@ func (l *leafRun) splitShared(a *groupPartitioning) (*leafRun, []routing.Assignm
 	}
 	parts := slices.Clone(route.Parts)
 	for i := range parts {
-		parts[i].Rows = 0 // classify its latency with small requests
+		parts[i].Rows = 0 // so that latency tracking treats it as a small request
 	}
 	return rest, parts, nil
 }

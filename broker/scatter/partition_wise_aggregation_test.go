@@ -53,8 +53,8 @@ func (g *rig) seal(name, replica string, lo, hi int64, partitions ...uint32) {
 	synctest.Wait()
 }
 
-// TestServersFinishTheirGroups checks that servers finalize only the groups that no other server
-// has rows of.
+// TestServersFinishTheirGroups checks that a server finalizes a group only if no other server has
+// rows in that group.
 func TestServersFinishTheirGroups(t *testing.T) {
 	key := &plan.ColRef{Typ: schema.Int64, Name: "k"}
 	node := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},

@@ -24,7 +24,8 @@ type bucket struct {
 	at   time.Time
 }
 
-// take admits one query on t, or returns a quota error.
+// take charges one query against the rate limit of table t, or returns an error if the limit is
+// exceeded.
 func (q *quotas) take(t *schema.Table) error {
 	n := 1
 	if q.brokers != nil {

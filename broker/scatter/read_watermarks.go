@@ -40,8 +40,9 @@ func (l *leafRun) marks(st *clusterview.State, p *routing.Assignment) (out []pla
 	return out, 0
 }
 
-// marks returns the required positions for p's consuming segments, tracked partitions first. The
-// position is 0 for a stream partition that was never replicated.
+// marks returns the position that a server must reach in each of p's consuming segments before it
+// reads them. The first shared entries belong to partitions that have a watermark. The position is
+// 0 for a stream partition that was never replicated.
 func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	var rest []plan.SnapshotMark
 	for _, name := range p.Consuming {

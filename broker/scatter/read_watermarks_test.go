@@ -42,7 +42,7 @@ func TestReadWatermarks(t *testing.T) {
 		f(150, "[{0 100}]")
 		g.servers["a"].setPing(func(context.Context) error { return errors.New("gone") })
 		g.sc.fleet.Peer("a").StartProbe()
-		f(120, "[{0 150}]") // the end of a stream that lost rows
+		f(120, "[{0 150}]") // the stream has lost rows and now ends at 120
 		f(130, "[{0 120}]")
 		f(130, "[{0 130}]")
 		g.place("s1", "b") // one replica again; the watermark from server a still applies

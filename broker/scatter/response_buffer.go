@@ -20,7 +20,7 @@ const (
 // errLostRace ends the attempt that has lost a hedge race.
 var errLostRace = errors.New("another replica responded first")
 
-// responseBuffer holds the batches of one attempt at a part until the attempt completes, so that
+// responseBuffer holds the batches of one request attempt until the attempt completes, so that
 // retries and hedges never emit a row twice. If the leaf exceeds its buffer limit, the attempt
 // starts streaming and can no longer be retried.
 type responseBuffer struct {
@@ -47,7 +47,7 @@ type reply struct {
 	stats    stats.Leaf
 	marks    []plan.SnapshotMark // read positions that the request required (Fragment.Seen)
 	shared   int                 // length of the prefix of marks that readWatermarks tracks
-	choice   string              // for EXPLAIN ANALYZE: why this server
+	choice   string              // why this server was chosen, for EXPLAIN ANALYZE
 }
 
 func (o *responseBuffer) put(b *column.Batch, finished bool) error {

@@ -70,14 +70,13 @@ type Scatter struct {
 	sampler    columnSampler
 	meter      *metering.Meter
 	watermarks readWatermarks
-	gathers    atomic.Uint64 // numbers attempts at exchanges
+	gathers    atomic.Uint64 // counter that gives each exchange attempt a unique number
 	eager      bool
 
 	closedTime closedTime
 }
 
-// New returns a Scatter over the servers that a view of the cluster names. reg may be
-// nil.
+// New returns a Scatter that queries the servers in the given view of the cluster. reg may be nil.
 func New(view *clusterview.View, servers Servers, reg prometheus.Registerer) *Scatter {
 	s := &Scatter{view: view, servers: servers}
 	s.fleet = peers.New(s.ping, reg)
@@ -269,8 +268,9 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Group
 	return err
 }
 
-// attempt runs a leafRun from make. If the route is stale or incomplete, it retries with a new run
-// until rows have been emitted or retryTimeout has passed. It returns the last run.
+// attempt creates a leafRun by calling make, and executes it. If the route is stale or incomplete,
+// it retries with a new leafRun until rows have been emitted or retryTimeout has passed. It returns
+// the last leafRun.
 func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make func() *leafRun) (*leafRun, error) {
 	until := time.Now().Add(retryTimeout)
 	for {

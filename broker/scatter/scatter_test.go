@@ -198,7 +198,8 @@ type lacks []string
 func (l lacks) Error() string             { return "lacking" }
 func (l lacks) MissingSegments() []string { return l }
 
-// A part is retried at its segments' new location. Other parts are not repeated.
+// A failed request is retried on the server to which its segments have moved. Requests to other
+// servers are not repeated.
 func TestMovedSegmentIsFollowed(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b", "c")
@@ -442,8 +443,8 @@ func TestOlderServerFailsOver(t *testing.T) {
 	})
 }
 
-// Codes of different executions are not comparable, so only a first request for all segments may
-// ask for them.
+// Dictionary codes from different executions are not comparable. The broker may request them only
+// if a single server reads all segments, and not on a retry.
 func TestCodesAreRequestedFromOneExecution(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")

@@ -25,9 +25,9 @@ type tableSource struct {
 	st     *clusterview.State // for a snapshot, contains only this table
 	router *routing.Router
 	index  uint64 // log index; later deletes are not visible
-	dead   uint64 // index of the last delete up to index
-	// at is the snapshot, or nil for the latest rows. cut holds the end positions of partitions
-	// that may have later rows.
+	dead   uint64 // log index of the last visible delete
+	// at is the snapshot to read, or nil for the latest rows. cut holds the position at which to
+	// stop reading each partition that may have grown since the snapshot.
 	at  *snapshot.Table
 	cut []plan.SnapshotMark
 	// explicit is true if the statement or session specified the snapshot, which then excludes
@@ -45,7 +45,7 @@ func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State)
 		return &tableSource{st: st, router: r.s.router, index: st.Index, dead: st.Tables[leaf.Table.ID].DeadIndex()}, nil
 	}
 	if now := r.s.view.State(); (named || r.opt.Reading != nil) && now.Index > st.Index {
-		st = now // has current segment locations and purges
+		st = now // the newer state reflects segment moves and purges
 	}
 	if st, err = r.awaitIndex(ctx, st, at.Index); err != nil {
 		return nil, err
@@ -103,9 +103,10 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 	return at, false, err
 }
 
-// writtenSincePinned reports whether st, the state of a retry, has commits to the leaf's table that the
-// statement's other leaves do not see, and a snapshot can exclude them. A temporal leaf needs no
-// snapshot, because it reads as of a commit number.
+// writtenSincePinned reports whether a retry in the newer state st must read from a snapshot to
+// stay consistent with the statement's other leaves. That is the case if the table has been written
+// since the statement pinned its state, and a snapshot can exclude those writes. A temporal leaf
+// needs no snapshot, because it reads as of a commit number.
 func (r *runner) writtenSincePinned(leaf *plan.Leaf, st *clusterview.State) bool {
 	pinned := r.pinned()
 	then, now := pinned.Tables[leaf.Table.ID], st.Tables[leaf.Table.ID]
@@ -191,7 +192,9 @@ func (r *runner) recordSnapshot(of *plan.Leaf, l *leafRun) {
 	if l.src.at != nil || l.positionsUnknown.Load() {
 		return
 	}
-	for b := range l.src.st.Tables[l.leaf.Table.ID].Buckets() { // no server reports a pruned bucket
+	for b := range l.src.st.Tables[l.leaf.Table.ID].Buckets() {
+		// Take the bucket positions from the cluster state, because no server reports a bucket that
+		// was pruned.
 		if p := b.Partition(); p != nil {
 			l.reached(p.Id, b.NextSeq())
 		}
@@ -235,7 +238,8 @@ type cachedSnapshot struct {
 	used   time.Time
 }
 
-// of returns a table as of a snapshot.
+// of returns the segments and read positions of a table as of a snapshot, from the cache if
+// possible.
 func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *schema.Table, at *snapshot.Table) (*tableSource, error) {
 	now := st.Tables[t.ID]
 	switch {
@@ -289,7 +293,9 @@ func tooOld(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
 	since := time.UnixMicro(h.FromMicros).UTC().Format("2006-01-02 15:04:05.000Z07:00")
 	err := sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: versions of table %q before %s are no longer retained", t.Name, since).
 		WithHint("Query the current data. To retain future snapshots longer, raise the table option snapshot_retention.")
-	if t.Buckets() > 1 { // The history has only the total row count, not the end of each bucket.
+	if t.Buckets() > 1 {
+		// The oldest snapshot cannot be reconstructed, because the history records only the total
+		// row count, not the end of each bucket.
 		return err
 	}
 	return err.WithDetail("The oldest readable snapshot of the table is %s", snapshot.New(st.ClusterID, oldestOf(st.Tables[t.ID], h, at)))

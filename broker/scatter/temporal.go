@@ -91,7 +91,8 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 	if asked.System == nil {
 		asked.System = r.opt.SystemTime
 	}
-	if asked.System == nil && r.opt.Present > 0 { // that commit may no longer be the latest
+	if asked.System == nil && r.opt.Present > 0 {
+		// Read explicitly as of that commit, because it may no longer be the latest.
 		at := &plan.Const{Value: column.IntValue(schema.Int64, int64(m.now))}
 		asked.System = &plan.TimeClause{Kind: sql.TimeAsOf, From: plan.TimePoint{Kind: sql.PointVersion, Expr: at}, Current: true}
 	}
@@ -151,7 +152,8 @@ func (r *runner) noteErased(t *schema.Table, st *clusterview.State, commit uint6
 	}
 }
 
-// backwards swaps _sys_from and _sys_to, for changes from a later commit to an earlier one.
+// backwards returns cols with _sys_from and _sys_to swapped. It is used when a query requests the
+// changes from a later commit back to an earlier one.
 func backwards(cols []plan.LeafCol) []plan.LeafCol {
 	out := slices.Clone(cols)
 	for i := range out {
@@ -180,7 +182,7 @@ func (m *timeResolver) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 		if r.From, err = m.commit(c.From, 0); err == nil {
 			r.To, err = m.commit(c.To, 0)
 		}
-		r.To++ // resolveTimes orders the bounds
+		r.To++ // exclusive bound; resolveTimes handles From > To
 		return r, err
 	case sql.TimeAsOf:
 		r.AsOf = true
@@ -238,8 +240,8 @@ func emptyRange(c *plan.TimeClause) error {
 	return sqlerr.New(sqlerr.InvalidPeriod, "the time range is empty: %s", c)
 }
 
-// commit returns the commit that was current at p minus before, which counts commits or
-// microseconds depending on the kind of p.
+// commit resolves a time point to the commit that was current then. It first moves the point back
+// by before, which is a number of commits for a version or tag, and microseconds for a timestamp.
 func (m *timeResolver) commit(p plan.TimePoint, before int64) (int64, error) {
 	switch p.Kind {
 	case sql.PointVersion:

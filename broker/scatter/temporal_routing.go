@@ -38,7 +38,8 @@ func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routin
 	}
 	route, err := src.router.Route(src.st, l.leaf.ForPruning())
 	if now := l.r.s.view.State(); err == nil && len(route.Unserved) > 0 && l.sameHistory(now) {
-		// A bucket may have moved without the replaced segments that a snapshot lists.
+		// A snapshot can list segments that have since been replaced, and a bucket may have moved
+		// to another server without them. Read the current segments, which hold the same history.
 		l.src.st, l.src.router = now, l.r.s.router
 		route, err = l.src.router.Route(now, l.leaf.ForPruning())
 	}
@@ -54,8 +55,9 @@ func (l *leafRun) sameHistory(st *clusterview.State) bool {
 	return now != nil && proto.Equal(then.Horizon(), now.Horizon()) && len(now.Erasures(l.src.st.Head())) == 0
 }
 
-// withOwnBuckets is withOwnWrites for a temporal leaf. Buckets that have only uncommitted rows form an
-// extra part.
+// withOwnBuckets adds the transaction's uncommitted writes to the route of a temporal leaf. Each
+// bucket's writes are read together with its segments. Buckets that have only uncommitted rows get
+// an additional assignment.
 func (l *leafRun) withOwnBuckets(route *routing.Route) *routing.Route {
 	own := l.ownWrites()
 	if own.Truncated || len(own.Blocks) == 0 {
@@ -80,7 +82,7 @@ func (l *leafRun) withOwnBuckets(route *routing.Route) *routing.Route {
 	return &out
 }
 
-// place reassigns a part for a retry or a hedge. See Router.Place.
+// place reassigns the segments of p for a retry or a hedge. See Router.Place.
 func (l *leafRun) place(st *clusterview.State, p routing.Assignment, avoid []string) (parts []routing.Assignment, unserved []string, gone bool) {
 	if l.leaf.Temporal != nil && l.sameHistory(st) {
 		parts, unserved = l.r.s.router.PlaceBuckets(st, l.leaf.ForPruning(), p.Buckets, avoid)
@@ -88,13 +90,15 @@ func (l *leafRun) place(st *clusterview.State, p routing.Assignment, avoid []str
 		parts, unserved, gone = l.r.s.router.Place(st, l.leaf.Table.ID, p, avoid)
 	}
 	for i := range parts {
-		parts[i].Uncommitted = p.Uncommitted // only temporal parts have both segments and blocks
+		// Only the assignments of a temporal leaf combine segments with uncommitted blocks.
+		parts[i].Uncommitted = p.Uncommitted
 	}
 	return parts, unserved, gone
 }
 
-// bucketMarks is marks for a temporal leaf. st is the state in which p was placed, whose consuming
-// segments may be newer than those of the leaf's state.
+// bucketMarks returns the position that a server must reach in each consuming bucket of p before it
+// reads a temporal table. st is the state in which p was assigned. Its consuming segments may be
+// newer than those in the leaf's state.
 func (l *leafRun) bucketMarks(st *clusterview.State, p *routing.Assignment) (out []plan.SnapshotMark) {
 	id := l.leaf.Table.ID
 	for _, name := range p.Consuming {

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// traceLines prints what a server did, for EXPLAIN ANALYZE.
+// traceLines formats one server's execution statistics for EXPLAIN ANALYZE.
 func traceLines(a *reply) []string {
 	st := &a.stats
 	lines := []string{fmt.Sprintf("%s: %d segments, %d pruned, %d matched, %d of %d rows scanned, peak %d kB; %s",

@@ -14,8 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// A transaction reads its uncommitted writes as an extra part of the leaf. Any server can run that
-// part, because servers fetch missing blocks from each other.
+// A transaction reads its uncommitted writes through an additional request, next to the requests
+// for the leaf's segments. Any server can execute that request, because servers fetch missing
+// blocks from each other.
 
 // ownWrites returns the transaction's changes to the leaf's table. Explicit snapshots and reads of
 // past commits exclude them.
@@ -43,16 +44,18 @@ func (l *leafRun) withOwnWrites(route *routing.Route) *routing.Route {
 	return &out
 }
 
-// uncommittedPart returns a part without segments. See Assignment.Uncommitted for buckets.
+// uncommittedPart returns an assignment that has no segments and reads the transaction's
+// uncommitted blocks in the given buckets. An empty set means all buckets.
 func (l *leafRun) uncommittedPart(buckets routing.BucketSet) routing.Assignment {
 	p := routing.Assignment{Buckets: buckets, Uncommitted: true}
-	if servers := l.ownServers(l.blocksOf(&p)); len(servers) > 0 { // otherwise it fails as an unknown instance
+	// If there is no server, Instance stays empty and the request fails with an unknown instance.
+	if servers := l.ownServers(l.blocksOf(&p)); len(servers) > 0 {
 		p.Instance = servers[0]
 	}
 	return p
 }
 
-// blocksOf returns the uncommitted blocks that a part reads.
+// blocksOf returns the transaction's uncommitted blocks that an assignment reads.
 func (l *leafRun) blocksOf(p *routing.Assignment) []*pb.WriteBlock {
 	blocks := l.ownWrites().Blocks
 	if p.Buckets.Empty() {
@@ -81,8 +84,9 @@ func (l *leafRun) checkOwnDeletes() error {
 	return nil
 }
 
-// rowsMoved reports whether rows are no longer in the segment in which they were read. A merge
-// replaces the segment, and a seal can end it before rows that its consumer had already appended.
+// rowsMoved reports whether the deleted rows d are no longer in seg, where the transaction read
+// them. Either a merge has replaced the segment, or the segment was sealed at a position before
+// these rows.
 func rowsMoved(seg *pb.Segment, d *pb.DeadRows) bool {
 	if seg == nil || !clusterstate.Visible(seg) {
 		return true

@@ -60,7 +60,7 @@ func (d *Cache) get(id uint32) *cachedRange {
 func (d *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, q *catalog.ResolvedSequence) (int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence { // only renamed
+	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence { // the definition is unchanged, as after a rename
 		d.version = q.Object.Version
 	}
 	if d.next == d.end || d.version < q.Object.Version {

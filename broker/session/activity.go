@@ -34,7 +34,7 @@ type Activity struct {
 	Opened, Started, Change time.Time
 }
 
-// Activities lists the sessions of this broker by their process ids.
+// Activities lists the sessions of this broker, ordered by process ID.
 func (e *Engine) Activities() []Activity {
 	e.mu.Lock()
 	defer e.mu.Unlock()

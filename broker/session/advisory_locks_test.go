@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 )
 
-// Waiters that kept their admission slots could keep the lock's holder from releasing it.
+// A statement that waits for a lock must give up its admission slot. Otherwise waiters could occupy
+// all slots, and the lock's holder could never run the statement that releases it.
 func TestLockWaitReleasesAdmissionSlot(t *testing.T) {
 	s := newSession(t, nil)
 	r := s.newResult(&stmt.Prepared{})

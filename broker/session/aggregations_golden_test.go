@@ -13,9 +13,9 @@ import (
 
 var rewriteGoldens = flag.Bool("rewrite", false, "rewrite the expected results in testdata")
 
-// TestAggregationGoldens runs the statements of testdata/aggregations over the
-// table sales. A case is a statement, a line ---- and the rows or the error; a
-// file's name is the dialect.
+// TestAggregationGoldens runs the statements in testdata/aggregations against the table sales. Each
+// case consists of a statement, a line "----", and the expected rows or error. The file name
+// selects the dialect.
 func TestAggregationGoldens(t *testing.T) {
 	e := salesCluster(t, sales(400)).Engine(session.Config{})
 	for name, d := range map[string]fn.Dialect{"postgres": fn.Postgres, "pinot": fn.Pinot} {

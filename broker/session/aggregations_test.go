@@ -22,7 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
-// sale is a row of the table sales; a pointer is a column that may be NULL.
+// sale is a row of the table sales. Pointer fields are nullable columns.
 type sale struct {
 	shop  *string
 	n     *int
@@ -38,7 +38,7 @@ var saleFields = []schema.Field{
 	{ID: 7, Name: "cost", Type: schema.Type{ID: schema.TypeNumeric, Precision: 12, Scale: 2}}, {ID: 8, Name: "bare", Type: schema.Int64},
 }
 
-// sales returns rows whose sums are exact in any order.
+// sales returns the test rows. Their values are chosen so that sums are exact in any order.
 func sales(n int) []sale {
 	r := rand.New(rand.NewPCG(11, 12))
 	out := make([]sale, n)
@@ -404,9 +404,9 @@ func (c *aggCase) matches(cell string, want any) bool {
 	return strings.ReplaceAll(cell, `"`, ``) == want
 }
 
-// TestAggregations runs every aggregation over several segments in both
-// dialects: over all rows, with FILTER, over no rows, per group and per
-// grouping set, and compares it with the naive one.
+// TestAggregations compares every aggregate function with its reference implementation, over
+// several segments and in both dialects. Each function runs over all rows, with FILTER, over no
+// rows, per group and per grouping set.
 func TestAggregations(t *testing.T) {
 	rows := sales(testutil.Scale(600, 3000))
 	e := salesCluster(t, rows).Engine(session.Config{})

@@ -15,9 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// parameterized auto-parameterizes a query. Dashboards and Pinot clients send texts that differ
-// only in the constants of their predicates, and all such texts share one syntax tree and one plan.
-// It returns nil if the text must be parsed on its own.
+// parameterized replaces the constants in a query with parameters. Dashboards and Pinot clients
+// send queries that differ only in the constants of their predicates, and all such queries then
+// share one syntax tree and one plan. It returns nil if the query must be parsed as written.
 func (s *Session) parameterized(key textKey) []sql.Statement {
 	text := key.text
 	if len(text) > maxParsedText || s.eng.latest.seen(text) {
@@ -43,8 +43,9 @@ func (s *Session) parameterized(key textKey) []sql.Statement {
 	return []sql.Statement{known[0].With(text, &p)}
 }
 
-// recentTexts is a direct-mapped set of the hashes of recent query texts. A text that repeats
-// exactly gets a custom plan, which needs no constants bound.
+// recentTexts is a direct-mapped set of the hashes of recent query strings. A query that repeats
+// exactly is not auto-parameterized. It gets its own plan, which saves binding the constants on
+// every execution.
 type recentTexts [64]atomic.Uint64
 
 var textSeed = maphash.MakeSeed()
@@ -55,9 +56,9 @@ func (l *recentTexts) seen(text string) bool {
 	return l[h>>58].Swap(h) == h
 }
 
-// planParameterized fills p from the plan that all statements of a pattern share. If that fails, it
-// parses the original text, so that errors have the right positions and context-dependent constants
-// keep their meaning.
+// planParameterized fills p from the plan that is shared by all statements that differ from p only
+// in their constants. If that fails, it parses the original SQL, so that errors have the right
+// positions and context-dependent constants keep their meaning.
 func (s *Session) planParameterized(ctx context.Context, p *stmt.Prepared, parsed *sql.Statement) error {
 	if len(p.DeclaredTypes) == 0 && s.planPattern(ctx, p, parsed) == nil {
 		return nil

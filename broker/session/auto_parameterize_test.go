@@ -61,7 +61,7 @@ func TestAutoParameterizedStatementsShareAPlan(t *testing.T) {
 	}
 }
 
-// outcome is the plan and the result of a statement.
+// outcome holds the plan and the result of a statement.
 type outcome struct {
 	plan, columns, rows string
 	shared              bool
@@ -103,8 +103,8 @@ func TestRepeatedTextsGetCustomPlans(t *testing.T) {
 	}
 }
 
-// TestAutoParameterizedErrorPositions also checks that an error does not affect the next statement
-// with the same pattern.
+// TestAutoParameterizedErrorPositions checks that error positions refer to the original SQL, and
+// that an error does not affect the next statement that differs only in its constants.
 func TestAutoParameterizedErrorPositions(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	f := func(text, code, at string) {

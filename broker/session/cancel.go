@@ -9,10 +9,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// CancelRequest asks to cancel the statement that a session is running.
+// CancelRequest is a request to cancel the statement that a session is running.
 type CancelRequest struct {
 	PID int32
-	// Session asks to terminate the whole session. It is for requests by a user, not by cancel key.
+	// Session is true if the whole session must be terminated. It applies only to requests from a
+	// user, not to requests with a cancel key.
 	Session bool
 	// Secret is the session's cancel key. It is checked if User is empty.
 	Secret uint32

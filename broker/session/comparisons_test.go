@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TestLongRowsOfComparisons compares long chains of comparisons with parenthesized variants, which
-// are not merged.
+// TestLongRowsOfComparisons checks the optimization that merges long AND and OR chains of
+// comparisons. The reference is the same chain with parenthesized operands, which is not merged.
 func TestLongRowsOfComparisons(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	constants := map[string][]string{

@@ -31,7 +31,8 @@ func outcomeOf(s *session.Session, text string) string {
 	return sqlerr.Code(err)
 }
 
-// play runs lines of statements, each with the outcome that PostgreSQL 15 has.
+// play runs a script with one statement per line, and checks each against the expected outcome,
+// which is that of PostgreSQL 15.
 func play(t *testing.T, s *session.Session, script string) {
 	t.Helper()
 	for _, line := range strings.Split(strings.TrimSpace(script), "\n") {

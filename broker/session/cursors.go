@@ -60,7 +60,8 @@ func (s *Session) ClosePortal(name string) {
 	s.cursors.Remove(name)
 }
 
-// Return moves a portal back over the last rows of the latest batch, which the client did not take.
+// Return moves a portal back by the given number of rows. The front end calls it for the rows of
+// the latest batch that it has not sent to the client.
 func (r *Result) Return(rows int) {
 	cursor.Unread(&r.exec, rows)
 }

@@ -46,12 +46,13 @@ type Config struct {
 	Catalog catalog.Reader
 	// Statistics provides table statistics to the planner. It may be nil.
 	Statistics plan.StatisticsOf
-	// NewRunner begins a query on the servers.
+	// NewRunner returns the runner that executes one query's leaves on the servers.
 	NewRunner func(leaf.Options) leaf.Runner
 	// TableAt returns the schema that a temporal table had at a point in time. If it is nil, the
 	// current schema is used.
 	TableAt func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
-	// Past supplies the definitions at a tag. If it is nil, the current definitions are used.
+	// Past supplies past definitions of tables, views and functions for queries as of a tag. If it
+	// is nil, the current definitions are used.
 	Past *pastcatalog.Source
 	// Signer signs receipts. If it is nil, RECEIPT is rejected.
 	Signer attestation.Signer
@@ -61,15 +62,15 @@ type Config struct {
 	Locks *locks.Manager
 	// Files gives COPY access to files. If it is nil, only STDIN and STDOUT work.
 	Files stmt.Files
-	// KnowsStreamProperty reports whether a stream's source reads a property. DDL rejects options
-	// that set any other. If it is nil, every option is accepted.
+	// KnowsStreamProperty reports whether a stream source supports a property. DDL rejects options
+	// that set an unsupported property. If the function is nil, every option is accepted.
 	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	// CatchUp waits until this broker has applied the changes that were committed before the call.
 	// It is nil if nothing else changes the cluster.
 	CatchUp func(stmt.CatchUpMode) error
 	// Definer executes DDL. If it is nil, DDL is rejected.
 	Definer txn.DDLApplier
-	// MaxStatementTime bounds every statement, whatever the client asks; 0
+	// MaxStatementTime limits the duration of every statement, regardless of statement_timeout; 0
 	// means 10 minutes.
 	MaxStatementTime time.Duration
 	// Memory is the pool that all statements share; nil means unlimited.

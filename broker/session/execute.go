@@ -90,7 +90,7 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	if err != nil {
 		return err
 	}
-	if s.opt.ReadsOnly && (p.IsWrite() || p.Kind == stmt.KindDDL) { // whatever the user's privileges
+	if s.opt.ReadsOnly && (p.IsWrite() || p.Kind == stmt.KindDDL) { // regardless of the user's privileges
 		return txn.ErrReadOnlyRequest
 	}
 	if p.IsWrite() {
@@ -180,7 +180,8 @@ func (s *Session) record(r *Result) {
 	} else if r.exec.Runner != nil { // closed before Finish
 		st = r.exec.Runner.Stats()
 	}
-	if r.exec.Hides { // system.query_stats would reveal the number of hidden rows
+	if r.exec.Hides {
+		// system.query_stats must not reveal how many rows are hidden by row-level security.
 		st = leaf.Stats{}
 	}
 	s.eng.log.add(r.exec.Prepared.Shape(), r.exec.Start, took, r.exec.RowCount, &st, r.exec.Err != nil)

@@ -71,7 +71,9 @@ func (f sessionFuncs) Setting(name string) (string, bool) { return f.s.settings.
 func (f sessionFuncs) BackendPID() int32 { return f.s.pid }
 
 func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
-	if f.s.authz.CheckNotReadOnly() != nil { // a filtered token has its creator's name, but must not cancel the creator's sessions
+	if f.s.authz.CheckNotReadOnly() != nil {
+		// An API token with row filters has its creator's user name, but must not cancel the
+		// creator's sessions.
 		return false
 	}
 	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.authz.Rights().Can(access.Operate)})
@@ -81,7 +83,9 @@ func (f sessionFuncs) SetSetting(name, value string, local bool) error {
 	if f.s.opt.ReadsOnly { // other users can read some settings, such as application_name
 		return txn.ErrReadOnlyRequest
 	}
-	if tx := &f.s.block; tx.onCommit == nil { // the statement is its own transaction; see endStatement
+	if tx := &f.s.block; tx.onCommit == nil {
+		// No transaction is open, so a local setting lasts only for this statement. Save the
+		// settings for endStatement to restore.
 		tx.before, tx.onCommit = f.s.settings.Clone(), f.s.settings.Clone()
 	}
 	return f.s.setScoped(name, value, local)

@@ -37,7 +37,8 @@ func TestCancelInterruptsPlanning(t *testing.T) {
 	mustAsk(t, s, "SELECT 1")
 }
 
-// TestHostileSessionFunctions complements TestHostileArguments in query/fn, which has no session.
+// TestHostileSessionFunctions passes extreme arguments to the SQL functions that need a session.
+// TestHostileArguments in query/fn covers the other functions.
 func TestHostileSessionFunctions(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	values := hostile.NewGenerator(func(text string, t schema.Type) (column.Value, error) { return textio.ParseText(nil, []byte(text), t) })

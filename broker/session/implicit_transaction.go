@@ -17,8 +17,9 @@ import (
 // of the extended protocol form an implicit transaction. A front end calls BeginImplicit before
 // each statement, and then CommitImplicit after the last one or Fail after an error.
 //
-// A statement that is alone in its transaction opens none. It commits by itself, which lets the
-// broker retry it after a conflict and group its rows with the inserts of other sessions.
+// If there is only one statement, no transaction is opened and the statement autocommits. The
+// broker can then retry it after a conflict, and commit its rows together with the inserts of other
+// sessions.
 
 // BeginImplicit opens an implicit transaction for a statement, unless a transaction is open or the
 // statement needs none. parsed is nil for an empty statement.
@@ -26,7 +27,9 @@ func (s *Session) BeginImplicit(parsed *sql.Statement, scope txn.Scope) {
 	switch {
 	case s.txn.IsOpen():
 		s.txn.Scope = max(s.txn.Scope, scope)
-	case scope == txn.StatementScope && !s.settings.Parsed().Serializable: // SERIALIZABLE needs a transaction to validate its reads
+	case scope == txn.StatementScope && !s.settings.Parsed().Serializable:
+		// A single statement autocommits, except under SERIALIZABLE, which needs a transaction to
+		// validate its reads.
 	case scope != txn.ScriptScope && (parsed == nil || runsAlone(parsed)):
 	default:
 		s.endStatement(s.block.onCommit)
@@ -74,8 +77,8 @@ func (s *Session) rollbackImplicit() {
 	}
 }
 
-// endAudited ends an implicit transaction with a statement, so that the audit log records whether
-// the transaction's changes took effect.
+// endAudited ends an implicit transaction by executing an explicit COMMIT or ROLLBACK, so that the
+// audit log records whether the transaction's changes took effect.
 func (s *Session) endAudited(ctx context.Context, text string) error {
 	stmts, err := s.Parse(text)
 	if err != nil {
@@ -99,12 +102,13 @@ func (s *Session) endStatement(next *settings.Values) {
 	s.txn.Locks.Load().EndTransaction()
 }
 
-// CheckRequest rejects the statements of a single-request session if they depend on an earlier
-// request or could only affect a later one. It is called before any of them runs.
+// CheckRequest validates the statements of a session that lasts for only one request, as over HTTP.
+// It rejects statements that depend on an earlier request or could only affect a later one, such as
+// a COMMIT without BEGIN. It is called before any statement runs.
 func CheckRequest(stmts []sql.Statement) error {
 	const hint = "Each HTTP request is a separate session. Send all statements in one request, or use the PostgreSQL protocol."
 	open := false
-	var last *sql.Statement // ignoring transaction control
+	var last *sql.Statement // the last statement other than transaction control
 	for i := range stmts {
 		t := stmts[i].Node.GetTransactionStmt()
 		switch t.GetKind() {

@@ -12,7 +12,7 @@ import (
 
 // metrics are the engine's counters and latencies, registered together.
 type metrics struct {
-	queries  *prometheus.CounterVec // by result
+	queries  *prometheus.CounterVec // labeled by result
 	ok       prometheus.Counter     // queries with result "ok"
 	plan     prometheus.Observer    // planning time
 	total    prometheus.Observer    // execution time

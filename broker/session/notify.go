@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Notification is what NOTIFY sends.
+// Notification is a message sent by NOTIFY.
 type Notification struct {
-	PID              int32 // of the session that sent it
+	PID              int32 // process ID of the sending session
 	Channel, Payload string
 }
 
@@ -42,7 +42,7 @@ type inbox struct {
 // pendingNotifications are the NOTIFY, LISTEN and UNLISTEN statements that take effect at commit.
 type pendingNotifications struct {
 	notes []Notification
-	// on lists subscription changes. The channel "" means all.
+	// on lists the pending LISTEN and UNLISTEN statements. The channel "" means all channels.
 	on []listenChange
 }
 

@@ -48,9 +48,10 @@ func (s *Session) parse(text string, pinot bool) ([]sql.Statement, error) {
 	}
 }
 
-// beginPlanning begins parsing or planning a text. The work ends with statement_timeout, because even
-// a short text can fold an expensive constant, and with a cancel request. Work on a long text is
-// also listed as a running statement and charged to the statement's memory. done ends it.
+// beginPlanning returns the context for parsing or planning the given SQL. The context is subject
+// to cancel requests and to statement_timeout, because constant folding can be expensive even for a
+// short statement. Long SQL is also listed as a running statement and charged to the statement's
+// memory. The caller must call done.
 func (s *Session) beginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error) {
 	limit := s.eng.cfg.MaxStatementTime
 	if t := s.settings.Parsed().Timeout; t > 0 {

@@ -60,7 +60,7 @@ func putPlan(c *planCache, k planKey, q *compiler.Query) {
 	if len(k.text) > maxCachedText {
 		return
 	}
-	k.text = strings.Clone(k.text) // do not retain the enclosing script
+	k.text = strings.Clone(k.text) // copy the substring, so that the cache does not retain the whole script
 	c.put(k, q)
 }
 

@@ -35,7 +35,8 @@ func TestPlanCacheEvictsLRU(t *testing.T) {
 	}
 }
 
-// TestTextsAreParsedOnce also covers a change of dialect, and texts that are not cached.
+// TestTextsAreParsedOnce checks the cache of parsed statements, including a change of dialect and
+// SQL that is not cached.
 func TestTextsAreParsedOnce(t *testing.T) {
 	s := newSession(t, nil)
 	parse := func(text string) []sql.Statement {

@@ -83,8 +83,10 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 		return p, dml.PrepareWithCTEs(ctx, s.env, p)
 	}
 	if s.env.CTERelations == nil && dml.LocksForWrite(parsed.Node) {
-		// A correlated subquery cannot be resolved by itself. Preparing the statement as written
-		// distinguishes that case, which checkLocksTaken rejects, from a misspelled name.
+		// Try to run the locking subqueries as separate CTEs. A name resolution error can mean
+		// either a misspelled name or a correlated subquery, which cannot run separately. In that
+		// case, prepare the statement as written to get the right error: checkLocksTaken rejects
+		// the correlated subquery.
 		combined := *p
 		err := dml.PrepareWithCTEs(ctx, s.env, &combined)
 		if code := sqlerr.Code(err); err == nil || code != sqlerr.UndefinedColumn && code != sqlerr.UndefinedTable {
@@ -161,7 +163,9 @@ func (s *Session) planQuery(ctx context.Context, p *stmt.Prepared, parsed *sql.S
 	if len(parsed.Node.GetSelectStmt().GetLockingClause()) > 0 {
 		return s.env.PlanLocking(ctx, p, parsed)
 	}
-	if parsed.Built { // The plan cache is keyed by text.
+	if parsed.Built {
+		// The statement was built as a syntax tree and has no SQL text, which is the key of the
+		// plan cache.
 		q, err := s.env.Plan(ctx, parsed, nil, s.settings.Parsed().KeepSubqueries)
 		if err != nil {
 			return err

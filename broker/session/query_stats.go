@@ -16,7 +16,7 @@ type QueryStat struct {
 	// Shape is the statement without its constants.
 	Shape         string
 	Calls, Errors int64
-	// Rows were sent to clients; Values were read by servers.
+	// Rows counts the rows sent to clients, and Values counts the values that servers read.
 	Rows, Values int64
 	// Total is the elapsed time. Work is the time spent by the servers' workers.
 	Total, Work time.Duration

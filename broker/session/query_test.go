@@ -49,7 +49,7 @@ type answer struct {
 
 var ctx = context.Background()
 
-// ask runs a statement to its end.
+// ask runs a statement to completion and returns its result.
 func ask(s *session.Session, text string) (*answer, error) {
 	stmts, err := s.Parse(text)
 	if err != nil {
@@ -239,8 +239,8 @@ func longStatement() string {
 	return "SELECT 1 WHERE " + strings.Repeat("1 = 1 AND ", 100_000) + "true"
 }
 
-// TestTimeoutInterruptsComputation runs in real time, because the clock of a synctest bubble stands
-// still while a goroutine computes.
+// TestTimeoutInterruptsComputation runs in real time, because the clock of a synctest bubble does
+// not advance while a goroutine is running.
 func TestTimeoutInterruptsComputation(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	f := func(timeout, sql string) {
@@ -254,7 +254,7 @@ func TestTimeoutInterruptsComputation(t *testing.T) {
 		if used := testutil.CPUTime() - start; used > 30*time.Second {
 			t.Errorf("%.80s ended after %v of CPU time", sql, used)
 		}
-		// ROLLBACK removes the timeout, which any statement could miss on a loaded machine.
+		// ROLLBACK resets statement_timeout, which even SELECT 1 could exceed on a loaded machine.
 		if got := mustAsk(t, s, "ROLLBACK; SELECT 1"); got != "1" {
 			t.Errorf("afterwards: %s", got)
 		}
@@ -302,7 +302,8 @@ func TestLimits(t *testing.T) {
 	})
 }
 
-// TestBlockedStatements checks that the error names the rule.
+// TestBlockedStatements checks that the error for a statement that a workload rule blocks names
+// that rule.
 func TestBlockedStatements(t *testing.T) {
 	rules := resource.ParseRules(map[string]string{resource.BlockPrefix + "no_numbers": "user=bob; text=*from numbers*"})
 	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }})
@@ -343,7 +344,8 @@ func TestFailedPlansAreCounted(t *testing.T) {
 	}
 }
 
-// TestLaneByRows checks that admission limits a table scan, but not a query without tables.
+// TestLaneByRows checks a workload class that is selected by the number of scanned rows. It must
+// limit a table scan, but not a query without tables.
 func TestLaneByRows(t *testing.T) {
 	rules := resource.ParseRules(map[string]string{resource.LanePrefix + "scans": "rows=10; slots=1; queue=0"})
 	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }})
@@ -369,11 +371,12 @@ func TestLaneByRows(t *testing.T) {
 	mustAsk(t, two, scan)
 }
 
-// TestWideRowsAreComputedAFewAtATime needs 4 GB for all rows of a batch together.
+// TestWideRowsAreComputedAFewAtATime checks that expressions with very large results are evaluated
+// in small batches. Evaluating all rows at once would exceed the memory limit.
 func TestWideRowsAreComputedAFewAtATime(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	mustAsk(t, s, "SET memory_limit = '32MB'")
-	rows := testutil.Scale(40, 200) // of a megabyte each
+	rows := testutil.Scale(40, 200) // each row computes strings of 1 MB
 	sql := fmt.Sprintf("SELECT max(length(repeat('x', 1000000 + g))), count(*) FROM generate_series(1, %d) g WHERE repeat('y', 1000000 + g) <> ''", rows)
 	if got := mustAsk(t, s, sql); got != fmt.Sprintf("%d|%d", 1000000+rows, rows) {
 		t.Errorf("%s", got)
@@ -461,7 +464,8 @@ func TestRunningAndCancel(t *testing.T) {
 	})
 }
 
-// waitForQuery returns the running statement once every goroutine of the bubble is blocked.
+// waitForQuery waits until every goroutine in the synctest bubble is blocked, and returns the
+// running statement.
 func waitForQuery(t *testing.T, e *session.Engine) session.RunningQuery {
 	t.Helper()
 	synctest.Wait()

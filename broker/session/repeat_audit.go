@@ -82,7 +82,8 @@ func (x repeatAudit) prepare(ctx context.Context, then *Session) (*stmt.Prepared
 			return nil, err
 		}
 	}
-	// Temporal tables are read by commit number, because their history outlasts snapshots.
+	// Read temporal tables by commit number instead of by snapshot, because their history is
+	// retained longer than snapshots are.
 	if then.env.Present = x.Commit; !c.Temporal {
 		if err := then.set("snapshot", x.Snapshot); err != nil {
 			return nil, err

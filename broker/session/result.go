@@ -155,7 +155,8 @@ func (r *Result) Notices() []stmt.Notice {
 	return n
 }
 
-// ParamChanges returns reported settings that the statement changed, once.
+// ParamChanges returns the changed settings that the client must be notified of with
+// ParameterStatus. Each change is returned only once.
 func (r *Result) ParamChanges() []settings.ParamStatus {
 	ch := r.session.ParamChanges()
 	if r.exec.Stats == nil {

@@ -42,8 +42,8 @@ type Options struct {
 	// ReadsOnly forbids writes and notifications regardless of privileges. It is for SQL that
 	// another user wrote, such as a dashboard.
 	ReadsOnly bool
-	// Author wrote the statements, which may read only what both Author and the user may. It is nil
-	// if the user wrote them.
+	// Author is the user who wrote the session's statements, or nil if that is the session's own
+	// user. The statements may read only data that both users may read.
 	Author *auth.Principal
 	// SingleRequest is true if the session ends with its first request, as over HTTP.
 	SingleRequest bool
@@ -70,14 +70,15 @@ type Session struct {
 	inbox   inbox
 	changed map[string]bool // reported settings that changed since the last ParamChanges
 	running atomic.Pointer[stmt.Running]
-	// cancelPlanning is set while a statement is planned that is not listed as running.
+	// cancelPlanning cancels the planning of a short statement, which is not yet listed as running.
+	// It is nil at other times.
 	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
 	hangUp         atomic.Pointer[func()] // ends the client's connection
 	idle           idleState
 
 	// partial is the last value of alluvium.partial that was reported to the client.
 	partial bool
-	// clientID is the id that the client gives its next statements.
+	// clientID is the client-assigned query ID for the session's next statements.
 	clientID string
 }
 

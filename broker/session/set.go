@@ -39,10 +39,11 @@ func (s *Session) variableSet(v *pg.VariableSetStmt, r *Result) (string, error) 
 		}
 		return "SET", s.setScoped(v.Name, value, v.IsLocal)
 	}
-	return "SET", nil // FROM CURRENT
+	return "SET", nil // SET … FROM CURRENT changes nothing
 }
 
-// setScoped sets a value; a local one ends with the transaction.
+// setScoped changes a setting. With local, as in SET LOCAL, the change lasts only until the
+// transaction ends.
 func (s *Session) setScoped(name, value string, local bool) error {
 	if local = local || settings.IsTransactionMode(name); local && s.block.onCommit == nil {
 		return nil
@@ -181,7 +182,7 @@ func (s *Session) importSnapshot(args []*pg.Node) error {
 // applyStored applies the stored defaults of the database and then of the user. An invalid one is
 // only logged, so that it cannot prevent logins.
 func (s *Session) applyStored() {
-	if s.eng.cfg.Catalog == nil { // statements without tables, in tests
+	if s.eng.cfg.Catalog == nil { // some tests run without a catalog
 		return
 	}
 	for _, list := range s.eng.cfg.Catalog.SettingsOf(s.opt.User) {

@@ -117,7 +117,7 @@ func (s *Session) begin(t *pg.TransactionStmt, r *Result) (string, error) {
 	if !s.txn.IsOpen() {
 		s.openBlock()
 	}
-	s.txn.Scope = txn.ExplicitScope // the earlier statements of an implicit transaction become part of it
+	s.txn.Scope = txn.ExplicitScope // the new transaction includes the earlier statements of an implicit one
 	return tag, s.setTransactionOptions(t.Options)
 }
 
@@ -256,8 +256,8 @@ func (s *Session) setTransactionOptions(opts []*pg.Node) error {
 	return s.eachTransactionOption(opts, s.set)
 }
 
-// eachTransactionOption calls set for ISOLATION LEVEL and READ ONLY;
-// DEFERRABLE has nothing to defer.
+// eachTransactionOption calls set for ISOLATION LEVEL and READ ONLY. It ignores DEFERRABLE, which
+// has no effect in Alluvium.
 func (s *Session) eachTransactionOption(opts []*pg.Node, set func(name, value string) error) error {
 	for _, o := range opts {
 		d := o.GetDefElem()

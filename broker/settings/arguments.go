@@ -69,8 +69,8 @@ func settingArg(n *pg.Node) (string, error) {
 	return "", sqlerr.New(sqlerr.SyntaxError, "SET requires constant values")
 }
 
-// offsetZone returns the time zone that is an interval east of UTC, in POSIX's form, which
-// counts westwards.
+// offsetZone converts the UTC offset of SET TIME ZONE INTERVAL to a POSIX time zone. POSIX offsets
+// have the opposite sign, so "+02:00" becomes "-02:00".
 func offsetZone(interval string) (string, error) {
 	v := strings.TrimSpace(interval)
 	sign := "-"

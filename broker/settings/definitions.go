@@ -26,7 +26,7 @@ const (
 	settingBytes  // a size; bare numbers are kB, as PostgreSQL's memory settings
 	settingEnum
 	settingZone
-	settingFixed // can be read, and set only to the value that it has
+	settingFixed // SET accepts only the current value
 	settingStyle // an input or output style, parsed by pgtype.Styles
 	// Numbers with a range, and a unit if the setting has one.
 	settingNumber
@@ -62,7 +62,7 @@ type setting struct {
 	// report reports whether clients are sent the value at login and on change
 	// (ParameterStatus, GUC_REPORT).
 	report bool
-	// follows names the setting whose value this one has until it is set.
+	// follows names another setting that supplies this setting's value until it is set explicitly.
 	follows string
 	// only, if not nil, lists the valid values that are implemented.
 	only []string
@@ -75,7 +75,7 @@ type setting struct {
 	least, most float64
 }
 
-// serverVersion is the PostgreSQL release whose behaviour clients are promised.
+// serverVersion is the PostgreSQL version that the broker reports to clients.
 const (
 	serverVersion    = "15.0"
 	serverVersionNum = "150000"
@@ -269,7 +269,8 @@ func normaliseZone(v string, bad func(string) (string, error)) (string, error) {
 		return loc.String(), nil
 	}
 	if hours, err := strconv.ParseFloat(z, 64); err == nil && hours == float64(int(hours)) && hours >= -14 && hours <= 14 {
-		// POSIX zones count west of Greenwich, SQL's numbers east of it.
+		// The sign is inverted, because POSIX offsets are positive west of Greenwich and SQL
+		// offsets are positive east of it.
 		return fmt.Sprintf("Etc/GMT%+d", -int(hours)), nil
 	}
 	if hours, err := strconv.ParseFloat(z, 64); err == nil && hours > -16 && hours < 16 {

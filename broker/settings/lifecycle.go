@@ -13,7 +13,7 @@ func (s *Values) SetDefault(name, value string) {
 	s.invalidate()
 }
 
-// EndLogin makes the current values those that RESET returns to.
+// EndLogin records the current values as the defaults that RESET restores.
 func (s *Values) EndLogin() {
 	maps.Copy(s.base, s.values)
 	clear(s.values)

@@ -14,7 +14,8 @@ type Info struct {
 	Enum          []string
 	// Unit, Least and Most describe the range of a numeric setting, and are otherwise empty.
 	Unit, Least, Most string
-	// Base returns a value in the form of pg_settings: a number of units.
+	// Base converts a value as SHOW prints it to a plain number of base units, as pg_settings shows
+	// it.
 	Base func(shown string) string
 	// CompatibilityOnly marks a PostgreSQL setting that has no effect.
 	CompatibilityOnly bool

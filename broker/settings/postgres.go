@@ -48,8 +48,8 @@ var compatKinds = map[string]settingKind{
 	"bool": settingBool, "integer": settingNumber, "real": settingReal, "string": settingText, "enum": settingEnum,
 }
 
-// onlyValues restricts settings whose other values would change results in PostgreSQL but are not
-// implemented.
+// onlyValues lists the accepted values of certain PostgreSQL settings. Any other value would change
+// query results in PostgreSQL, but is not implemented in Alluvium.
 var onlyValues = map[string][]string{
 	"backslash_quote":        {"safe_encoding", "on"},
 	"default_tablespace":     {"", "pg_default"},

@@ -88,7 +88,7 @@ func (s *Values) Duration(name string) time.Duration {
 	return time.Duration(n) * time.Microsecond
 }
 
-// bytes returns a settingBytes value.
+// bytes returns the value of a size setting in bytes.
 func (s *Values) bytes(name string) int64 {
 	v, _ := s.Get(name)
 	n, _ := sizeUnits.parse(v)

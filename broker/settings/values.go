@@ -103,8 +103,8 @@ func (s *Values) Set(name, value, source string) error {
 	return nil
 }
 
-// style validates a settingStyle. A DateStyle can set the format or the field order alone, and
-// keeps the other.
+// style validates and normalizes a setting such as DateStyle. A DateStyle value may specify only
+// the output format or only the field order, in which case the other part is unchanged.
 func (s *Values) style(d *setting, value string) (string, error) {
 	low := strings.ToLower(d.name)
 	st := s.styles()

@@ -61,7 +61,7 @@ func (s *Snapshot) Of(table uint32) *Table {
 // Key returns a map key that identifies the table version.
 func (t *Table) Key() string { return string(t.append(nil)) }
 
-// EndsByPartition returns the ends as a map.
+// EndsByPartition returns the snapshot's end position in each partition as a map.
 func (t *Table) EndsByPartition() map[uint32]uint64 {
 	out := make(map[uint32]uint64, len(t.Ends))
 	for _, e := range t.Ends {

@@ -34,8 +34,8 @@ func (r *Tracker) State(now func() (*clusterview.State, error)) *clusterview.Sta
 	return r.state
 }
 
-// Version returns the log index at which the state was fixed, and how many rows SQL had committed
-// to a table by then. ok is false if the state is not fixed yet.
+// Version returns the log index of the pinned cluster state, and how many rows SQL statements had
+// committed to a table in that state. ok is false if no state has been pinned yet.
 func (r *Tracker) Version(table uint32) (index, written uint64, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,13 +81,15 @@ func (r *Tracker) Note(t *Table) {
 	r.tables[t.ID] = t
 }
 
-// RecordName records the name by which a table is read. It returns false if the name referred to
-// another table earlier, which no longer has that name in the state now.
+// RecordName records the name by which a table is read. It returns false if the transaction has
+// already read a different table by that name, and that table has since been dropped or renamed
+// according to the state now.
 func (r *Tracker) RecordName(id uint32, name string, now *clusterview.State) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for other, earlier := range r.names {
-		// The tables of a hybrid pair share their name.
+		// Two existing tables with the same name are not a conflict: they are the OFFLINE and
+		// REALTIME parts of a hybrid table.
 		if t := now.Tables[other]; other != id && earlier == name && (t == nil || t.Name != name) {
 			return false
 		}

@@ -20,7 +20,9 @@ func (env *Env) startAdaptive(ctx context.Context, r *Execution, p *Prepared, ro
 	if !p.Query.Restartable || p.Query.Hides || p.locking != nil || p.Names != nil {
 		return env.startWithFallback(ctx, r, p, root, params, rel.Env{})
 	}
-	current := *p // another execution can re-plan p before this one is fetched
+	// Copy p, because another execution can re-plan it before the rows of this execution are
+	// fetched.
+	current := *p
 	p = &current
 	a := &adaptiveRows{restart: func(j *plan.LeafJoin) (rel.Rows, error) {
 		next, table := *p, j.Build.(*plan.Leaf).Table.ID
@@ -71,7 +73,8 @@ func (a *adaptiveRows) onLargeBuild(j *plan.LeafJoin) error {
 	return errMisestimated
 }
 
-// commit rules out further aborts. Its first call returns the join that aborted the plan, if any.
+// commit settles on the current plan, so that it can no longer be aborted for re-planning. The
+// first call returns the join that has already aborted the plan, if any.
 func (a *adaptiveRows) commit() *plan.LeafJoin {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -83,7 +86,8 @@ func (a *adaptiveRows) commit() *plan.LeafJoin {
 // Next implements rel.Rows.
 func (a *adaptiveRows) Next() (*column.Batch, error) {
 	b, err := a.Rows.Next()
-	// A prefetched input may have been aborted even if this call succeeded.
+	// Check for an abort even if Next succeeded, because the aborted join may belong to an input
+	// that is prefetched in the background.
 	j := a.commit()
 	if j == nil {
 		return b, err

@@ -7,18 +7,19 @@ import "github.com/alluviumdb/alluvium/broker/settings"
 // provide read-your-writes, a statement first gets the log position from the controllers and waits
 // for it. Concurrent statements share one request.
 
-// CatchUpMode says what a statement needs the broker to have caught up with.
+// CatchUpMode specifies which committed changes the broker must have seen before a statement runs.
 type CatchUpMode int
 
 const (
-	// CatchUpWrites is a best effort to see what other brokers have committed.
+	// CatchUpWrites waits, on a best-effort basis, for the writes that other brokers have
+	// committed.
 	CatchUpWrites CatchUpMode = iota
-	// CatchUpDefinitions is a best effort that also covers changes through the controller's HTTP
-	// API, so it applies even in a cluster with a single broker.
+	// CatchUpDefinitions is like CatchUpWrites, but also waits for changes made through the
+	// controller's HTTP API. It therefore applies even in a cluster with a single broker.
 	CatchUpDefinitions
-	// CatchUpBeforeWrite is CatchUpWrites for a statement that writes depending on what it reads.
-	// It fails if no controller responds, because a DELETE that finds no row in a stale state has
-	// nothing to commit and would report success.
+	// CatchUpBeforeWrite is for statements whose writes depend on what they read. It is like
+	// CatchUpWrites, but fails if no controller responds. Otherwise a DELETE that finds no row in a
+	// stale state would have nothing to commit, and would wrongly report success.
 	CatchUpBeforeWrite
 	// CatchUpStrict covers every change, and fails if no controller responds.
 	CatchUpStrict

@@ -66,7 +66,8 @@ type Host interface {
 	ParseInner(text string) ([]sql.Statement, error)
 	// Reparse undoes auto-parameterization: the returned tree has the constants of the text.
 	Reparse(parsed *sql.Statement) (*sql.Statement, error)
-	// RunNested runs a built statement with its own ID and audit entry, and counts its result rows.
+	// RunNested runs an internally constructed statement with its own query ID and audit entry, and
+	// counts its result rows.
 	RunNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error)
 	// Begin lists a statement as running, and gives it an ID, a deadline and a memory account.
 	Begin(ctx context.Context, r *Execution, text string)

@@ -13,7 +13,8 @@ func (env *Env) mayExchange(p *Prepared) bool {
 }
 
 // addExchanges moves large joins, aggregations and windows from the broker to the servers. With
-// allow_partial they stay on the broker, which knows what is missing.
+// allow_partial they stay on the broker, because the broker tracks which segments are missing from
+// the result.
 func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 	k := env.Settings.Parsed()
 	e := r.Runner

@@ -39,7 +39,7 @@ type Execution struct {
 	FetchTimer   *time.Timer
 	FetchTimeout time.Duration
 
-	// The statement sets its output.
+	// The statement's Execute method sets the following output fields.
 	Columns []plan.OutCol
 	Tag     string // command tag; the session adds the row count to SELECT, FETCH and COPY
 	Rows    rel.Rows
@@ -121,7 +121,8 @@ func (r *Execution) Next() (*column.Batch, error) {
 	}
 }
 
-// saveSnapshot sets last_snapshot with the first rows of a paused result.
+// saveSnapshot sets last_snapshot as soon as the first rows are returned, if the client fetches the
+// result incrementally.
 func (r *Execution) saveSnapshot() {
 	if !r.Paused || r.snapshotSaved || r.Runner == nil {
 		return
@@ -143,7 +144,7 @@ func (r *Execution) ClientError(err error) error {
 	}
 	var named *sqlerr.Error
 	if errors.As(err, &named) && named.Code == sqlerr.QueryCanceled && named.Detail != "" {
-		return err // it says which server was slow
+		return err // its detail names the slow server
 	}
 	var cause *sqlerr.Error
 	if errors.As(context.Cause(r.Ctx), &cause) {
@@ -164,7 +165,8 @@ func RedactRow(err error) {
 	}
 }
 
-// NoticeSkipped adds the notice of IF NOT EXISTS (exists) or IF EXISTS.
+// NoticeSkipped adds the notice for a statement that was skipped because of IF NOT EXISTS, if
+// exists is true, or otherwise because of IF EXISTS.
 func (r *Execution) NoticeSkipped(what, name string, exists bool) {
 	if exists {
 		r.Notice("NOTICE", sqlerr.DuplicateTable, what+` "`+name+`" already exists, skipping`)

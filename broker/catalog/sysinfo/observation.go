@@ -17,8 +17,9 @@ func (o Observation) Size(s *Segment) (rows, bytes int64, ok bool) {
 	return rows, bytes, ok
 }
 
-// LiveRows returns how many of a segment's stored rows queries see. The two counts of hidden rows
-// are not added: the deleted rows of an upsert table are a subset of its superseded rows.
+// LiveRows returns how many of a segment's stored rows are visible to queries. It subtracts the
+// larger of the deleted and superseded counts rather than their sum, because an upsert table's
+// superseded rows include its deleted rows.
 func (o Observation) LiveRows(s *Segment, stored int64) int64 {
 	hidden := s.Deleted
 	for _, id := range s.Servers {

@@ -48,8 +48,8 @@ type Source interface {
 	Jobs() []Job
 	// Commits returns the commits of temporal tables.
 	Commits() commitlog.Log
-	// Erasures returns, in ascending order, the ERASE commits on a table that follow commit after.
-	// Table 0 means all tables.
+	// Erasures returns, in ascending order, the numbers of a table's ERASE commits that are greater
+	// than after. Table 0 means all tables.
 	Erasures(table uint32, after uint64) []uint64
 	// Lineage lists the origin of the segments of temporal tables.
 	Lineage() []LineageEntry
@@ -57,7 +57,7 @@ type Source interface {
 	Usage(ctx context.Context) ([]*pb.UsageRow, error)
 	// QuotaStatuses lists the remaining balance of each quota at this broker.
 	QuotaStatuses() []resource.QuotaStatus
-	// Audit asks the controllers for a page of the audit log.
+	// Audit fetches a page of the audit log from the controllers.
 	Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error)
 	// Gaps lists the ranges of streams that were skipped.
 	Gaps() []Gap
@@ -71,13 +71,14 @@ type Source interface {
 	Control() Control
 	// Settings lists the session settings with their defaults.
 	Settings() []Setting
-	// Consumers asks the servers for the state of their consuming partitions.
+	// Consumers fetches the state of the consuming partitions from the servers.
 	Consumers(ctx context.Context) ([]Consumer, error)
 	// RemoteReads fetches the servers' statistics on deep store reads.
 	RemoteReads(ctx context.Context) []RemoteReads
 	// IngestionErrors fetches rejected records from the servers.
 	IngestionErrors(ctx context.Context) ([]IngestionError, error)
-	// IngestionMismatches lists columns without values and record fields without columns.
+	// IngestionMismatches lists the columns that have never received a value from the stream, and
+	// the record fields that match no column.
 	IngestionMismatches(ctx context.Context) ([]IngestionMismatch, error)
 	// JSONPaths fetches the paths of all jsonb columns from the servers.
 	JSONPaths(ctx context.Context) ([]JSONPath, error)
@@ -113,10 +114,10 @@ type QueryStat struct {
 
 // Segment is a segment of a table. A zero time means unknown.
 type Segment struct {
-	Table     string // with type: events_REALTIME
+	Table     string // includes the type suffix, as in events_REALTIME
 	Name      string
 	Partition int32
-	State     string // CONSUMING, COMMITTED, DURABLE, …; STAGED and RETIRED: queries don't see it
+	State     string // CONSUMING, COMMITTED, DURABLE, …; STAGED and RETIRED are invisible to queries
 	Rows      int64  // stored, including deleted rows
 	Deleted   int64  // rows that a DELETE or UPDATE has removed
 	Bytes     int64
@@ -143,7 +144,8 @@ type RemoteReads struct {
 	// InMemory and OnDisk are the bytes in the block cache.
 	InMemory, OnDisk   int64
 	Requests, Failures int64
-	// Fetched, FromDisk and FromMemory are the bytes that queries got from each place.
+	// Fetched, FromDisk and FromMemory are the bytes that queries read from the deep store, the
+	// disk cache and the memory cache.
 	Fetched, FromDisk, FromMemory int64
 	Error                         string // last read error
 }
@@ -279,8 +281,8 @@ type Key struct {
 	Key, Table               string
 	Current                  bool
 	Segments, Bytes, Retired int64
-	// State is IN_USE, RETIRED or, together with Error, the reason why the key has locked the
-	// table. LockedSince is set if any key has locked the table.
+	// State is IN_USE or RETIRED. If the key is unusable and has therefore locked the table, State
+	// and Error give the reason. LockedSince is set if any key has locked the table.
 	State, Error string
 	LockedSince  time.Time
 }
@@ -289,8 +291,8 @@ type Key struct {
 type Job struct {
 	ID, Kind, Subject string
 	Status            string // RUNNING, PAUSED, DONE, FAILED or CANCELLED
-	Owner             string // "" for the cluster itself
-	Done, Total       int64  // steps
+	Owner             string // "" if the cluster itself started the job
+	Done, Total       int64  // completed and total steps
 	Error             string
 	Created, Changed  time.Time
 	Finished          time.Time

@@ -39,7 +39,7 @@ type Def struct {
 	Name    string
 	OID     uint32
 	RowType uint32 // the array type is rowType+1, as in schema.RowOf
-	Kind    string // r or v
+	Kind    string // relkind: r (table) or v (view)
 	Cols    []plan.OutCol
 	Index   map[string]int // column by name
 	skip    []bool         // columns that the query does not read; may be nil
@@ -78,8 +78,8 @@ func RowTypeDef(oid uint32) *Def {
 	return nil
 }
 
-// parseDef reads one line. The lists are part of the program and read by
-// its tests, so a bad line is a bug.
+// parseDef parses one line of relationList or systemList. Both are embedded and covered by tests,
+// so a malformed line is a programming error.
 func parseDef(line string, next *uint32) *Def {
 	f := strings.Fields(line)
 	d := &Def{Schema: f[0], Name: f[1], Kind: f[3], Index: map[string]int{}}

@@ -62,11 +62,12 @@ func TestReplanAfterLargeBuildSide(t *testing.T) {
 		}
 	}
 	run(prepare(join), "240000", true)
-	run(prepare(join), "240000", false) // the cache has replaced the plan
+	run(prepare(join), "240000", false) // the plan cache now has the corrected plan
 	run(prepare(join+" HAVING random() < 2"), "240000", false)
-	run(prepare("SELECT 1 UNION ALL "+join), "240000", false) // a row has already been returned
+	run(prepare("SELECT 1 UNION ALL "+join), "240000", false) // too late to re-plan once a row has been returned
 
-	// A restart must not reinterpret the text under other settings.
+	// Re-planning must use the settings under which the statement was prepared, not the current
+	// ones.
 	p := prepare(join + " HAVING 7 / 2 = 3") // false in Pinot's dialect
 	run(prepare("SET dialect = 'pinot'"), "", false)
 	run(p, "240000", true)

@@ -53,7 +53,8 @@ func TestRecorded(t *testing.T) {
 	}
 }
 
-// readFile reads records, decompressing a .gz file.
+// readFile reads a file of statements with their recorded PostgreSQL results. It decompresses .gz
+// files.
 func readFile(t *testing.T, name string) []Record {
 	t.Helper()
 	f, err := os.Open(name)
@@ -126,7 +127,7 @@ func rerecord(t *testing.T, name string, list []Record) {
 	data := []byte(b.String())
 	if strings.HasSuffix(name, ".gz") {
 		var z bytes.Buffer
-		w, _ := gzip.NewWriterLevel(&z, gzip.BestCompression) // the level exists
+		w, _ := gzip.NewWriterLevel(&z, gzip.BestCompression) // fails only for an invalid level
 		w.Write(data)
 		w.Close()
 		data = z.Bytes()
@@ -154,8 +155,8 @@ func normalize(sql string, a *Result) *Result {
 	return a
 }
 
-// ordered reports whether a statement sorts its own rows, not only those of a part
-// in parentheses.
+// ordered reports whether a statement has a top-level ORDER BY, as opposed to one inside
+// parentheses.
 func ordered(sql string) bool {
 	depth := 0
 	for i := range len(sql) {
@@ -171,7 +172,7 @@ func ordered(sql string) bool {
 	return false
 }
 
-// TestFile compares the statements of a file.
+// TestFile runs the statements in a file on both Alluvium and PostgreSQL, and compares the results.
 func TestFile(t *testing.T) {
 	if *file == "" || *dsn == "" {
 		t.Skip("needs -file and -postgres to compare custom statements with a live server")
@@ -236,8 +237,8 @@ func (c *comparer) query(sql string) (got, want *Result) {
 	return got, want
 }
 
-// differs reports whether a statement succeeds on PostgreSQL and has another outcome on Alluvium,
-// whose SQLSTATE it returns.
+// differs reports whether a statement succeeds on PostgreSQL but fails or returns different rows on
+// Alluvium. It also returns Alluvium's SQLSTATE.
 func (c *comparer) differs(sql string) (code string, ok bool) {
 	got, want := c.query(sql)
 	if want.Error != "" {

@@ -31,7 +31,8 @@ var (
 	datasetKinds = []kind{kInt, kInt, kInt, kNum, kText, kText, kText, kBool, kTime, kJSON}
 )
 
-// domains are the values of columns and literals. They are few, so that joins and filters match.
+// domains lists, for each type, the values from which columns and literals are drawn. The lists are
+// short, so that joins and filters often match.
 var domains = map[kind][]string{
 	kInt:  {"0", "1", "2", "3", "4"},
 	kNum:  {"0.5", "1", "1.234", "1.23", "1.2", "2", "2.496", "2.5"},
@@ -41,8 +42,8 @@ var domains = map[kind][]string{
 	kTime: {"2024-01-01 00:00:00", "2024-01-01 12:00:00", "2024-01-02 00:00:00", "2024-01-03 06:00:00"},
 }
 
-// NewDataset returns the dataset of a seed. Each table has its own share of NULLs and of duplicate
-// rows, and may be empty.
+// NewDataset generates a dataset from a seed. Each table has its own share of NULLs and of
+// duplicate rows, and may be empty.
 func NewDataset(seed uint64, views int) *Dataset {
 	r := rand.New(rand.NewPCG(seed, 29))
 	d := &Dataset{}
@@ -88,8 +89,8 @@ func (d *Dataset) grammar(r *rand.Rand, budget int) *grammar {
 	return g
 }
 
-// Query returns the random query of a seed. Its result is deterministic, in order if it ends with an
-// ORDER BY without WITH TIES.
+// Query generates a random query from a seed. The set of result rows is deterministic. Their order
+// is deterministic too if the query ends with an ORDER BY without WITH TIES.
 func (d *Dataset) Query(seed uint64) *Syntax {
 	r := rand.New(rand.NewPCG(seed, 31))
 	if seed%5 == 0 {
@@ -99,7 +100,8 @@ func (d *Dataset) Query(seed uint64) *Syntax {
 	return g.query(scope{}, g.kinds())
 }
 
-// Write returns the random INSERT, UPDATE or DELETE of a seed, and the table that it changes.
+// Write generates a random INSERT, UPDATE or DELETE from a seed. It also returns the table that the
+// statement changes.
 func (d *Dataset) Write(seed uint64) (statement *Syntax, table string) {
 	r := rand.New(rand.NewPCG(seed, 37))
 	g := d.grammar(r, 2+r.IntN(3))

@@ -51,7 +51,7 @@ type generator struct {
 	depth int   // query nesting depth
 }
 
-// Statement returns the random statement of a seed. Its result does not depend on the order in
+// Statement generates a random statement from a seed. Its result does not depend on the order in
 // which rows are read.
 func Statement(seed uint64) string {
 	g := &generator{r: rand.New(rand.NewPCG(seed, 15))}
@@ -130,7 +130,7 @@ func pickKind(r *rand.Rand, cols []col, k kind) string {
 	return oneOf(r, of...)
 }
 
-// source is a table or a subquery.
+// source returns a random FROM item, which is a table or a subquery.
 func (g *generator) source() source {
 	if g.depth < 2 && g.one(5) {
 		return g.derived()
@@ -144,7 +144,7 @@ func (g *generator) source() source {
 	return s
 }
 
-// derived is a subquery in FROM.
+// derived returns a random subquery for a FROM clause.
 func (g *generator) derived() source {
 	name := g.alias("q")
 	s := source{}
@@ -195,7 +195,7 @@ func (g *generator) rows() string {
 	return sql
 }
 
-// grouped is a SELECT with GROUP BY, or of aggregates alone.
+// grouped returns a random aggregating SELECT, with or without GROUP BY.
 func (g *generator) grouped() string {
 	from := g.from()
 	var keys []string

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// fill puts random expressions into a template: {int} an expression of that kind,
-// {=int} a column or literal, {cond} a condition.
+// fill replaces the placeholders in a template with random expressions. {int} stands for any
+// expression of that type, {=int} for a column or literal, and {cond} for a predicate.
 func (g *generator) fill(template string, depth int) string {
 	var b strings.Builder
 	for {

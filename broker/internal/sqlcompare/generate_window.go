@@ -13,14 +13,14 @@ func WindowStatement(seed uint64) string {
 	return g.windows()
 }
 
-// windowOrder is the order of a window.
+// windowOrder is the ORDER BY clause of a generated window.
 type windowOrder struct {
 	sql    string // with ORDER BY, or empty
 	unique bool   // no two rows tie
 	key    kind   // kind of the only sort key; otherwise ""
 }
 
-// windows is a SELECT of window functions over one table.
+// windows returns a random SELECT of window functions over one table.
 func (g *generator) windows() string {
 	table := oneOf(g.r, "t1", "t1", "t2")
 	g.cols = nil

@@ -41,8 +41,8 @@ const (
 	featureCount
 )
 
-// swarm omits some features from the statement and makes others frequent (swarm testing). Two given
-// features then meet far more often than if every statement drew from the whole grammar.
+// swarm omits some features from the statement and makes others frequent (swarm testing). Any two
+// features then occur together far more often than if every statement drew from the whole grammar.
 func (g *grammar) swarm() {
 	const frequent = 5
 	for i, f := range g.r.Perm(len(g.odds)) {
@@ -55,8 +55,8 @@ func (g *grammar) swarm() {
 
 func (g *grammar) uses(f feature) bool { return g.r.Float64() < g.odds[f] }
 
-// spend is like uses, for a feature that enlarges the statement. It returns false once the size
-// budget is exhausted.
+// spend randomly decides whether to use a feature that enlarges the statement, such as a subquery
+// or join. It returns false once the statement's size budget is exhausted.
 func (g *grammar) spend(f feature) bool {
 	if g.budget <= 0 || !g.uses(f) {
 		return false
@@ -176,7 +176,8 @@ func (g *grammar) materialization() *Syntax {
 	return optional(oneOf(g.r, "", "", "MATERIALIZED ", "MATERIALIZED ", "NOT MATERIALIZED "))
 }
 
-// recursiveCTE counts up in c0, which bounds the recursion to three rounds.
+// recursiveCTE generates a recursive CTE. Its column c0 is a counter that limits the recursion to
+// three iterations.
 func (g *grammar) recursiveCTE(s scope, name string, kinds []kind) *Syntax {
 	cols := outputs(kinds)
 	row := func(s scope, counter *Syntax) *Syntax {
@@ -205,7 +206,7 @@ func (g *grammar) recursiveCTE(s scope, name string, kinds []kind) *Syntax {
 	return seq(name, " AS (", base, oneOf(g.r, " UNION ", " UNION ALL "), "(", step, "))")
 }
 
-// body is a query without WITH.
+// body generates a query without a WITH clause.
 func (g *grammar) body(s scope, kinds []kind) *Syntax {
 	switch {
 	case g.one(3) && g.spend(featureSetOperation):
@@ -223,7 +224,8 @@ func (g *grammar) body(s scope, kinds []kind) *Syntax {
 	return g.selectQuery(s, kinds)
 }
 
-// setOperand is a query, often one that selects bare columns, which distinct_set_inputs requires.
+// setOperand generates an input of a set operation. It often selects bare columns, because the
+// optimizer rule distinct_set_inputs applies only to such inputs.
 func (g *grammar) setOperand(s scope, kinds []kind) *Syntax {
 	if !g.one(3) {
 		return g.query(s, kinds)
@@ -258,7 +260,7 @@ func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {
 	list := selectList(exprs)
 
 	qualifies := len(in.inputs) > 0 && !g.standard && g.one(2) && g.uses(featureWindow)
-	head, tail := seq("SELECT "), g.tail(len(kinds), !windows && !qualifies) // WITH TIES excludes both
+	head, tail := seq("SELECT "), g.tail(len(kinds), !windows && !qualifies) // no WITH TIES together with window functions or QUALIFY
 	switch g.r.IntN(12) {
 	case 0, 1:
 		head, tail = seq("SELECT ", optional("DISTINCT ")), g.tail(len(kinds), false)
@@ -298,7 +300,8 @@ func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 		case c.kind == kCoin:
 			continue
 		case g.one(6):
-			// A subquery with QUALIFY is not recognized when the select list repeats it.
+			// Generate only standard SQL here. If the select list repeats a group key whose
+			// subquery has QUALIFY, the two are not recognized as the same expression.
 			restore := g.standard
 			g.standard = true
 			if g.spend(featureSubquery) {
@@ -383,7 +386,7 @@ func conjunction(conds []*Syntax) *Syntax {
 	return seq(conds[0], " AND ", rest).or(conds[0], rest)
 }
 
-// comparison compares a column of each side, usually for equality.
+// comparison generates a predicate that compares one column from each side, usually for equality.
 func (g *grammar) comparison(left, right []col) *Syntax {
 	op := oneOf(g.r, " = ", " = ", " = ", " = ", " = ", " = ", " = ", " < ", " >= ", " <> ", " IS NOT DISTINCT FROM ")
 	for _, k := range []kind{g.kind(), kInt} {
@@ -451,7 +454,8 @@ func (g *grammar) source(s scope, lateral bool) (*Syntax, []col) {
 	return named(oneOf(g.r, g.tables...))
 }
 
-// derived returns a query for FROM or WITH and its output types, to which it may add a volatile one.
+// derived generates a query for FROM or WITH and returns it with its output types. It sometimes
+// adds a volatile column of type kCoin after the requested ones.
 func (g *grammar) derived(s scope, kinds []kind) (*Syntax, []kind) {
 	if !g.one(4) || !g.uses(featureVolatile) {
 		return g.query(s, kinds), kinds

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// kCoin is a volatile integer that is 0 or 1. It is used only by operators whose result is the same
-// for both values, provided that the coin is tossed once.
+// kCoin is the type of a volatile expression that is randomly 0 or 1. It appears only in patterns
+// whose result is the same for both values, provided that the expression is evaluated once. An
+// optimizer rule that duplicates the expression therefore changes the result.
 const kCoin kind = "coin"
 
 // kJSON represents the types whose order and equality differ from those of their stored bytes.
@@ -147,7 +148,7 @@ func (g *grammar) leaf(s scope, k kind) *Syntax {
 	return e.or(g.literal(k))
 }
 
-// volatile returns an expression of kCoin.
+// volatile returns an expression that is randomly 0 or 1 (see kCoin).
 func (g *grammar) volatile(s scope) *Syntax {
 	const toss = "floor(random() * 2)::int"
 	if c := pickKind(g.r, s.local(), kInt); c != "" && g.one(3) {
@@ -233,7 +234,7 @@ func (g *grammar) subquery(s scope, k kind) *Syntax {
 		name := g.alias("q")
 		return seq("(SELECT ", name, ".c0 FROM (", g.query(inner, []kind{k}), ") ", name, " ORDER BY 1", oneOf(g.r, "", " DESC"), " LIMIT 1)")
 	case g.one(3):
-		return seq("(", g.query(inner, []kind{k}), ")") // an error if it has several rows
+		return seq("(", g.query(inner, []kind{k}), ")") // fails if the subquery returns more than one row
 	}
 	from, in := g.from(inner.empty())
 	if len(in.inputs) == 0 {

@@ -1,7 +1,8 @@
 package sqlcompare
 
-// report generates a join of simple inputs with filters on their join keys, as reporting queries
-// have. The general grammar rarely meets all preconditions of the rules for such queries at once.
+// report generates a typical reporting query: a join of simple inputs with filters on their join
+// keys. The general grammar rarely satisfies all preconditions of the optimizer rules for such
+// queries at once.
 func (g *grammar) report() *Syntax {
 	if g.one(6) {
 		return g.dimensionReport()
@@ -83,7 +84,8 @@ func (g *grammar) reportInput(kinds []kind) *Syntax {
 	return seq("SELECT ", selectList(exprs), " FROM ", from, g.where(in), groupBy)
 }
 
-// lateralReport joins each row with the first rows of its key in another table.
+// lateralReport generates a LATERAL join that finds, for each row, the top few rows with the same
+// key in another table.
 func (g *grammar) lateralReport() *Syntax {
 	left, right := oneOf(g.r, g.tables...), oneOf(g.r, g.tables...)
 	outer, inner := scope{}.with(qualified("o", left.cols)), scope{}.with(qualified("i", right.cols))
@@ -100,12 +102,12 @@ func (g *grammar) lateralReport() *Syntax {
 	return seq("SELECT o.k, l.* FROM ", input, " o", join)
 }
 
-// keyFilter compares an integer column with constants.
+// keyFilter generates a predicate that compares an integer column with constants.
 func (g *grammar) keyFilter(column string) *Syntax {
 	return seq(column, oneOf(g.r, " IS NULL", " IS NULL", " = 1", " < 3", " >= 2", " > 0", " <> 2", " IN (0, 2, 4)"))
 }
 
-// elementReport counts the elements of JSON arrays.
+// elementReport generates a query that counts the elements of JSON arrays.
 func (g *grammar) elementReport() *Syntax {
 	table := oneOf(g.r, g.tables...)
 	in := scope{}.with(qualified("f", table.cols)).with([]col{{"e.v", kJSON}})
@@ -117,7 +119,8 @@ func (g *grammar) elementReport() *Syntax {
 	return seq("SELECT ", key, ", count(*)", from, " GROUP BY ", key, oneOf(g.r, "", " HAVING count(*) > 1", " HAVING max(e.i) > 1"))
 }
 
-// dimensionReport aggregates one table by the text columns of another.
+// dimensionReport generates a query that aggregates one table, grouped by the text columns of
+// another.
 func (g *grammar) dimensionReport() *Syntax {
 	fact, dim := oneOf(g.r, g.tables...), oneOf(g.r, g.tables...)
 	in := scope{}.with(qualified("f", fact.cols))
@@ -127,7 +130,7 @@ func (g *grammar) dimensionReport() *Syntax {
 		oneOf(g.r, "", " HAVING count(f.v) > "+key))
 }
 
-// pivotReport computes several conditional aggregates over a join.
+// pivotReport generates a query with several conditional aggregates over a join.
 func (g *grammar) pivotReport() *Syntax {
 	fact, dim := oneOf(g.r, g.tables...).name, oneOf(g.r, g.tables...).name
 	if g.one(3) {
@@ -146,7 +149,7 @@ func (g *grammar) pivotReport() *Syntax {
 		oneOf(g.r, "", " GROUP BY d.s", " GROUP BY f.k + 1", " GROUP BY d.v, f.w HAVING count(*) > 1"))
 }
 
-// outerJoinReport follows a left join with a selective inner join.
+// outerJoinReport generates a left join that is followed by a selective inner join.
 func (g *grammar) outerJoinReport() *Syntax {
 	table := func() string { return oneOf(g.r, g.tables...).name }
 	return seq("SELECT f.k, f.v, d.s", oneOf(g.r, "", ", r.w"), " FROM ", table(), " f LEFT JOIN ", table(), " r ON r.k = f.k", oneOf(g.r, "", " AND r.v = f.v", " AND r.v < f.w"),

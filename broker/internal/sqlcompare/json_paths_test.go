@@ -30,9 +30,10 @@ var (
 	}
 )
 
-// documentShape describes the usual value at a path: an object with members, or one of values.
+// documentShape describes the typical value at a JSON path. It is either an object with the given
+// members or one of the given values.
 type documentShape struct {
-	members []*documentShape // by documentKeys
+	members []*documentShape // one per element of documentKeys
 	values  []string
 	// The probabilities that the path is missing, JSON null, or has any other value.
 	missing, null, stray float64
@@ -71,8 +72,9 @@ func (s *documentShape) generate(r *rand.Rand) string {
 			members = append(members, fmt.Sprintf("%q: %s", documentKeys[i], m.generate(r)))
 		}
 	}
-	// A json column keeps the escape and the duplicate key. The value has no members, because
-	// PostgreSQL's #> also searches the earlier duplicates.
+	// Sometimes prepend a duplicate of the key "a" in escaped form, which a json column stores
+	// verbatim. Its value has no members, because PostgreSQL's #> would also search inside the
+	// earlier duplicate.
 	if r.IntN(10) == 0 {
 		members = slices.Insert(members, 0, `"\u0061" :`+oneOf(r, "1", `"b"`, "null", "{}"))
 	}
@@ -94,7 +96,8 @@ func (s *documentShape) path(r *rand.Rand) (keys []string, value string) {
 	return keys, oneOf(r, s.values...)
 }
 
-// pathGrammar expands <symbols>. Within one production, the «placeholders» spell the same path.
+// pathGrammar lists the productions of each <symbol> for random queries on JSON paths. All
+// «placeholders» in one production refer to the same random path, each in a different syntax.
 var pathGrammar = map[string][]string{
 	"<query>": {
 		"SELECT id, <value>, <value> FROM docs",

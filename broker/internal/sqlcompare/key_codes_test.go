@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// openLarge returns an engine whose table t has enough rows for the paths of large inputs. Its third
-// segment is consuming if consuming is set.
+// openLarge returns an engine whose table t is large enough to trigger the optimizations for large
+// inputs. If consuming is true, the last of its three segments is not sealed.
 func openLarge(t *testing.T, rows int, consuming bool) (localEngine, *resource.Spill) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(1, 2))
@@ -59,7 +59,8 @@ func (h localEngine) wantSameRows(t *testing.T, sql, reference string) {
 	}
 }
 
-// TestDictionaryCodes compares keys that are columns with computed keys, which are never encoded.
+// TestDictionaryCodes checks sorts and windows that use dictionary codes instead of strings as
+// keys. The reference is the same query with computed keys, which are never dictionary-encoded.
 func TestDictionaryCodes(t *testing.T) {
 	for _, consuming := range []bool{false, true} {
 		e, spill := openLarge(t, 140_000, consuming)
@@ -87,7 +88,8 @@ func TestDictionaryCodes(t *testing.T) {
 		f("SELECT sum(w) FROM (SELECT sum(v) OVER (PARTITION BY k@ ORDER BY id) AS w FROM t) s", true)
 		f("SELECT DISTINCT ON (k@) k, id FROM t ORDER BY k@, id DESC", true)
 		f("SELECT k, l, id FROM t WHERE "+some+" ORDER BY k@ DESC NULLS LAST, l@, id OFFSET 65000", true)
-		// The executions of one operator alternate between codes and strings.
+		// LATERAL runs the same operator three times, and its keys alternate between dictionary
+		// codes and strings.
 		f("SELECT n, s.* FROM (VALUES (70000), (139990), (60000)) o(n), LATERAL (SELECT max(k), sum(w) FROM "+
 			"(SELECT k, rank() OVER (ORDER BY k@) AS w FROM t WHERE id >= n) x) s ORDER BY 1", true)
 

@@ -26,7 +26,8 @@ import (
 
 var oracleTime = flag.Duration("oracle-time", 0, "run each oracle test for this long, starting at -seed, or at a fresh seed if that is 0")
 
-// maxFindings ends a run, because further findings are usually the same bug.
+// maxFindings is the number of failing statements after which the test stops, because further
+// failures usually have the same cause.
 const maxFindings = 10
 
 // TestOracleQueries runs the optimizer oracle over tables in memory, with random statistics so that
@@ -150,10 +151,11 @@ type oracle struct {
 	dataset *Dataset
 
 	statements, ran, nonEmpty, compared, findings int
-	errors                                        map[string]int // by message
+	errors                                        map[string]int // number of errors by message
 }
 
-// load switches the oracle to dataset d, which must already be loaded into ours.
+// load switches the oracle to dataset d, which the caller must already have loaded into Alluvium
+// (o.ours).
 func (o *oracle) load(t *testing.T, ours engine, d *Dataset) {
 	t.Helper()
 	o.ours, o.dataset = ours, d
@@ -235,7 +237,8 @@ func (o *oracle) run(statement *Syntax, written string, subset optrule.Set) []ou
 	var outcomes []outcome
 	for _, disabled := range []optrule.Set{optrule.All, 0, subset} {
 		set := "SET disabled_planner_rules = '" + disabled.String() + "'"
-		// Some of the random subsets also hoist the planned joins out of the leaves.
+		// For some of the random rule subsets, also run the joins on the broker instead of on the
+		// servers.
 		hoist := fmt.Sprint("SET leaf_joins = ", disabled != subset || subset%3 != 0)
 		a := o.ours.query(set)
 		if set += "; " + hoist; a.Error == "" {
@@ -292,12 +295,13 @@ func disagreement(outcomes []outcome) string {
 			if !slices.EqualFunc(rows.Rows, out.Rows, slices.Equal) {
 				return "different rows"
 			}
-		case out.name == postgresName: // it lacks some features, such as FULL JOIN on an inequality
+		case out.name == postgresName: // ignore its errors: it lacks some features, such as FULL JOIN on an inequality
 		case strings.HasPrefix(out.Error, "XX"):
 			return "internal error"
 		case out.Error == sqlerr.FeatureNotSupported && outcomes[0].Error == out.Error:
 		case out.Error == sqlerr.CardinalityViolation, out.Error == sqlerr.QueryCanceled:
-			// Whether a subquery with several rows is evaluated, and how long it takes, depends on the plan.
+			// These errors are not bugs. The plan determines whether a scalar subquery with several
+			// rows is evaluated at all, and whether the query times out.
 		default:
 			rejected = out.Error
 		}

@@ -2,8 +2,9 @@ package sqlcompare
 
 import "strings"
 
-// Reduce minimizes a statement for which differs is true, by deleting runs of tokens, longest
-// first. Invalid candidates fail on both engines, so they do not differ.
+// Reduce minimizes a statement for which differs is true, by deleting sequences of tokens, longest
+// first. A deletion that makes the SQL invalid is discarded automatically, because both engines
+// then fail and differs is false.
 func Reduce(sql string, differs func(string) bool) string {
 	words := splitWords(sql)
 	for size := len(words) / 2; size > 0; {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestLargeSetOperations covers left inputs that end while they are read ahead, and longer ones.
+// TestLargeSetOperations checks INTERSECT and EXCEPT with a left input that is empty, that fits
+// within the operator's read-ahead, and that exceeds it.
 func TestLargeSetOperations(t *testing.T) {
 	e := openLocal(t)
 	const rights, leftKeys, rightKeys = 60_000, 70_001, 50_021

@@ -2,9 +2,9 @@ package sqlcompare
 
 import "strings"
 
-// Syntax is a generated piece of SQL. It is a tree in which each node lists simpler nodes that can
-// replace it. A replacement never makes the result depend on the order in which rows are read, which
-// deleting words (Reduce) could.
+// Syntax is a generated piece of SQL. It is a tree in which each node lists simpler nodes that
+// Shrink can replace it with. Unlike Reduce, which deletes tokens, such a replacement never makes
+// the result depend on the order in which rows are read.
 type Syntax struct {
 	parts []any // strings and *Syntax
 	// postgres replaces parts for PostgreSQL if the node uses an extension. It has the same children.
@@ -15,7 +15,7 @@ type Syntax struct {
 // seq concatenates strings and nodes.
 func seq(parts ...any) *Syntax { return &Syntax{parts: parts} }
 
-// optional is seq for a clause that Shrink may remove.
+// optional is like seq, but Shrink may remove the resulting node.
 func optional(parts ...any) *Syntax { return seq(parts...).or(seq()) }
 
 // commaList separates nodes by commas.
@@ -30,7 +30,8 @@ func commaList(items []*Syntax) *Syntax {
 	return list
 }
 
-// or adds replacements, each of which must be smaller than s.
+// or registers nodes with which Shrink may replace s, and returns s. Each node must be smaller than
+// s.
 func (s *Syntax) or(simpler ...*Syntax) *Syntax {
 	s.simpler = append(s.simpler, simpler...)
 	return s

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// TestLateralFunctions compares the batched join with a set-returning function with the general
-// lateral join, which a LIMIT forces.
+// TestLateralFunctions checks the batched implementation of lateral joins with set-returning
+// functions. The reference is the general lateral join, which the test forces by wrapping the
+// function in a subquery with LIMIT.
 func TestLateralFunctions(t *testing.T) {
 	r := rand.New(rand.NewPCG(*seed, 44))
 	table, parts := randomDocuments(r, newDocumentShape(r, 0))

@@ -54,7 +54,7 @@ func TestJoinStrategies(t *testing.T) {
 	f("SET leaf_joins = off", 0, false)
 	f("SET exchange = on", 2, false)
 	if testing.Short() {
-		return // too few statements for one of them to spill
+		return // -short runs too few statements for any of them to spill
 	}
 	f("SET exchange = on", 1, false)
 	f("SET exchange = auto", 2, false)

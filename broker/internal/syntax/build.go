@@ -24,7 +24,7 @@ func PermanentTableRef(raw, alias string) *pg.RangeVar {
 	return sql.Table(cmp.Or(space, schema.PublicSchema), name, alias)
 }
 
-// CastNode converts an expression to a type.
+// CastNode returns a syntax node that casts an expression to a type.
 func CastNode(x *pg.Node, to schema.Type) *pg.Node { return sql.Cast(x, typeNameOf(to)) }
 
 // typeNameOf returns the name of a type in pg_catalog, without modifiers.
@@ -52,7 +52,7 @@ func InternalColumn(parts ...string) *pg.Node {
 // ResTarget returns an output column without a name.
 func ResTarget(v *pg.Node) *pg.Node { return sql.As(v, "") }
 
-// SelectAll returns SELECT * of a relation.
+// SelectAll returns the syntax tree of SELECT * FROM a relation.
 func SelectAll(name string) *pg.Node {
 	return sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.From(sql.Table("", name, ""))}.Node()
 }

@@ -257,8 +257,8 @@ func someOrder(r *rand.Rand, n int) []string {
 	return out
 }
 
-// TestDifferentialBySQL compares aggregation pushed into leaves with the same aggregation over a
-// plain scan.
+// TestDifferentialBySQL compares an aggregation that is pushed down to the segments with the same
+// aggregation computed above a plain scan.
 func TestDifferentialBySQL(t *testing.T) {
 	for seed := range testutil.Scale[uint64](1, 8) {
 		r := rand.New(rand.NewPCG(seed, 81))
@@ -287,7 +287,7 @@ func compareLeaf(t *testing.T, r *rand.Rand, s *session.Session, seed uint64) {
 		if err != nil {
 			return "error: " + err.Error()
 		}
-		for i, row := range rows { // equal values may look different
+		for i, row := range rows { // normalize -0, which equals 0
 			vals := strings.Split(row, ",")
 			for k, v := range vals {
 				if v == "-0" {

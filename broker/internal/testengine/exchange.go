@@ -57,8 +57,8 @@ func (r *runner) Exchanging(tables []uint32) int {
 // ServersRunWindows implements leaf.Exchanger.
 func (r *runner) ServersRunWindows() bool { return true }
 
-// Finished implements leaf.Exchanger. It returns false although local leaves finalize their
-// groups, because otherwise exchanges would never be tested.
+// Finished implements leaf.Exchanger. The in-process runner could always finalize its groups
+// without an exchange, but it returns false so that tests exercise exchanges.
 func (r *runner) Finished(*plan.Leaf) bool { return false }
 
 // ExplainGather implements leaf.Exchanger.

@@ -132,7 +132,7 @@ func resultOf(t *testing.T, s *session.Session, sql, table string, i int) string
 	if err != nil {
 		return "error"
 	}
-	for k, row := range rows { // equal values may look different
+	for k, row := range rows { // normalize values that are equal but print differently
 		rows[k] = strings.ReplaceAll(","+row+",", ",-0,", ",0,")
 	}
 	slices.Sort(rows)

@@ -79,8 +79,8 @@ func run(s *session.Session, sql string) ([]string, error) {
 	}
 }
 
-// ids checks which ids match a predicate in every variant and dialect. The indexed table must use
-// method, unless it is empty.
+// ids checks that the predicate where selects the row IDs in want, in every table variant and
+// dialect. Unless method is empty, EXPLAIN ANALYZE on the indexed table must mention it.
 func (w *variants) ids(t *testing.T, where, want, method string) {
 	t.Helper()
 	for dialect, s := range w.sessions {

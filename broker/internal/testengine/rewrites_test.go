@@ -130,7 +130,8 @@ func TestRewrites(t *testing.T) {
 	f("SELECT json_object('{{a,1},{b,2}}', ARRAY[name, name]) FROM shoppers", "2202E")
 }
 
-// Distributing a plan copies its CTEs, but not those in subqueries.
+// Distributing a plan across servers copies its CTEs, but subqueries keep referring to the
+// originals. A CTE must still be evaluated only once.
 func TestDistributedCTEIsComputedOnce(t *testing.T) {
 	c := New(t)
 	c.Spread(2, nil)
@@ -176,7 +177,8 @@ func TestDisabledPlannerRules(t *testing.T) {
 	}
 }
 
-// Each level doubles the uses of a column, so substituting all levels would never finish.
+// Each nested subquery uses the inner column twice, so inlining all 50 levels would build an
+// expression with 2^50 terms.
 func TestRewritesDoNotGrowExponentially(t *testing.T) {
 	s := openShop(t)
 	const levels = 50
@@ -202,7 +204,8 @@ func TestRewritesDoNotGrowExponentially(t *testing.T) {
 	}
 }
 
-// A volatile ON clause stays in its join, but does not hold back the other predicates.
+// A volatile ON clause must stay in its join, but must not prevent an equality in WHERE from
+// becoming a hash join key.
 func TestVolatileJoinKeepsItsKeys(t *testing.T) {
 	const sql = "SELECT count(*) FROM sales a JOIN sales b ON random() < 2 WHERE a.id = b.id AND b.qty > 10"
 	s := openShop(t)

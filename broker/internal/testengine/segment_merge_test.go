@@ -27,7 +27,7 @@ func TestMergePreservesResults(t *testing.T) {
 				return "error"
 			}
 			for i, row := range rows {
-				rows[i] = strings.ReplaceAll(","+row+",", ",-0,", ",0,") // equal values may look different
+				rows[i] = strings.ReplaceAll(","+row+",", ",-0,", ",0,") // normalize -0, which equals 0
 			}
 			slices.Sort(rows)
 			return strings.Join(rows, "\n")

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestSumsOfAColumnPlusConstants compares sums derived from one shared sum with separately computed
-// sums, which FILTER forces.
+// TestSumsOfAColumnPlusConstants checks the optimization that derives sum(x + constant) from one
+// shared sum(x). Each query also runs with a FILTER clause, which disables the optimization.
 func TestSumsOfAColumnPlusConstants(t *testing.T) {
 	fields := []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "small", Type: schema.Int16}}
 	w := newVariants(t, fields, schema.IndexingConfig{}, []string{"1", "32767"}, []string{"1", "-32768"}, []string{"1", Null}, []string{"2", Null}, []string{"3", "7"})

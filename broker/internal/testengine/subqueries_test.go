@@ -124,7 +124,7 @@ func TestSubqueriesAsJoins(t *testing.T) {
 			answers++
 			switch failed := strings.HasPrefix(want, "error"); {
 			case failed && !strings.HasPrefix(got, "error"):
-				spared++ // another predicate removed the failing row
+				spared++ // the decorrelated plan filtered out the row that fails
 			case failed:
 				errs++
 			case got != want:

@@ -47,7 +47,8 @@ type Cluster struct {
 	missing    []string
 	boundaries map[string]int64 // time boundaries of hybrid tables
 	stopped    atomic.Pointer[string]
-	// smallMessages makes leaf joins fail with plan.ErrSideTooLarge.
+	// If smallMessages is set, joins that are pushed down to servers fail with
+	// plan.ErrSideTooLarge.
 	smallMessages atomic.Bool
 	servers       int // set by Spread; 0 disables exchanges
 	spill         *resource.Spill
@@ -83,8 +84,8 @@ func (c *Cluster) Put(tb testing.TB, name string, fields []schema.Field, rows ..
 	c.PutParts(tb, name, schema.TableConfig{}, fields, rows)
 }
 
-// PutParts is Put with a configuration and several segments: all but the last
-// are sealed, the last one is consuming.
+// PutParts is like Put, but takes a table config and the rows of several segments. The last segment
+// is consuming, and the others are sealed.
 func (c *Cluster) PutParts(tb testing.TB, name string, cfg schema.TableConfig, fields []schema.Field, parts ...[][]string) {
 	tb.Helper()
 	c.mu.Lock()
@@ -103,7 +104,7 @@ func (c *Cluster) MarkOffline() {
 	}
 }
 
-// PutHybrid is like PutParts for a hybrid table whose time boundary is at.
+// PutHybrid is like PutParts, but creates a hybrid table with the given time boundary.
 func (c *Cluster) PutHybrid(tb testing.TB, name string, cfg schema.TableConfig, fields []schema.Field, at int64, offline, realtime [][][]string) {
 	tb.Helper()
 	c.mu.Lock()
@@ -210,7 +211,7 @@ func fill(seg *mutable.Segment, fields []schema.Field, rows [][]string) error {
 	return seg.Commit(mutable.Commit{})
 }
 
-// Miss reports segments as unavailable to all later leaves, which causes an error or a partial
+// Miss makes later queries treat segments as unavailable, which causes an error or a partial
 // result.
 func (c *Cluster) Miss(segments ...string) {
 	c.mu.Lock()
@@ -218,7 +219,7 @@ func (c *Cluster) Miss(segments ...string) {
 	c.missing = segments
 }
 
-// Stop makes all later leaves report stopped ingestion.
+// Stop makes later queries report that ingestion has stopped.
 func (c *Cluster) Stop(why string) { c.stopped.Store(&why) }
 
 // Engine returns an engine over the cluster. It sets Catalog and NewRunner, and fills in Statistics

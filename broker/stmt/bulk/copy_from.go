@@ -124,7 +124,7 @@ type CopyIn struct {
 	// Binary decodes a value. The caller must set it if IsBinary returns true.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)
 
-	fields []copyField     // by column of the input
+	fields []copyField     // one per input column
 	rest   []byte          // input after the last complete row
 	need   int             // length that rest must reach before it is scanned again
 	n      int             // buffered rows
@@ -137,8 +137,9 @@ type CopyIn struct {
 	valid  bool   // the current chunk is known to be valid UTF-8
 	file   string // current file; "" for STDIN
 
-	partitions []hive.Partition // from the current file's path
-	// partitionErr is why a directory value is invalid. It is reported only if a row needs the value.
+	partitions []hive.Partition // Hive-style column=value directories in the current file's path
+	// partitionErr is the error for an invalid value in a column=value directory name. It is
+	// reported only if a row needs the value.
 	partitionErr error
 }
 

@@ -70,8 +70,8 @@ func findFiles(ctx context.Context, store objstore.Store, prefix string) (out []
 	return out, prefix, err
 }
 
-// applyPartitions takes the columns that the current file lacks from its partition directories.
-// inFile reports whether the file has the i-th column of the COPY.
+// applyPartitions fills the columns that the current file lacks from the column=value directories
+// in its path. inFile reports whether the file has the ith column of the COPY.
 func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
 	own := *c.copyFromPlan
 	own.cols = nil
@@ -134,7 +134,8 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 	}
 	buf := make([]byte, copyPiece)
 	for {
-		// io.ReadFull would report a short last piece with the same error as a truncated gzip stream.
+		// Do not use io.ReadFull here. It returns the same error for a short final read as gzip
+		// does for a truncated stream.
 		n, err := 0, error(nil)
 		for read := 0; n < len(buf) && err == nil; n += read {
 			read, err = src.Read(buf[n:])

@@ -44,7 +44,8 @@ type RecordsReport struct {
 	IgnoredFields []string    `json:"ignoredFields,omitempty"`
 }
 
-// LineError is the reason why the record that starts on a line, counted from 1, was rejected.
+// LineError describes why an input record was rejected. It identifies the record by the 1-based
+// line on which it starts.
 type LineError struct {
 	Line  int32  `json:"line"`
 	Error string `json:"error"`
@@ -68,8 +69,9 @@ func (c *CopyIn) Fail(err error) error {
 	return c.r.Err
 }
 
-// LoadRecords takes the place of Write and Finish. It commits the valid records atomically and
-// reports the others. It fails if all records are invalid. No transaction may be open.
+// LoadRecords loads a complete input in one call, as an alternative to Write and Finish. It commits
+// the valid records atomically and reports the invalid ones. It fails if all records are invalid.
+// No transaction may be open.
 func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
 	write := func() error { return c.writeRecords(in, &report) }
 	if in.Key == "" {
@@ -103,7 +105,9 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 			f.NotNull = true
 		}
 	}
-	var reserved int64 // for the largest decoded batch, which can be far larger than the body
+	// reserved is the memory reserved for the largest decoded batch so far, which can be far larger
+	// than the request body.
+	var reserved int64
 	accept := func(decoded *column.Batch, nulls []*column.Vector, lines []int32) (err error) {
 		if err := context.Cause(c.r.Ctx); err != nil || decoded.N == 0 {
 			return err
@@ -141,7 +145,8 @@ func (c *CopyIn) takesDefault(f *schema.Field) bool {
 	return f.Computed != "" || f.HasDefault && c.table.Schema.ColumnNulls
 }
 
-// writeValidRows writes src, except for the records with a row that violates a row constraint.
+// writeValidRows writes the rows in src. If a row violates a row-level constraint, all rows of the
+// same input record are left out.
 func (c *CopyIn) writeValidRows(src *column.Batch, lines []int32, report *RecordsReport) error {
 	rows, err := c.loader.BuildRows(c.r.FnCtx, src)
 	if IsDataError(err) {

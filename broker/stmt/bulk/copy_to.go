@@ -135,8 +135,8 @@ type CopyWriter struct {
 	field []byte
 }
 
-// NewCopyWriter returns a writer of rows with the given columns; ctx says how values are
-// written.
+// NewCopyWriter returns a writer for rows with the given columns. ctx supplies the session settings
+// with which values are formatted.
 func NewCopyWriter(o *Options, ctx *fn.Context, cols []plan.OutCol) *CopyWriter {
 	w := &CopyWriter{Options: o, ctx: ctx, force: make([]bool, len(cols))}
 	for i, c := range cols {

@@ -27,7 +27,7 @@ const (
 	// files together reach copyOpenBytes.
 	copyFileBytes = 64 << 20
 	copyOpenBytes = 256 << 20
-	// undoTime bounds the removal of the files of a COPY that failed.
+	// undoTime limits how long a failed COPY spends deleting the files that it has written.
 	undoTime = 30 * time.Second
 )
 
@@ -285,7 +285,7 @@ func (o *fileSetWriter) undo() {
 	defer cancel()
 	for _, key := range o.written {
 		if err := o.store.Delete(ctx, key); err != nil {
-			return // best effort: without the marker, the export is recognizably incomplete
+			return // best effort: without _SUCCESS, readers see that the export is incomplete
 		}
 	}
 }

@@ -118,7 +118,8 @@ func namesOf(s *iceberg.Shape) []string {
 	return out
 }
 
-// validTo is the computed end of a row's valid time in a FORWARD table.
+// validTo names the computed end of a row's valid time in a FORWARD temporal table, in which a row
+// stays valid until the next version of its key.
 const validTo = "_valid_to"
 
 // copiedCommit returns the system time at which a temporal table is copied.

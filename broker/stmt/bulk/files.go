@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// SQLSTATEs of files.
+// SQLSTATEs for file access errors.
 const (
 	undefinedFile = "58P01"
 	duplicateFile = "58P02"

@@ -19,7 +19,7 @@ type Options struct {
 	Header    bool
 	// Match requires the header line to match the column names.
 	Match         bool
-	Quote, Escape byte // csv
+	Quote, Escape byte // only for the CSV format
 	// ForceQuote, ForceNotNull and ForceNull name columns; "*" stands for all.
 	ForceQuote, ForceNotNull, ForceNull []string
 	// PartitionBy names the partition columns of COPY TO files.

@@ -218,7 +218,8 @@ func unescape(text []byte) []byte {
 	return out
 }
 
-// digits parses up to most digits, and returns their count and value.
+// digits parses a number in the given base from the start of text. most is the maximum number of
+// digits. It returns the number of digits consumed and their value.
 func digits(text []byte, base, most int) (n int, v byte) {
 	for n < min(most, len(text)) {
 		at := bytes.IndexByte([]byte("0123456789abcdef")[:base], text[n]|0x20*boolByte(text[n] >= 'A'))

@@ -11,9 +11,10 @@ import (
 // filterBitsPerRow sizes the bitmaps of uniqueRows, so that at most about 6% of distinct keys collide.
 const filterBitsPerRow = 16
 
-// uniqueRows returns rows that certainly share no key with another row, because no other row hashes
-// to the same bit of a bitmap. Only the remaining rows need an exact comparison. The temporary memory
-// is at most 16 bytes per row, which keyBytes covers.
+// uniqueRows is a fast prefilter for duplicate detection. It returns the rows whose keys are
+// certainly unique, because no other row hashes to the same bit of a bitmap. Only the remaining
+// rows need an exact comparison. It uses at most 16 bytes of temporary memory per row, which the
+// keyBytes reservation includes.
 func (k *KeyChecker) uniqueRows() column.Bitmap {
 	n := k.rows.N
 	unique := column.NewBitmap(n)

@@ -18,10 +18,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// A foreign key is enforced from both sides. A writer of referencing rows looks up the referenced
-// rows and adds them to its read set, so its commit fails if one has been deleted. A statement that
-// deletes referenced keys searches for referencing rows, and the controllers use key hashes to
-// detect those committed since. Package dml implements that side.
+// A foreign key is enforced from both sides. A statement that writes referencing rows looks up the
+// referenced rows and adds them to its read set, so its commit fails if one of them has been
+// deleted. A statement that deletes referenced keys searches for referencing rows, and the
+// controllers use key hashes to detect references that were committed after that search. Package
+// dml implements the deleting side.
 
 // ForeignKeyViolation is the SQLSTATE for a violation from either side.
 const ForeignKeyViolation = "23503"
@@ -58,8 +59,8 @@ type KeyRows struct {
 	Encoded []string // the comparable encoding of each value
 }
 
-// DistinctKeys returns the distinct keys without NULL in cols, cast to the types of the named
-// columns of to.
+// DistinctKeys returns the distinct keys in cols that contain no NULL. It casts them to the types
+// of the named columns in the referenced table.
 func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Table, names []string) (*KeyRows, error) {
 	as, err := CastTo(ctx, cols, to, names)
 	if err != nil {
@@ -104,9 +105,9 @@ func CastTo(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []str
 	return out, nil
 }
 
-// Check rejects rows whose referenced row does not exist. It returns the hashes and the referenced
-// rows for the commit to validate. own has the unique keys of the same rows, which may reference
-// each other. k and own may be nil.
+// Check rejects new rows whose referenced row does not exist. It returns the key hashes and the
+// referenced rows, which the commit validates. own holds the unique keys of the new rows, because
+// in a self-referencing table they may reference each other. k and own may be nil.
 func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChecker) (*pb.KeyWrites, txn.ReadSet, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil, nil

@@ -189,7 +189,9 @@ func (r *Rules) Generate(ctx *fn.Context, t *schema.Table, rows *column.Batch) e
 	}
 	for i, x := range r.Generated {
 		v, err := x.eval(ctx, openEndAsNull(t, x, rows))
-		if err == nil && slices.Contains(rows.Cols, v) { // copy a bare column reference, because each vector is appended to separately
+		if err == nil && slices.Contains(rows.Cols, v) {
+			// The expression is a bare column reference. Copy the vector, because two columns that
+			// share one would each append to it.
 			own := column.New(v.Type, v.N)
 			own.Extend(v)
 			v = own
@@ -322,7 +324,7 @@ func (r *Rules) Check(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	return nil
 }
 
-// rowText writes a row as PostgreSQL's errors do.
+// rowText formats a row as in the details of PostgreSQL's constraint errors.
 func rowText(ctx *fn.Context, rows *column.Batch, row int) string {
 	parts := make([]string, len(rows.Cols))
 	for i, c := range rows.Cols {
@@ -330,7 +332,7 @@ func rowText(ctx *fn.Context, rows *column.Batch, row int) string {
 		case c.IsNull(row):
 			parts[i] = "null"
 		case c.Elems != nil && fn.TextBytes(c, row, row+1) > stmt.OutputBatchBytes:
-			parts[i] = "{...}" // too large to format without a reservation
+			parts[i] = "{...}" // too large to format without reserving memory
 		default:
 			parts[i] = syntax.Clip(textio.FormatValue(ctx, c.Value(row)))
 		}
@@ -378,9 +380,9 @@ func checkPolicy(ctx *fn.Context, policy *compiler.Query, t *schema.Table, rows 
 	return err
 }
 
-// checkSideEffects authorizes the side effects of a table's defaults and CHECK constraints. It runs
-// on every call of RulesOf, because the expressions are planned once for all sessions, without a
-// guard.
+// checkSideEffects authorizes the side effects, such as nextval, of a table's defaults and CHECK
+// constraints. It runs on every call of RulesOf, because the expressions are planned once for all
+// sessions, without privilege checks.
 func checkSideEffects(env *stmt.Env, r *Rules, t *schema.Table) error {
 	var effects []plan.SideEffect
 	for _, q := range r.defaults {

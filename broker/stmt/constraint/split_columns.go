@@ -14,10 +14,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// maxFilterKeys is the number of written rows up to which CheckSplitColumns reads only their keys.
+// maxFilterKeys is the largest number of written rows for which CheckSplitColumns restricts its
+// scan to their keys. With more rows, it scans the whole table.
 const maxFilterKeys = 1000
 
-// SplitColumns returns the generated fields of t that can become invalid when a period is shortened.
+// SplitColumns returns the generated columns of a temporal table whose expressions can fail after a
+// write has shortened a stored row's valid-time period.
 func SplitColumns(t *schema.Table) (fields []int) {
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -28,15 +30,19 @@ func SplitColumns(t *schema.Table) (fields []int) {
 	return fields
 }
 
-// isPeriodLength reports whether f is the common end - start, in a type that fits every period.
+// isPeriodLength reports whether the generated column f is the length of the valid-time period (end
+// - start), with a type that can hold any length. Such a column cannot fail when a period is
+// shortened.
 func isPeriodLength(x *schema.Temporal, f *schema.Field) bool {
 	return (f.Type == schema.Int32 || f.Type == schema.Int64 || f.Type == schema.Interval) && comparesColumns(f.Computed) &&
 		storedexpr.ReferencesColumn(x.ValidFrom, f.Computed) && storedexpr.ReferencesColumn(x.ValidTo, f.Computed)
 }
 
-// CheckSplitColumns fails like an INSERT if the transaction's writes leave a row of t for which one of
-// the fields cannot be generated. keys has the key columns of the written rows, or is nil if they
-// are unknown. Committed rows are ignored, because a stream or an earlier release may have split them.
+// CheckSplitColumns checks the generated columns in fields after the transaction's writes have
+// split stored rows of a temporal table. If a column cannot be computed for a shortened period, it
+// returns the same error as an INSERT would. keys holds the key columns of the written rows, or is
+// nil if they are unknown. Periods that were already committed are ignored, because a stream or an
+// earlier release may have split them.
 func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields []int, keys *column.Batch) error {
 	rules, err := RulesOf(r.Ctx, env, t)
 	if err != nil || keys != nil && keys.N == 0 {
@@ -49,7 +55,9 @@ func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields
 		for _, input := range x.Fields {
 			q.Columns = append(q.Columns, sql.Column(t.Schema.Fields[input].Name))
 		}
-		if !storedexpr.ReferencesColumn(t.Temporal().ValidFrom, t.Schema.Fields[field].Computed) { // An open period keeps the stored value.
+		if !storedexpr.ReferencesColumn(t.Temporal().ValidFrom, t.Schema.Fields[field].Computed) {
+			// The expression does not use the start of the period, so rows without an end keep
+			// their stored value. Skip them.
 			q.Where = append(q.Where, sql.Op(sql.Column(t.Temporal().ValidTo), "<", sql.String("infinity")))
 		}
 		var invalid error
@@ -61,7 +69,8 @@ func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields
 			invalid = (&Rules{Generated: map[int]*RowExpr{field: x}}).Generate(r.FnCtx, t, rows)
 			return invalid
 		}
-		// Most tables have no invalid rows, which a scan without a join can show.
+		// Most tables have no invalid rows, so try a plain scan first. Only if it finds one, repeat
+		// it with an anti join that excludes committed rows.
 		if err = scanUnguarded(env, r, b.Statement(q.Node()), generate); invalid != nil {
 			committed := sql.Select{Columns: []*pg.Node{sql.True()}, From: fromState(env, &b, t, "committed", sql.PointTime), Where: keyFilter(t, keys)}
 			for _, name := range append(slices.Clone(t.Temporal().Key), t.Temporal().ValidFrom, t.Temporal().ValidTo) {
@@ -82,7 +91,7 @@ func keyFilter(t *schema.Table, keys *column.Batch) (conditions []*pg.Node) {
 	if keys == nil || keys.N > maxFilterKeys {
 		return nil
 	}
-	format := &fn.Context{} // Session settings could round the values.
+	format := &fn.Context{} // default settings, because the session's could round the values
 	for c, name := range t.Temporal().Key {
 		list := &pg.List{}
 		for i := range keys.N {

@@ -16,11 +16,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// A write to a PERIOD table splits the stored rows that it partly covers. Their remainders are never
-// written, so Rules.Check does not see them.
+// In a temporal table with explicit periods (PERIOD), a write splits the stored rows that it partly
+// overlaps. The remaining pieces of these rows are never written, so Rules.Check does not see them.
 
-// openEndAsNull returns the input of generation expression x. If x uses both bounds of a period, it
-// sees an open end as NULL. Otherwise the length of an open period would be an error.
+// openEndAsNull returns the input rows for the generated column expression x. If x uses both bounds
+// of the valid-time period, an infinite end is replaced with NULL. Otherwise an expression such as
+// end - start would fail for open-ended periods.
 func openEndAsNull(t *schema.Table, x *RowExpr, rows *column.Batch) *column.Batch {
 	period := t.Temporal()
 	if period == nil {
@@ -74,7 +75,8 @@ func CheckSplitRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []
 	if _, err := RulesOf(r.Ctx, env, t); err != nil { // authorizes the side effects of the checks
 		return err
 	}
-	// Most tables have no violations, which one scan can show.
+	// Most tables have no violations at all, so try a single scan before excluding the committed
+	// rows.
 	if err := findViolation(env, r, t, checks, false); sqlerr.Code(err) != sqlerr.CheckViolation {
 		return err
 	}

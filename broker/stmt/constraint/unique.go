@@ -35,8 +35,9 @@ type KeyChecker struct {
 	// Written is the table's committed row count before the statement's first read. All its queries
 	// see at least these rows.
 	Written uint64
-	// Checked names the keys that ON CONFLICT has already looked up. For these keys, only the first
-	// Fresh rows have new values; later rows keep the key of the row they replace.
+	// Checked names the unique keys that ON CONFLICT has already looked up. Fresh is the number of
+	// leading rows that have new values for these keys. The remaining rows keep the key of the
+	// stored row that they replace.
 	Checked  []string
 	Fresh    int
 	memory   *resource.Account
@@ -93,7 +94,8 @@ func (k *KeyChecker) AddKey(u schema.Unique) {
 	k.Keys = append(k.Keys, key)
 }
 
-// keyBytes estimates the fixed memory per key. Strings are charged separately, twice.
+// keyBytes estimates the fixed memory overhead per key. String values are charged in addition, at
+// twice their size.
 const keyBytes = 100
 
 // Add collects the keys of rows that have the columns of the table.
@@ -182,8 +184,9 @@ func (k *KeyChecker) encode(dst []byte, key *UniqueKey, row int) (_ []byte, ok b
 	return rel.AppendRowKey(append(dst, key.prefix...), key.cols, row), true
 }
 
-// EachDuplicate calls f for each row that repeats a key of an earlier row. Duplicates, and rows for
-// which left returns true, do not count as earlier rows. left may be nil.
+// EachDuplicate calls f for each row that has the same value for a unique key as an earlier row.
+// Rows for which left returns true are skipped, and left may be nil. Later rows are not compared
+// with skipped rows or with duplicates.
 func (k *KeyChecker) EachDuplicate(left func(row int) bool, f func(key *UniqueKey, row int) error) error {
 	unique, seen := k.uniqueRows(), map[string]struct{}{}
 	var buf []byte
@@ -344,8 +347,9 @@ func (k *KeyChecker) FindVisible(env *stmt.Env, r *stmt.Execution, key *UniqueKe
 	return env.RunLookup(r, l, key.cols, k.rows.N, found)
 }
 
-// RequireInSnapshot fails unless the transaction's snapshot has a key of each of the given rows.
-// Otherwise the transaction would skip a row and then not find its key. It modifies rows.
+// RequireInSnapshot returns a serialization failure unless, for each of the given new rows, the
+// stored row that it conflicts with is visible in the transaction's snapshot. Otherwise ON CONFLICT
+// could skip a row because of a key that the transaction cannot see. It modifies rows.
 func (k *KeyChecker) RequireInSnapshot(env *stmt.Env, r *stmt.Execution, rows map[int]bool) error {
 	for i := 0; i < len(k.Keys) && len(rows) > 0; i++ {
 		if err := k.FindVisible(env, r, &k.Keys[i], nil, func(row int, _ []byte) error { delete(rows, row); return nil }); err != nil {

@@ -185,7 +185,9 @@ func ArbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 		case slices.ContainsFunc(x.Parts, missing) || slices.ContainsFunc(parts, extra):
 		case x.Where == "" || sameExpression(x.Where, where):
 			return x, nil
-		case where != "": // PostgreSQL tries to prove that the predicate implies that of the index
+		case where != "":
+			// PostgreSQL would try to prove that this predicate implies the index's predicate.
+			// Alluvium requires them to be identical.
 			unproven = sqlerr.Unsupported("an ON CONFLICT predicate that differs from the predicate of the unique index").
 				WithHint("Use WHERE %s.", x.Where)
 		}
@@ -226,8 +228,9 @@ func readExpression(text string) (*pg.Node, error) {
 	return sqltree.WithoutPositions(e.Root().GetSelectStmt().TargetList[0].GetResTarget().Val), nil
 }
 
-// readColumnExpression is readExpression for an expression over the columns of a table. Names in a
-// tree without text are matched exactly, so each gets the case of its column.
+// readColumnExpression is like readExpression, for an expression over the columns of t. It replaces
+// each column reference with the column's exact name, because names in a syntax tree without source
+// text are matched case-sensitively.
 func readColumnExpression(t *schema.Table, text string) (*pg.Node, error) {
 	e, err := readExpression(text)
 	if err != nil {

@@ -117,9 +117,10 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	case addsKeys:
 		return tag, addKeys(ctx, env, r, k.Table, unchanged, t, apply)
 	case rewrites || len(t.Validations) > 0 && env.Txn.DefersCommit():
-		// A row that a transaction or a file load commits before this transaction was neither
-		// converted nor validated, so the log must reject this commit. A later transaction is
-		// rejected because of its schema version, and this commit aborts the loads that are open.
+		// Rows that another transaction or a batch load commits in the meantime would be neither
+		// converted nor validated, so this commit requires the table to be unchanged. Writers that
+		// try to commit afterward are covered too: a transaction is rejected because its schema
+		// version is stale, and open loads are aborted by this commit.
 		return tag, env.Txn.Atomically(ctx, func() error {
 			if err := env.Txn.Apply(ctx, unchanged); err != nil {
 				return err
@@ -198,9 +199,9 @@ func validateRows(ctx context.Context, env *stmt.Env, k *catalog.ResolvedRelatio
 	return nil
 }
 
-// revalidateRows checks for rows that were committed between the first validation and the schema
-// change. Later rows cannot violate the constraints. If it finds one, it removes the new
-// constraints again.
+// revalidateRows validates new constraints a second time, to cover rows that were committed between
+// the first validation and the schema change. Later rows cannot violate the constraints. If it
+// finds a violation, it removes the new constraints again.
 func revalidateRows(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, list []ddl.Validation) error {
 	failed := validateRows(ctx, env, k, list)
 	now := env.Catalog().ByID(k.ID)

@@ -81,7 +81,7 @@ type dropPlan struct {
 	r                  *stmt.Execution
 	cascade, missingOk bool // CASCADE, IF EXISTS
 	cmds               []*pb.Command
-	tables             []string // raw names of the dropped tables
+	tables             []string // names in the cluster state of the dropped tables
 	temporary          []string
 	seen               map[uint32]bool
 	rollups            []*catalog.ViewDefinition // views whose star-trees are no longer needed

@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// editHybrid returns the commands that change a table, or the configs of both tables of a hybrid table.
+// editHybrid returns the commands that apply change to a table. For a hybrid table, it applies
+// change to both the REALTIME and the OFFLINE part.
 func editHybrid(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) ([]*pb.Command, error) {
 	cmd, err := object.EditCommand(env, r, k, change)
 	if err != nil {
@@ -28,7 +29,8 @@ func editHybrid(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, c
 	return cmds, err
 }
 
-// editOffline returns the command, if any, that repeats a change in the OFFLINE table of a hybrid table.
+// editOffline returns the command that applies change to the OFFLINE part of a hybrid table. It
+// returns nil if the table is not hybrid or nothing changes.
 func editOffline(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) ([]*pb.Command, error) {
 	if k.Offline == nil {
 		return nil, nil
@@ -63,7 +65,8 @@ func alterOffline(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation,
 		}
 		current := t.Schema
 		t.Schema = next
-		dropOrphanedIndexes(env, k, t) // The caller drops their catalog objects.
+		// Only the config change is needed here. The caller drops the indexes' catalog objects.
+		dropOrphanedIndexes(env, k, t)
 		t.Schema = current
 		return nil
 	})

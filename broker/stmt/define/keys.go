@@ -147,8 +147,8 @@ func checkReferencedKeys(env *stmt.Env, k *catalog.ResolvedRelation, stays func(
 	return nil
 }
 
-// editReferencingKeys returns commands that apply change to the foreign keys of other tables that
-// reference table raw.
+// editReferencingKeys returns the commands that apply change to every foreign key in another table
+// that references the table named raw.
 func editReferencingKeys(env *stmt.Env, r *stmt.Execution, raw string, change func(*schema.ForeignKey)) (cmds []*pb.Command, err error) {
 	seen := map[uint32]bool{}
 	for _, ref := range env.Catalog().Referring(raw) {

@@ -93,7 +93,8 @@ func createRollup(ctx context.Context, env *stmt.Env, r *stmt.Execution, at obje
 	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, append(cmds, put)...)
 }
 
-// editRollups is editHybrid for the table that stores a view's pre-aggregated rows.
+// editRollups returns the commands that apply change to the table whose segments store a
+// materialized view's pre-aggregated rows.
 func editRollups(env *stmt.Env, r *stmt.Execution, table uint32, change func(*ddl.Table) error) ([]*pb.Command, error) {
 	k := env.Catalog().ByID(table)
 	if k == nil {
@@ -226,8 +227,8 @@ func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition) (
 	return tree, err
 }
 
-// rollupCommands returns commands that add (keep) or remove the star-trees of views. A tree that
-// another view shares is not removed.
+// rollupCommands returns the commands that add the star-trees of materialized views if keep is
+// true, and otherwise remove them. A tree that another view shares is not removed.
 func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep bool, views ...*catalog.ViewDefinition) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	for len(views) > 0 {
@@ -250,7 +251,7 @@ func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep 
 				trees = append(trees, tree)
 			case keep:
 				return nil, err
-			} // otherwise the tree was already removed with a dropped column
+			} // On removal, an error means that the tree was already dropped together with a column.
 		}
 		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.ViewDefinition) bool { return d.Rollup == table })
 		some, err := editRollups(env, r, table, func(t *ddl.Table) error {

@@ -51,7 +51,8 @@ func ownerOf(q *catalog.Sequence) []uint32 {
 	return []uint32{q.Table}
 }
 
-// alterSequence executes ALTER SEQUENCE. Values that brokers have cached are skipped.
+// alterSequence executes ALTER SEQUENCE. Values that brokers have preallocated are discarded, which
+// leaves a gap in the sequence.
 func alterSequence(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "ALTER SEQUENCE"
 	a := p.Parsed.Node.GetAlterSeqStmt()

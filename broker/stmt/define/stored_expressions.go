@@ -105,8 +105,8 @@ func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *sc
 	return nil
 }
 
-// checkUnreferenced rejects a DROP that takes a sequence or a function away from an expression of
-// a table that remains.
+// checkUnreferenced rejects dropping a sequence or function that a stored expression, such as a
+// column default, still uses, unless the expression's table is dropped too.
 func (x *dropPlan) checkUnreferenced() error {
 	var uses map[uint32][]catalog.ExpressionUse
 	for _, o := range x.env.Catalog().Objects() {

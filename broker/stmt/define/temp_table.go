@@ -135,7 +135,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 		return sqlerr.Unsupported("adding a key or a sequence to a temporary table").WithHint("Declare keys in CREATE TEMPORARY TABLE.")
 	}
 	fields := t.Schema.Fields
-	// reshape stores constants and evaluates no expression.
+	// Defaults must be constants, because reshape does not evaluate expressions.
 	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Backfill, f.Name) })
 	if len(x.Blocks) > 0 && (computed || len(t.Rechecks()) > 0) {
 		return sqlerr.Unsupported("adding a column with a non-constant default or a CHECK constraint to a non-empty temporary table")

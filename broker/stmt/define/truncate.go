@@ -86,7 +86,8 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 			}
 			return restartSequences(ctx, env, r, t.tables)
 		})
-		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts { // a concurrent nextval causes a conflict
+		// Retry after a serialization failure, which a concurrent nextval can cause.
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts {
 			return err
 		}
 	}

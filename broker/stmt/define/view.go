@@ -22,7 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// readSelect parses the text of a definition, which is one query.
+// readSelect parses the SQL of a view or function definition, which must be a single query.
 func readSelect(text string) (*sql.Statement, error) {
 	list, err := sql.Parse(text, false)
 	if err != nil {
@@ -41,7 +41,8 @@ func createView(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	if v.WithCheckOption > pg.ViewCheckOption_NO_CHECK_OPTION {
 		return tag, sqlerr.Unsupported("WITH CHECK OPTION")
 	}
-	// The grammar wraps the query of a recursive view in a WITH clause that the text does not have.
+	// Detect CREATE RECURSIVE VIEW. The parser rewrites it to a WITH clause, which has no location
+	// in the SQL text.
 	if ctes := v.Query.GetSelectStmt().GetWithClause().GetCtes(); len(ctes) > 0 && ctes[0].GetCommonTableExpr().GetLocation() < 0 {
 		return tag, sqlerr.Unsupported("CREATE RECURSIVE VIEW").WithHint("Use WITH RECURSIVE in the query of the view.")
 	}

@@ -19,8 +19,8 @@ type implicitUpsert struct {
 	keys    []int
 	compare []int // comparison columns; if empty, the last row wins
 
-	// incoming holds the rows that were passed to the latest method. groups lists their row numbers
-	// for each key in input order, and groupOf maps a key to its group.
+	// incoming holds the statement's new rows, as recorded by implicitUpsert.latest. groups lists
+	// their row numbers for each key in input order, and groupOf maps a key to its index in groups.
 	incoming *column.Batch
 	groups   [][]int
 	groupOf  map[string]int
@@ -53,7 +53,8 @@ func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 	return prepareConflict(ctx, env, p, t, to, clause, own)
 }
 
-// values returns the comparison values of a row.
+// values returns a row's values in the comparison columns, which determine which of two rows is
+// newer.
 func (o *implicitUpsert) values(b *column.Batch, row int) []column.Value {
 	out := make([]column.Value, len(o.compare))
 	for i, c := range o.compare {
@@ -70,8 +71,8 @@ func (o *implicitUpsert) key(dst []byte, b *column.Batch, row int) []byte {
 	return rel.AppendRowKey(dst, cols, row)
 }
 
-// latest combines the rows of each key into the row to insert if the key is new. It returns rows
-// itself if o is nil or no key occurs twice.
+// latest merges the incoming rows that have the same key into one row, which is inserted if the key
+// is new. It returns rows itself if o is nil or no key occurs twice.
 func (o *implicitUpsert) latest(rows *column.Batch) *column.Batch {
 	if o == nil {
 		return rows
@@ -104,8 +105,9 @@ func (o *implicitUpsert) latest(rows *column.Batch) *column.Batch {
 	return out
 }
 
-// withoutLate returns the incoming rows that take effect when they are applied, in their order, to
-// a row with the given comparison values.
+// withoutLate drops out-of-order rows. Starting from a row with the given comparison values, it
+// goes through the incoming rows in order, and returns the ones that supersede the newest row so
+// far.
 func (o *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer []int) {
 	for _, i := range rows {
 		if now, ok := segment.Newer(values, o.values(o.incoming, i)); ok {
@@ -130,9 +132,10 @@ func (o *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
 	return segment.MergeValues(o.how[c], old, fresh)
 }
 
-// over implements updatePlan.over. found has the segment, row number and columns of the stored
-// rows. Incoming rows are applied one by one instead of combined, because a row older than the
-// stored one must not contribute any value. A stored row with only older incoming rows is omitted.
+// over merges the incoming rows into the stored rows in found. It implements updatePlan.over. found
+// has each stored row's segment, row number and columns. Incoming rows are applied one by one
+// instead of combined, because a row older than the stored row must not contribute any value. A
+// stored row is omitted if all incoming rows with its key are older.
 func (o *implicitUpsert) over(found *column.Batch) *column.Batch {
 	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
 	newer := make([][]int, found.N)

@@ -228,7 +228,7 @@ func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 		}
 	}
 	times := stmt.MaxAttempts
-	if _, ok := ins.conflict.(*onConflict); ok { // conflicts on hot keys can recur
+	if _, ok := ins.conflict.(*onConflict); ok { // allow more attempts, because conflicts on hot keys can recur
 		times = maxConflictAttempts
 	}
 	return env.Retry(r, p, times, func(w stmt.Statement) error { return w.(*insertPlan).once(env, r, params) })
@@ -256,7 +256,8 @@ func (ins *insertPlan) once(env *stmt.Env, r *stmt.Execution, params []column.Va
 		return err
 	}
 	fresh, err := ins.conflict.resolve(r, k, params)
-	if err == nil && ins.returning != nil { // before the commit, so that an error writes nothing
+	// Evaluate RETURNING before the commit, so that nothing is written if it fails.
+	if err == nil && ins.returning != nil {
 		r.Batches, err = ins.returning.compute(env, r, k.retained, fresh, params)
 	}
 	if err != nil {
@@ -344,7 +345,7 @@ func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Ba
 }
 
 // FillTable inserts the rows of a query into a table with the same columns, and returns the command
-// tag. none is WITH NO DATA.
+// tag. If none is true, as for WITH NO DATA, it inserts nothing.
 func FillTable(env *stmt.Env, r *stmt.Execution, t *schema.Table, source *stmt.Prepared, none bool) (string, error) {
 	if none {
 		return "CREATE TABLE AS", nil

@@ -124,7 +124,7 @@ func defaultParamTypes(types []schema.Type) []schema.Type {
 // valueBinder reads the expressions of VALUES.
 type valueBinder struct {
 	ctx    *fn.Context
-	types  []schema.Type // of parameters
+	types  []schema.Type // parameter types
 	exprs  []*pg.Node    // expressions that need the planner
 	fields []*schema.Field
 }
@@ -219,7 +219,8 @@ func (ins *insertPlan) writeValues(env *stmt.Env, r *stmt.Execution, k *tableWri
 	return nil
 }
 
-// gatherCells appends column at of VALUES to out.
+// gatherCells appends the values of one column of the VALUES list to out. at is the index of that
+// column.
 func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field int, rows [][]cell, at int, computed, params []column.Value) error {
 	f := &ins.table.Schema.Fields[field]
 	to := out.Type

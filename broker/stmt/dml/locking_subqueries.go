@@ -9,12 +9,13 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 )
 
-// Only the outermost query of a plan can lock rows. A subquery of INSERT, UPDATE or DELETE that has
-// a locking clause is therefore moved into WITH, where it becomes a separate part of a combined
-// statement: it runs once and locks its rows, and the write then reads the stored result. A locking
-// clause that cannot be moved is rejected by checkLocksTaken.
+// Only the outermost query of a plan can lock rows. If a subquery of INSERT, UPDATE or DELETE has a
+// locking clause such as FOR UPDATE, it is therefore turned into a CTE that is executed separately,
+// like a data-modifying CTE. It runs once and locks its rows, and the write then reads the stored
+// result. checkLocksTaken rejects a locking clause that cannot be moved.
 
-// lockingPrefix and a number name a subquery that was moved into WITH.
+// lockingPrefix is the prefix of the generated CTE names for subqueries with a locking clause. A
+// number follows it.
 const lockingPrefix = "~locking"
 
 // lockingSubqueries returns the subqueries with a locking clause in the FROM, USING and WHERE
@@ -51,8 +52,8 @@ func lockingSubqueries(parsed *pg.Node) (found []*pg.Node) {
 	return found
 }
 
-// LocksForWrite reports whether an INSERT, UPDATE or DELETE has a locking clause that a combined
-// statement can execute.
+// LocksForWrite reports whether an INSERT, UPDATE or DELETE has a subquery with a locking clause
+// that can be executed as a separate CTE.
 func LocksForWrite(n *pg.Node) bool {
 	if n.GetInsertStmt() == nil && n.GetUpdateStmt() == nil && n.GetDeleteStmt() == nil {
 		return false
@@ -62,12 +63,15 @@ func LocksForWrite(n *pg.Node) bool {
 	})
 }
 
-// hoistLockingSubqueries moves the locking subqueries of last, and of the data-modifying statements
-// in ctes, into new queries of WITH. It modifies the statements and returns the extended list.
+// hoistLockingSubqueries turns each subquery that has a locking clause into a new CTE. It searches
+// the main statement (last) and the data-modifying statements in ctes. It modifies these statements
+// and returns the extended list of CTEs.
 func hoistLockingSubqueries(ctes []*pg.Node, last *pg.Node) (out []*pg.Node) {
 	hoist := func(parsed *pg.Node) {
 		if with := syntax.WithOf(parsed); with == nil || *with != nil {
-			return // The subquery could refer to the statement's own WITH.
+			// Leave a statement that has its own WITH clause unchanged. Its subqueries could refer
+			// to these CTEs, which would be out of scope after hoisting.
+			return
 		}
 		for _, sub := range lockingSubqueries(parsed) {
 			cte := &pg.CommonTableExpr{Ctename: lockingPrefix + strconv.Itoa(len(out)), Ctequery: &pg.Node{Node: sub.Node}, Location: -1}

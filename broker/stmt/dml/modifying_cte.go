@@ -29,18 +29,20 @@ import (
 // ctePlan is a prepared statement with data-modifying or locking CTEs.
 type ctePlan struct{ parts []*ctePart }
 
-// ctePart is a CTE that is executed separately, or the main statement. A read-only CTE is a part
-// only if it locks rows or has several readers.
+// ctePart is one step of a ctePlan: a CTE that is executed separately, or the main statement. A
+// read-only CTE is executed separately only if it locks rows or is referenced by several
+// statements.
 type ctePart struct {
 	*stmt.Prepared
 	name string        // the CTE's name; "" for the main statement
 	rows *column.Batch // result in the current execution
 }
 
-// partPrefix is the schema under which EXPLAIN finds the relations with the rows of parts.
+// partPrefix is the pseudo-schema of the relations that hold the results of separately executed
+// CTEs. EXPLAIN recognizes these relations by it.
 const partPrefix = "~with"
 
-// partName names the relation with the rows of part i.
+// partName returns the name of the relation that holds the result of step i of a ctePlan.
 func partName(i int) string { return sql.HiddenName(partPrefix + strconv.Itoa(i)) }
 
 // PrepareWithCTEs prepares a statement that has data-modifying CTEs or locking subqueries.
@@ -67,7 +69,9 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 		part, names := cte.Ctequery, cte.Aliascolnames
 		if part.GetSelectStmt() != nil {
 			switch readers := readersOf(cte.Ctename, slices.Delete(slices.Clone(with.Ctes), i, i+1), last); {
-			case readers > 0 && syntax.HasLockingClause(part): // It must be the outermost query of its plan.
+			case readers > 0 && syntax.HasLockingClause(part):
+				// Execute the CTE separately, because only the outermost query of a plan can lock
+				// rows.
 			case readers < 2:
 				known = append(known, n)
 				continue
@@ -95,7 +99,8 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	return nil
 }
 
-// readersOf counts the statements among others and last that reference a CTE.
+// readersOf counts the statements that reference a CTE, among the other CTEs (others) and the main
+// statement (last).
 func readersOf(name string, others []*pg.Node, last *pg.Node) (n int) {
 	for _, o := range append(others, last) {
 		if sqltree.Mentions(o, name) {
@@ -117,8 +122,8 @@ func readOf(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
 	return out
 }
 
-// add prepares a part with the CTEs in known in scope. types accumulates the parameter types that
-// the parts infer.
+// add prepares a CTE or the main statement as the next step of c. known lists the CTEs that are in
+// scope. types accumulates the parameter types that the steps infer.
 func (c *ctePlan) add(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, n *pg.Node, known []*pg.Node, recursive bool, types *[]schema.Type) error {
 	if read := readOf(n, known); len(read) > 0 {
 		with := syntax.WithOf(n)
@@ -126,7 +131,9 @@ func (c *ctePlan) add(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name
 	}
 	params, given := sqltree.Params(n), slices.Clone(*types)
 	for i := range slices.Max(append(params, 0)) {
-		if !slices.Contains(params, i+1) { // another part determines the real type
+		if !slices.Contains(params, i+1) {
+			// This step does not use the parameter, so any type will do. Another step determines
+			// the real type.
 			setParam(&given, i+1, schema.Text)
 		}
 	}
@@ -179,7 +186,9 @@ func writtenTable(p *stmt.Prepared) *schema.Table {
 	return nil
 }
 
-// checkTarget rejects targets for which later parts would not see the state before the first part.
+// checkTarget rejects a write to t if later steps of the same statement could not see the table as
+// it was before the statement. That applies to temporary tables, and to a second write to a
+// temporal table.
 func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
 	if env.Txn.Temps.Of(t) != nil {
 		return sqlerr.Unsupported("writing to temporary table " + t.Name + " together with other data-modifying statements")
@@ -190,7 +199,7 @@ func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
 	return nil
 }
 
-// relation returns the rows of a part as a relation.
+// relation returns the result of a separately executed CTE as a relation that later steps can read.
 func (x *ctePart) relation() *plan.Relation {
 	v := &plan.Virtual{Schema: partPrefix, Name: x.name, Scan: func(*fn.Context, []int) (*column.Batch, error) { return x.rows, nil }}
 	for _, c := range x.Columns {
@@ -203,7 +212,8 @@ func (x *ctePart) relation() *plan.Relation {
 	return r
 }
 
-// exposeCTEs makes the results of c's parts visible to the planner, until back is called.
+// exposeCTEs makes the results of c's separately executed CTEs visible to the planner, until the
+// returned function is called.
 func exposeCTEs(env *stmt.Env, c *ctePlan) (back func()) {
 	old := env.CTERelations
 	env.CTERelations = c.relations
@@ -271,7 +281,7 @@ type mutation interface {
 	once(env *stmt.Env, r *stmt.Execution, params []column.Value) error
 }
 
-// run executes a part and leaves its rows in r.Batches.
+// run executes one CTE or the main statement, and leaves its result in r.Batches.
 func (x *ctePart) run(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
 	if x.IsWrite() {
 		return x.Statement.(mutation).once(env, r, params)

@@ -70,7 +70,7 @@ func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *sc
 			where = append(where, sql.Equal(syntax.InternalColumn(target, name), syntax.InternalColumn(excluded, name)))
 		}
 	}
-	if err := rejectSnapshotTarget(p.Parsed, to, "UPDATE"); err != nil { // takes precedence over a missing privilege
+	if err := rejectSnapshotTarget(p.Parsed, to, "UPDATE"); err != nil { // report this error rather than a missing privilege
 		return nil, err
 	}
 	out.update = &updatePlan{extra: excludedRows(t, &out.excluded)}
@@ -219,7 +219,9 @@ func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint
 		return !slices.ContainsFunc(c.keys, func(u schema.Unique) bool { return u.Name == key.Name })
 	})
 	taken, duplicate = make([]bool, keys.Len()), make([]bool, keys.Len())
-	var skipped map[int]bool // rows that are skipped because of committed rows, if there is a snapshot
+	// skipped collects the rows that DO NOTHING skips because they conflict with a committed row.
+	// It is needed only if the transaction reads from a fixed snapshot.
+	var skipped map[int]bool
 	if c.update == nil && env.Txn.Repeatable() {
 		skipped = map[int]bool{}
 	}
@@ -257,7 +259,9 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 		return err
 	}
 	frees := c.update.newFreed(env)
-	if frees != nil { // the query's snapshot must be newer than the row counts in frees
+	if frees != nil {
+		// Take a new snapshot. Conflict detection for foreign keys starts at the committed row
+		// counts that newFreed has just recorded, so the query must see all rows up to them.
 		r.Runner = env.OpenRunner(r, false)
 	}
 	_, err := c.update.collect(r, strategyOf(k.table).newApplier(r, k), k, params, frees)

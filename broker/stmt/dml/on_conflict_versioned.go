@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// conflictKey defines which rows of a versioned table conflict: those with the same key and, in a
-// temporal table, overlapping valid time.
+// conflictKey defines when two rows of an append-only (temporal or upsert) table conflict: they
+// have the same key and, in a temporal table, overlapping valid time.
 type conflictKey struct {
 	key      []string
 	from, to string // columns of valid time, "" for none
@@ -40,8 +40,8 @@ func (x *conflictKey) has(column string) bool {
 	return slices.Contains(x.key, column) || column == x.from || column == x.to
 }
 
-// conflictAction says how an insert into a versioned table handles rows that overlap stored
-// versions.
+// conflictAction specifies how an insert into an append-only (temporal or upsert) table handles
+// rows that conflict with stored versions.
 type conflictAction uint8
 
 const (
@@ -53,8 +53,8 @@ const (
 	doUpdate
 )
 
-// resolveConflictAction sets the conflict handling of an INSERT or PUT into a versioned table. A
-// plain INSERT fails on overlaps only in a temporal table.
+// resolveConflictAction sets the conflict handling of an INSERT or PUT into an append-only
+// (temporal or upsert) table. A plain INSERT fails on a conflict only in a temporal table.
 func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.InsertStmt) error {
 	c, t := n.OnConflictClause, ins.table
 	if c == nil && !parsed.IsPut() && t.Model() == schema.ModelTemporal {
@@ -167,9 +167,9 @@ func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *colum
 	return env.ForEachBatch(r, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, f)
 }
 
-// versionedConflict is the conflictHandler of a versioned table. With doUpdate, SET is applied to a
-// stored version where a new row of its key overlaps it. For the rest of its period, the new row is
-// written unchanged.
+// versionedConflict is the conflictHandler of an append-only (temporal or upsert) table. With
+// doUpdate, SET is applied to a stored version for the period in which a new row with the same key
+// overlaps it. For the rest of its period, the new row is written unchanged.
 type versionedConflict struct {
 	action conflictAction
 	update *updatePlan // for doUpdate: the stored versions, updated and clipped to the new row's period
@@ -223,7 +223,9 @@ func (x *versionedConflict) begin(r *stmt.Execution, k *tableWriter) {
 	if x.action == rejectOverlaps {
 		k.retained = emptyRows(k.table)
 		k.collectKeys(r, nil)
-	} else { // the collector only accounts for the memory of the buffered rows
+	} else {
+		// Buffer all rows until the conflict action runs. The KeyCollector checks no keys here; it
+		// only accounts for the rows' memory.
 		k.keys, k.bufferOnly = constraint.NewKeyCollector(k.table, r.FnCtx.Memory), true
 	}
 }
@@ -276,8 +278,9 @@ func (x *versionedConflict) applyAction(env *stmt.Env, r *stmt.Execution, k *tab
 	return k.add(fresh)
 }
 
-// write writes the result of the conflict action to k. overlaps[i] are the periods in which row i
-// conflicts.
+// write executes ON CONFLICT DO UPDATE. overlaps[i] lists the periods in which row i conflicts with
+// stored versions. For these periods, write appends the updated versions to k, and for all other
+// periods the new row.
 func (x *versionedConflict) write(r *stmt.Execution, k *tableWriter, rows *column.Batch, overlaps []spans, params []column.Value) error {
 	times := newPeriodIndex(k.table, rows)
 	for i := range rows.N {

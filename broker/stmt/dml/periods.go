@@ -59,9 +59,10 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	return nil
 }
 
-// withSplitChecks calls apply, which hands the rows of k to the transaction, and then validates the
-// generated columns and CHECK constraints of the rows that were split. Even a PUT depends on stored
-// rows in that case, so it gets a base commit.
+// withSplitChecks calls apply, which adds the rows of k to the transaction. It then validates the
+// generated columns and CHECK constraints of the stored rows whose periods the new rows have split.
+// Because of this validation, even a blind PUT depends on stored rows, so conflict detection is
+// enabled for it (see setBase).
 func (k *tableWriter) withSplitChecks(r *stmt.Execution, apply func() error) error {
 	checks, generated := constraint.SplitChecks(k.table), constraint.SplitColumns(k.table)
 	if len(checks)+len(generated) == 0 {
@@ -257,7 +258,7 @@ func (t *periodIndex) add(row int) {
 	s.add(from, to)
 }
 
-// appendCut appends a row with its valid time replaced by part.
+// appendCut appends a copy of a row whose valid-time period is replaced with the interval part.
 func (t *periodIndex) appendCut(table *schema.Table, dst, rows *column.Batch, row int, part [2]int64) {
 	by := conflictKeyOf(table)
 	for c, v := range rows.Cols {

@@ -18,7 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// freedKey is a foreign key whose referenced values a DELETE or UPDATE can remove.
+// freedKey is a foreign key that references the target table of a DELETE or UPDATE, and whose
+// referenced values the statement may remove.
 type freedKey struct {
 	catalog.Referrer
 	from int // index of the key's first column in the query's output
@@ -127,9 +128,9 @@ func (f *freedKeys) runDeferred() error {
 	return nil
 }
 
-// enforce applies the referential action for each removed key that is still referenced, or fails if
-// there is no action. It returns the key hashes for the commit to validate. again has the keys of
-// the new rows.
+// enforce applies the referential action, such as CASCADE, for each removed key that is still
+// referenced, or fails if there is no action. It returns the key hashes that the commit validates.
+// again holds the keys of the statement's new rows, which may bring a removed key back.
 func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, deleted *txn.RowSet, again *constraint.KeyChecker) (changes []txn.Change, err error) {
 	if f == nil {
 		return nil, nil
@@ -146,7 +147,9 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 		ended := values.Where(func(k int) bool { _, stays := stay[prefix+values.Encoded[k]]; return !stays })
 		if x.verb != "UPDATE" || action == "" {
 			values = ended
-		} else { // referencing rows follow a changed key even if another row takes over the old value
+		} else {
+			// The ON UPDATE action applies to every changed key, even if another row takes over the
+			// old value.
 			values = values.Where(func(k int) bool { return f.changes(i, values.First[k]) })
 		}
 		if values.N == 0 {
@@ -154,7 +157,9 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 		}
 		others := deleted
 		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Columns, func(c string) bool { return slices.Contains(x.set, c) }) {
-			others = nil // updated rows of a self-referencing table keep their references
+			// The UPDATE does not change the referencing columns. In a self-referencing table, the
+			// updated rows therefore still count as references.
+			others = nil
 		}
 		found, err := findReferencedKey(env, r, ref, values, x.table, others)
 		if err != nil {
@@ -167,7 +172,9 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 		case x.verb == "UPDATE":
 			next := f.nextOf(i, values)
 			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, next, nil) })
-		case action == setDefault: // the default can reference a row that this statement deletes
+		case action == setDefault:
+			// Run SET DEFAULT after the DELETE, because the default value may reference a row that
+			// this statement deletes.
 			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, nil, nil) })
 		default:
 			if err := runAction(env, r, ref, action, values, nil, deleted); err != nil {
@@ -263,7 +270,9 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 	}
 	old := r.Runner
 	defer func() { r.Runner = old }()
-	r.Runner = env.OpenRunnerAt(r, false, "", nil) // the query's snapshot must be newer than the row counts
+	// Take a new snapshot, so that the action sees all rows that had been committed when conflict
+	// detection started (see freedKeys.written).
+	r.Runner = env.OpenRunnerAt(r, false, "", nil)
 	own := &stmt.Prepared{Parsed: syntax.Unguarded(b.Statement(query)), CatalogVersion: env.Txn.CatalogVersion()}
 	if err := x.prepare(r.Ctx, env, own, updateClauses{verb, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil}); err != nil {
 		return err

@@ -60,8 +60,9 @@ func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *s
 	return ret, nil
 }
 
-// compute evaluates RETURNING. The first fresh rows were inserted, and the rest were updated by ON
-// CONFLICT. Clients distinguish them by xmax, which is 0 only for inserted rows.
+// compute evaluates RETURNING. fresh is the number of leading rows that were inserted; the
+// remaining rows were updated by ON CONFLICT. Clients distinguish the two by xmax, which is 0 only
+// for inserted rows.
 func (ret *returning) compute(env *stmt.Env, r *stmt.Execution, rows *column.Batch, fresh int, params []column.Value) ([]*column.Batch, error) {
 	xmax := &column.Vector{Type: schema.Type{ID: schema.TypeXID}, N: rows.N, Int64s: make([]int64, rows.N)}
 	for i := fresh; i < rows.N; i++ {

@@ -13,9 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// planSource plans the query that produces the rows of the statement p. extra is an additional
-// relation in scope, or nil. The outputs of the query must be assignable as the targets map them. A
-// target may be nil.
+// planSource plans the query that produces the rows for the statement p. extra is an additional
+// relation in scope, or nil. Each non-nil target maps outputs of the query to table columns, and
+// planSource checks that these outputs can be assigned to their columns.
 func planSource(ctx context.Context, env *stmt.Env, p *stmt.Prepared, sel *pg.SelectStmt, types []schema.Type, extra *plan.Virtual, targets ...*insertPlan) (*stmt.Prepared, error) {
 	parsed := *p.Parsed
 	parsed.Node = sql.SelectNode(sel)
@@ -62,8 +62,9 @@ func selectRow(t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.No
 	return ins
 }
 
-// placeOutputs types the outputs of sel, which must be in field order, and adjusts ins.from for
-// offset columns that will precede them.
+// placeOutputs gives the untyped outputs of sel the types of their table columns. The outputs must
+// be in table column order. offset is the number of other outputs that will be placed before them,
+// and ins.from is shifted accordingly.
 func (ins *insertPlan) placeOutputs(sel *pg.SelectStmt, offset int, types *[]schema.Type) {
 	var cols []int
 	for i, from := range ins.from {

@@ -12,9 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// strategy is what differs between table models when SQL changes stored rows. UPDATE, DELETE, ON
-// CONFLICT DO UPDATE and MERGE all run a query for the affected rows and pass its output to a
-// tableWriter. The strategy decides which values the query computes and how old rows are retired.
+// strategy encapsulates how each kind of table (ordinary, temporal or upsert) changes stored rows.
+// UPDATE, DELETE, ON CONFLICT DO UPDATE and MERGE all run a query for the affected rows and pass
+// its output to a tableWriter. The strategy decides which values the query computes and how the old
+// rows are removed or superseded.
 type strategy interface {
 	// checkWritable fails if the session's settings forbid a write that depends on stored rows.
 	checkWritable(tx *txn.Txn, verb string) error
@@ -23,8 +24,9 @@ type strategy interface {
 	// assignments validates a SET list and returns the expressions of the new row by field, with nil
 	// for the stored value.
 	assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error)
-	// tombstone is like assignments for the row that is appended, with op, to delete a row. values is
-	// nil if the model deletes rows by position.
+	// tombstone returns the expressions and the operation of the row that is appended to delete a
+	// stored row. values has the same form as the result of assignments. It is nil if the table
+	// uses delete bitmaps instead.
 	tombstone() (values []*pg.Node, op schema.Op, err error)
 	// prepareConflict plans what an INSERT does with rows whose key is already stored.
 	prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, ins *insertPlan, n *pg.InsertStmt) (conflictHandler, error)
@@ -39,10 +41,12 @@ type applier interface {
 	// begin starts conflict detection, so it must precede the statement's query. set lists the columns
 	// that an UPDATE changes.
 	begin(verb string, set []string)
-	// retire takes a batch from the query of x, and returns the rows that x must change.
+	// retire handles the old rows that the query of an UPDATE or DELETE has found, for example by
+	// marking them as deleted. It returns the rows that x must change.
 	retire(x *updatePlan, found *column.Batch) *column.Batch
-	// retireMatched takes a batch from the query of m, with the result of clausesOf. Either it or
-	// writeMerged returns errMergedTwice if a row is changed again.
+	// retireMatched is like retire for a batch from the query of a MERGE. clause is the result of
+	// clausesOf. If a target row is changed twice, either retireMatched or writeMerged returns
+	// errMergedTwice.
 	retireMatched(m *mergePlan, found *column.Batch, clause []int) error
 	// writeMerged writes the table rows that a WHEN clause has built.
 	writeMerged(c mergeClause, rows *column.Batch) error
@@ -57,8 +61,8 @@ type applier interface {
 type conflictHandler interface {
 	// begin sets up k before it receives rows.
 	begin(r *stmt.Execution, k *tableWriter)
-	// resolve rejects, skips or applies the conflicting rows. It returns how many leading rows of k
-	// RETURNING reports as inserted.
+	// resolve rejects, skips or applies the conflicting rows. It returns the number of rows, at the
+	// start of k, that RETURNING must report as inserted rather than updated.
 	resolve(r *stmt.Execution, k *tableWriter, params []column.Value) (inserted int, err error)
 }
 

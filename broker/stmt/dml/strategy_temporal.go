@@ -49,8 +49,9 @@ func (x *updatePlan) clip(period *sql.TimeClause, name string, values []*pg.Node
 	}
 }
 
-// planResumed plans the rows that restore the old values where FOR PORTION OF ends. Only a FORWARD
-// table needs them, because its rows stay valid until the next version. found is the query of x.
+// planResumed plans the rows that restore the old values at the end of the FOR PORTION OF period.
+// Only a FORWARD table needs them, because its rows have no explicit end and stay valid until the
+// next version. found is the query that finds the rows for x.
 func (x *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Prepared, period *sql.TimeClause, name string, found *pg.SelectStmt) (err error) {
 	valid := x.table.Temporal()
 	if !valid.Forward {
@@ -69,9 +70,11 @@ func (x *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Pre
 	return err
 }
 
-// writeResumed appends the rows of x.resumed after the rows that k has received.
+// writeResumed appends the rows that restore the old values at the end of the FOR PORTION OF period
+// (see planResumed). They follow the rows that k has already received.
 func (x *updatePlan) writeResumed(r *stmt.Execution, k *tableWriter, params []column.Value) error {
-	if err := k.flush(); err != nil { // k.op applies to a whole block
+	// Flush before changing k.op, because all rows of a block have the same operation.
+	if err := k.flush(); err != nil {
 		return err
 	}
 	k.op, k.retained = schema.OpPut, nil

@@ -29,8 +29,8 @@ func (s upsertStrategy) checkUpdate(parsed *sql.Statement, u updateClauses) erro
 	return nil
 }
 
-// unchanged returns, by field, the expressions of a row that changes nothing. Nil means the stored
-// value.
+// unchanged returns, for each field, the expression to write if the statement leaves that field
+// unchanged. A nil expression stands for the stored value.
 func (s upsertStrategy) unchanged() []*pg.Node {
 	t := s.table
 	u, how, values := t.Config.Upsert, t.MergedBy(), make([]*pg.Node, len(t.Schema.Fields))

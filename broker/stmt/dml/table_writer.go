@@ -15,8 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// tableWriter receives the rows that one statement writes to one table. It stages one block in the
-// background while it fills the next. The caller calls finish, and always close.
+// tableWriter receives the rows that one statement writes to one table. It groups them into blocks,
+// and sends one block to the servers in the background while it fills the next. The caller calls
+// finish on success, and must always call close.
 type tableWriter struct {
 	env   *stmt.Env
 	temp  *txn.TempTable // working copy of a temporary table, or nil
@@ -49,8 +50,9 @@ type tableWriter struct {
 	// bufferOnly keeps all rows in memory, because a conflict action has yet to decide which are
 	// written.
 	bufferOnly bool
-	// op is the operation of rows in a temporal table. read is set if the rows derive from a read of
-	// that table, and collects their keys.
+	// op is the operation, such as put or delete, of the rows written to a temporal table. read is
+	// set if the rows derive from a read of that table. It collects their keys for conflict
+	// detection.
 	op   schema.Op
 	read *txn.TemporalRead
 	// keysUnchecked is true for an update of an upsert table. Its keys exist already, and are
@@ -97,7 +99,9 @@ func (k *tableWriter) add(b *column.Batch) error {
 	}
 	k.rows.Extend(b)
 	k.read.AddRows(b)
-	if k.keys != nil && !(k.keysUnchecked && k.keys.Len() > txn.MaxListedKeys) { // beyond this limit, the commit does not list keys
+	// If the keys serve only for conflict detection, stop collecting them at MaxListedKeys. A
+	// larger commit does not list its keys.
+	if k.keys != nil && !(k.keysUnchecked && k.keys.Len() > txn.MaxListedKeys) {
 		if err := k.keys.Add(b); err != nil {
 			return err
 		}
@@ -167,7 +171,7 @@ func (k *tableWriter) addOwned(b *column.Batch) error {
 	if b.N >= txn.MaxBufferedRows || txn.BatchSize(b) >= txn.BlockBytes {
 		return k.stage()
 	}
-	for i, v := range b.Cols { // more rows may be appended
+	for i, v := range b.Cols { // flatten the vectors, so that more rows can be appended
 		b.Cols[i] = v.Flatten()
 	}
 	return nil
@@ -274,20 +278,24 @@ func (k *tableWriter) finish() error {
 	return k.env.Txn.Apply(k.ctx, k.takeChanges()...)
 }
 
-// ownCommit reports whether the rows must bypass group commit and the write buffer, because a
-// temporal commit has one author and one base.
+// ownCommit reports whether the rows must bypass group commit and the transaction's write buffer. A
+// commit to a temporal table records a single author and a single base commit for conflict
+// detection, so these rows cannot be combined with others.
 func (k *tableWriter) ownCommit() bool {
 	return k.read != nil || k.table.Model() == schema.ModelTemporal && !k.env.Txn.DefersCommit()
 }
 
-// setBase makes a commit to a temporal table fail if the key of one of its rows is written after the
-// commit that the statement is about to read.
+// setBase enables conflict detection for a write to a temporal table. It records the commit that
+// the statement is about to read. The write then fails if a later commit has written one of the
+// same keys.
 func (k *tableWriter) setBase() {
 	if k.table.Model() != schema.ModelTemporal {
 		return
 	}
 	k.read = k.env.Txn.NewTemporalRead(k.table)
-	if k.inFlight != nil || len(k.staged) > 0 { // the keys of staged rows are no longer known
+	if k.inFlight != nil || len(k.staged) > 0 {
+		// The keys of rows that were already sent to servers are no longer known, so any concurrent
+		// write to the table is a conflict.
 		k.read.AddWholeTable()
 	} else if k.rows != nil {
 		k.read.AddRows(k.rows)
@@ -356,7 +364,8 @@ func (k *tableWriter) close() {
 	if k.refs != nil {
 		k.refs.Release()
 	}
-	k.awaitStaged() // the statement has already failed if a block is in flight
+	// Ignore the error. A block can still be in flight only if the statement has already failed.
+	k.awaitStaged()
 	if len(k.staged) > 0 {
 		k.env.Txn.Discard(k.staged)
 		k.staged = nil

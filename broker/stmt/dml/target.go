@@ -103,8 +103,9 @@ func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need ac
 	return err
 }
 
-// supportsRowSecurity reports whether a statement modifies only rows that its own query finds, and
-// that policies have therefore filtered.
+// supportsRowSecurity reports whether row-level security can be enforced for a statement. The
+// statement must modify only rows that its own query finds, because only these rows have been
+// filtered by the policies.
 func supportsRowSecurity(parsed *sql.Statement, t *schema.Table) bool {
 	if t.Model().Versioned() || t.Config.Overwrites() {
 		return false
@@ -118,7 +119,8 @@ func supportsRowSecurity(parsed *sql.Statement, t *schema.Table) bool {
 	return false
 }
 
-// streamHint says how the rows of a table with a stream are changed.
+// streamHint returns the error hint that explains how to change the rows of a table that ingests a
+// stream.
 func streamHint(t *schema.Table) string {
 	u := t.Config.Upsert
 	if u == nil {

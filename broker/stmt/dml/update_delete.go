@@ -98,7 +98,7 @@ func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepare
 		if portion = p.Parsed.TimesOf(u.target); portion != nil {
 			x.clip(portion.Valid, name, values)
 		}
-		written = sql.Table(u.target.Schemaname, u.target.Relname, u.target.Alias.GetAliasname()) // without FOR PORTION OF
+		written = sql.Table(u.target.Schemaname, u.target.Relname, u.target.Alias.GetAliasname()) // the target table without its FOR PORTION OF clause
 	}
 	x.joined = len(u.sel.FromClause) > 0
 	u.sel.FromClause = append(sql.From(u.target), u.sel.FromClause...)
@@ -166,7 +166,8 @@ func checkAssignable(f *schema.Field, v *pg.Node) error {
 	return nil
 }
 
-// assigned returns the expression of one column in SET, also of (a, b) = (1, 2).
+// assigned returns the expression that a SET clause assigns to one column. It also handles the form
+// SET (a, b) = (1, 2).
 func assigned(n *pg.Node) (*pg.Node, error) {
 	m := n.GetMultiAssignRef()
 	if m == nil {
@@ -247,7 +248,8 @@ func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Valu
 		return err
 	}
 	k.more = append(k.more, changes...)
-	if x.returning != nil { // before the commit, so that an error writes nothing
+	// Evaluate RETURNING before the commit, so that nothing is written if it fails.
+	if x.returning != nil {
 		if r.Batches, err = x.returning.compute(env, r, k.retained, k.retained.N, params); err != nil {
 			return err
 		}
@@ -294,10 +296,11 @@ func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, param
 	return n, err
 }
 
-// forEachTarget runs query, whose outputs rows maps to the table's fields, and passes its batches to
-// f. For a versioned table it keeps only the first join match of each version, which is identified
-// by its key and valid time. rows must map their stored values. For other tables,
-// applier.retire drops repeated matches by position.
+// forEachTarget runs query and passes its batches to f. With FROM or USING, the query can return a
+// target row several times. For an append-only table, forEachTarget keeps only the first occurrence
+// of each version, which it identifies by key and valid time. rows must map these columns to the
+// query outputs that hold their stored values. For other tables, applier.retire removes the
+// duplicates by row position.
 func (x *updatePlan) forEachTarget(env *stmt.Env, r *stmt.Execution, query *stmt.Prepared, rows *insertPlan, params []column.Value, f func(*column.Batch) error) error {
 	params = params[:min(len(params), len(query.ParamTypes))]
 	if !x.joined || !x.table.Model().Versioned() {

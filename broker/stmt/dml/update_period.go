@@ -19,9 +19,9 @@ func (x *updatePlan) movedColumn() string {
 	return ""
 }
 
-// collectMoved is collect for an UPDATE of the key or valid time. A new row does not supersede its
-// old row then, so the old row is retracted. All retractions precede all new rows, because a row can
-// move into the period that another one leaves.
+// collectMoved replaces collect for an UPDATE that changes the key or valid time. The new row then
+// does not supersede the old row, so the old row is explicitly retracted. All retractions precede
+// all new rows, because a row can move into the period that another row leaves.
 func (x *updatePlan) collectMoved(r *stmt.Execution, k *tableWriter, params []column.Value) (int64, error) {
 	before, after, reserved := emptyRows(x.table), emptyRows(x.table), int64(0)
 	defer func() { r.FnCtx.Memory.Release(reserved) }()
@@ -50,13 +50,15 @@ func (x *updatePlan) collectMoved(r *stmt.Execution, k *tableWriter, params []co
 		return k.add(old)
 	})
 	if err == nil {
-		err = k.flush() // k.op applies to a whole block
+		// Flush before changing k.op, because all rows of a block have the same operation.
+		err = k.flush()
 	}
 	k.op, k.retained = schema.OpPut, returned
 	if err == nil && after.N > 0 {
 		err = checkMoved(k.env, r, x.table, before, after)
 	}
-	const step = 1024 // rows, so that blocks keep their usual size
+	// Add the rows in small batches, so that blocks do not exceed their usual size.
+	const step = 1024
 	for first := 0; first < after.N && err == nil; first += step {
 		part := after.EmptyLike(0)
 		for ; part.N < min(step, after.N-first); part.N++ {
@@ -69,7 +71,9 @@ func (x *updatePlan) collectMoved(r *stmt.Execution, k *tableWriter, params []co
 	return int64(after.N), err
 }
 
-// checkMoved rejects rows of after that overlap each other, or a stored version that is not in before.
+// checkMoved validates an UPDATE of the key or valid time. before and after hold the old and the
+// new rows. The new rows must not overlap each other, nor any stored version other than the old
+// rows.
 func checkMoved(env *stmt.Env, r *stmt.Execution, t *schema.Table, before, after *column.Batch) error {
 	retracted, moved := newPeriodIndex(t, before), newPeriodIndex(t, after)
 	for i := range after.N {

@@ -71,7 +71,9 @@ func createMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 // newSalt returns the salt for a hash mask. Masks that administrators create share one salt, so
 // that hashed columns can be joined across tables.
 func newSalt(env *stmt.Env) string {
-	if env.Authz.Rights().Superuser() { // other users could use the shared salt to hash chosen values
+	// Only administrators get the shared salt. Other users could use it to hash guessed values and
+	// compare them with masked columns.
+	if env.Authz.Rights().Superuser() {
 		for _, p := range env.Authz.Rights().Model().Policies(0) {
 			if p.Mask != nil && strings.HasPrefix(p.Mask.Salt, sharedSalt) && env.Authz.Rights().Model().Owner(p.Table) == "" {
 				return p.Mask.Salt

@@ -32,7 +32,9 @@ func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access
 	}
 	edits := NewACLEdits(env)
 	if u := rights.Model().Role(owner); rights.Model().Owner(o.ID) == "" && o.ID != 0 && (u == nil && !access.Predefined(owner) || u.GetAdmin()) {
-		return nil // administrators already own it, so restoring a dump changes nothing
+		// An object without an explicit owner already belongs to the administrators. Leave it that
+		// way, so that restoring a dump changes nothing.
+		return nil
 	}
 	edits.Of(o).SetOwner(owner)
 	for _, part := range env.Catalog().Objects() { // owned sequences follow their table

@@ -339,7 +339,9 @@ func DropRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pre
 			}
 		}
 		drop := access.PutRole(u, nil)
-		drop.GetPutUser().Checked = false // dropping an earlier role in the list can change this role's memberships
+		// Do not require the role to be unchanged, because dropping an earlier role in the list can
+		// change this role's memberships.
+		drop.GetPutUser().Checked = false
 		cmds = append(cmds, drop)
 	}
 	return tag, object.Apply(ctx, env, r, ddl.DependentObjects, cmds...)

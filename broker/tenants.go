@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// missingWait bounds the catch-up that an unknown table name triggers.
+// missingWait limits how long the broker waits to catch up with the controllers when a query names
+// an unknown table, which may have just been created.
 const missingWait = time.Second
 
 // latestIndexFetcher fetches the controllers' latest log index. Concurrent callers share a request,
@@ -35,7 +36,8 @@ func (l *latestIndexFetcher) get(ctx context.Context, c api.Controller) uint64 {
 	came := time.Now()
 	select {
 	case l.lock <- struct{}{}:
-	case <-ctx.Done(): // the request in flight may have a later deadline
+	// Do not wait for the lock holder, whose request may have a later deadline than this caller.
+	case <-ctx.Done():
 		return 0
 	}
 	defer func() { <-l.lock }()

@@ -17,7 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// scriptedController delivers a new table shortly after its creation.
+// scriptedController is a fake controller that notifies the broker of a new table only after a
+// short delay.
 type scriptedController struct{ api.Controller }
 
 func tableNamed(id uint32, name string) *pb.Table {
@@ -87,8 +88,8 @@ func TestLatestIndexHonorsDeadline(t *testing.T) {
 	})
 }
 
-// An unknown name triggers a catch-up. The error for another tenant's table names that tenant's
-// brokers.
+// An unknown table name makes the broker catch up with the controller. If the table belongs to
+// another tenant, the error lists that tenant's brokers.
 func TestMissing(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: scriptedController{}, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})

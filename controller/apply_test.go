@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// apply sends documents, each from a file named by its position.
+// apply sends documents to the apply endpoint, using each document's position as its file name.
 func (n *testNode) apply(t *testing.T, query string, status int, docs ...string) rest.ApplyResult {
 	t.Helper()
 	req := tableapi.ApplyRequest{}

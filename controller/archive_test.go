@@ -103,7 +103,8 @@ func TestRecoveryPoint(t *testing.T) {
 	})
 }
 
-// When the followers are stopped first, the leader loses its quorum before its next round.
+// If the followers are stopped first, the leader loses its quorum before its next periodic archive
+// pass. It must still archive the latest state when it shuts down.
 func TestShutdownArchivesWithoutQuorum(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		store := newObservedStore(t)

@@ -104,7 +104,7 @@ func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 // watched records the tables that a broker's watch received.
 type watched struct {
 	mu     sync.Mutex
-	tables map[string]string // "own", or the owning tenant
+	tables map[string]string // by table: "own" if this broker serves it, else its tenant
 }
 
 func (w *watched) take(ev *pb.WatchEvent) error {
@@ -127,7 +127,7 @@ func (w *watched) of(table string) string {
 	return w.tables[table]
 }
 
-// TestBrokerTenants gives a table to one tenant and then to another.
+// TestBrokerTenants assigns a table to one broker tenant and then moves it to another.
 func TestBrokerTenants(t *testing.T) { testutil.VirtualTime(t, testBrokerTenants) }
 
 func testBrokerTenants(t *testing.T) {

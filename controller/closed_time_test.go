@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// A commit that got its timestamp before a time barrier but reaches the leader after it moves past
-// the barrier.
+// If a commit is timestamped before a time barrier but reaches the leader after the barrier, its
+// timestamp must be advanced past the barrier.
 func TestCommitFollowsTimeBarrier(t *testing.T) {
 	testutil.VirtualTime(t, testCommitFollowsTimeBarrier)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// three starts three voters.
+// three starts a cluster of three controllers, all of them Raft voters.
 func three(t *testing.T, change func(*Config)) []*testNode {
 	t.Helper()
 	return several(t, 3, change)
@@ -42,7 +42,7 @@ func several(t *testing.T, n int, change func(*Config)) []*testNode {
 	return nodes
 }
 
-// leader waits for a leader among the nodes that run.
+// leader waits until one of the running nodes is the leader, and returns it.
 func leader(t *testing.T, nodes []*testNode) *testNode {
 	t.Helper()
 	var found *testNode
@@ -84,7 +84,7 @@ func dial(t *testing.T, secret string, nodes ...*testNode) *api.Client {
 	return c
 }
 
-// TestThreeVoters changes the state through a follower and reads it anywhere.
+// TestThreeVoters writes through a follower and checks that every node can read the change.
 func TestThreeVoters(t *testing.T) { testutil.VirtualTime(t, testThreeVoters) }
 
 func testThreeVoters(t *testing.T) {
@@ -132,8 +132,8 @@ func testWrongSecret(t *testing.T) {
 	}
 }
 
-// TestLeaderKill ends segments through a client while the leader is killed,
-// each request sent twice, and expects an unbroken chain.
+// TestLeaderKill kills the leader while a client ends segments, sending each request twice. The
+// partition's segments must still form a contiguous sequence.
 func TestLeaderKill(t *testing.T) { testutil.VirtualTime(t, testLeaderKill) }
 
 func testLeaderKill(t *testing.T) {
@@ -201,7 +201,7 @@ func newCollector() *collector {
 
 var errEnough = errors.New("enough")
 
-// follow watches until the index is at least to.
+// follow watches for state changes until it reaches the log index given by to.
 func (c *collector) follow(ctx context.Context, w api.Controller, to uint64) error {
 	err := w.Watch(ctx, &pb.WatchRequest{FromIndex: c.index}, func(ev *pb.WatchEvent) error {
 		if ev.Snapshot && ev.SnapshotEnd {

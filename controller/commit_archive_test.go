@@ -84,7 +84,7 @@ func temporalTable(t *testing.T, n *testNode) *pb.Table {
 	return tab
 }
 
-// ERASE selects segments by row number and not by time.
+// ERASE selects the segments to rewrite by row sequence number, not by creation time.
 func TestEraseByNumbers(t *testing.T) { testutil.VirtualTime(t, testEraseByNumbers) }
 
 func testEraseByNumbers(t *testing.T) {

@@ -46,13 +46,13 @@ type Config struct {
 	DataDir string
 	// CheckDisk, if not nil, returns an error while DataDir is not writable. It must not block.
 	CheckDisk func() error
-	// HTTPListener and GRPCListener are where the caller serves Handler and
-	// RegisterGRPC; only their addresses are used. RaftListener is owned and
-	// served by the controller. RaftAddr is listened on when there is none.
+	// HTTPListener and GRPCListener are the listeners on which the caller serves Handler and
+	// RegisterGRPC; the controller uses only their addresses. The controller takes ownership of
+	// RaftListener and serves it. If RaftListener is nil, the controller listens on RaftAddr.
 	HTTPListener, GRPCListener, RaftListener net.Listener
 	RaftAddr                                 string
-	// AdvertiseHTTP, AdvertiseGRPC and AdvertiseRaft are what others dial;
-	// empty means the listener's own address.
+	// AdvertiseHTTP, AdvertiseGRPC and AdvertiseRaft are the addresses at which other nodes reach
+	// this controller. They default to the listeners' addresses.
 	AdvertiseHTTP, AdvertiseGRPC, AdvertiseRaft string
 	// Peers maps the IDs of a new cluster's voters, including this one, to Raft addresses. If it is
 	// empty, this controller is the only voter. It applies only while DataDir is empty.
@@ -67,16 +67,16 @@ type Config struct {
 	Dial certs.Dialer
 	// AdminPassword is the initial password of the user admin. It may be empty with Demo.
 	AdminPassword string
-	// Demo lets loopback HTTP requests pass without password as long as the
-	// cluster has no user.
+	// Demo allows HTTP requests from loopback addresses without a password, as long as the cluster
+	// has no users.
 	Demo bool
 	// Version is the version of the program, for /version.
 	Version string
 	// Lease is how long an instance stays alive after a heartbeat; zero means DefaultLease.
 	Lease time.Duration
-	// ReassignGrace is how long after its lease ended a server's segments are
-	// given to others; zero means DefaultReassignGrace. The cluster setting
-	// of the same name overrides it.
+	// ReassignGrace is how long to wait after a server's lease expires before its segments are
+	// reassigned; zero means DefaultReassignGrace. The cluster setting of the same name overrides
+	// it.
 	ReassignGrace time.Duration
 	// ForgetAfter is how long an instance without segments may be unresponsive before it is
 	// unregistered; zero means forever.
@@ -86,7 +86,8 @@ type Config struct {
 	DeepStore objstore.Store
 	// Signer signs the head of the hash chain of temporal tables. If it is nil, nothing is signed.
 	Signer attestation.Signer
-	// Keys, if not nil, encrypt the log and its snapshots, and let tables have keys.
+	// Keys, if not nil, encrypts the Raft log and its snapshots, and enables per-table encryption
+	// keys.
 	Keys *keyring.Ring
 	// KeyCheck is the interval between checks of table keys; zero means keyring.DefaultCheckEvery.
 	KeyCheck time.Duration
@@ -133,17 +134,18 @@ type Config struct {
 	// be refreshed.
 	WithDefaultLimit func(sql string, limit int64) string
 	// ReadsOnly reports whether a statement is read-only and can be retried on another broker. If
-	// it is nil, no statement is.
+	// ReadsOnly is nil, no statement is treated as read-only.
 	ReadsOnly func(sql string) bool
 	// BuildFile has a server build segments from files. It returns their names and warnings about
 	// unused columns. If it is nil, file loads are rejected.
 	BuildFile func(ctx context.Context, l *loads.FileLoad) (names, unused []string, err error)
-	// FindPartitions returns the partitions of a segment's values by column ID. If it is nil,
-	// loaded segments get no partition pruning.
+	// FindPartitions returns, by column ID, the partitions that a segment's values fall into. If it
+	// is nil, loaded segments get no partition pruning.
 	FindPartitions func(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error)
 	// OpenFile opens a URI from a request. If it is nil, such requests are rejected.
 	OpenFile func(ctx context.Context, uri string) (io.ReadCloser, error)
-	// FindFiles lists the files that a table's config names; nil means that none are loaded.
+	// FindFiles lists the input files that a table's batch ingestion config refers to. If it is
+	// nil, such files are not loaded.
 	FindFiles func(ctx context.Context, s schema.BatchSource) ([]loads.BatchFile, error)
 	// Suggest infers a table definition from a local file or an s3:// URI. If stream is set, the
 	// file holds sample records and the table consumes that stream. It may be nil.

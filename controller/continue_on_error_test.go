@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// A table from an earlier release gets continueOnError with a new schema version.
+// For a table created by an earlier release, continueOnError takes effect from a new schema version
+// on.
 func TestContinueOnErrorIsActivated(t *testing.T) {
 	testutil.VirtualTime(t, testContinueOnErrorIsActivated)
 }
@@ -31,7 +32,7 @@ func testContinueOnErrorIsActivated(t *testing.T) {
 	expect := func(want ...bool) {
 		t.Helper()
 		if err := n.tables.ActivateContinueOnError(t.Context()); err != nil {
-			t.Log(err) // the leader loop may have won the race
+			t.Log(err) // the leader's background loop may have made the change first
 		}
 		var tab *pb.Table
 		eventually(t, "the versions of the schema", func() bool {

@@ -163,7 +163,7 @@ func (c *Controller) Start(ctx context.Context) error {
 
 // Close stops the controller and waits for its goroutines.
 func (c *Controller) Close() error {
-	c.recorder.Close() // flush while proposals still work
+	c.recorder.Close() // flush audit entries while Raft still accepts proposals
 	c.cancel()
 	c.wg.Wait()
 	var err error
@@ -209,7 +209,9 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	}
 	c.encryption.AddHealth(h)
 	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h["disk"] == ""
-	var observed map[string]members.Observation // leader only; a health check must not wait for an RPC
+	// Only the leader reports on other instances. A follower would need an RPC, which a health
+	// check must not wait for.
+	var observed map[string]members.Observation
 	if c.cluster.IsLeader() {
 		observed = c.liveness.Observe(c.ctx)
 	}

@@ -119,8 +119,8 @@ func (g *grpcService) Propose(ctx context.Context, r *pb.ApplyRequest) (*pb.Appl
 	return res, api.ToStatus(err)
 }
 
-// Apply implements pb.ControllerServer: a command that another controller
-// passes to the leader.
+// Apply implements pb.ControllerServer. It applies a command that a follower has forwarded to the
+// leader.
 func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
@@ -136,7 +136,9 @@ func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyR
 	if err != nil && proposer.IsRetryable(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
-	g.c.cluster.Node.AnnounceCommit(res.GetIndex()) // the forwarding controller waits for this index
+	// Announce the commit index right away, because the follower that forwarded the command is
+	// waiting to apply it.
+	g.c.cluster.Node.AnnounceCommit(res.GetIndex())
 	return res, api.ToStatus(err)
 }
 

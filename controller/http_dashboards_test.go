@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// Only the owner can change a dashboard, and a link allows only its queries.
+// Only the owner can change a dashboard, and a share link can run only that dashboard's queries.
 func TestDashboards(t *testing.T) { testutil.VirtualTime(t, testDashboards) }
 
 func testDashboards(t *testing.T) {

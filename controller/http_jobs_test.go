@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestJobLifecycle lets the leader do a job step by step, with a step that
-// fails once, a pause and a cancellation.
+// TestJobLifecycle runs a job on the leader through a step that fails once, a pause and a
+// cancellation.
 func TestJobLifecycle(t *testing.T) { testutil.VirtualTime(t, testJobLifecycle) }
 
 func testJobLifecycle(t *testing.T) {

@@ -288,7 +288,9 @@ func testSegmentFiles(t *testing.T) {
 	f(nil, 400, "empty")
 	f([]byte("\x28\xb5\x2f\xfd a segment of Pinot"), 415, "tar.gz")
 	f([]byte("neither"), 400, "neither an Alluvium segment")
-	l.serve("ONLINE", "a") // in advance, so that the commit does not wait
+	// Report the segment as served in advance, so that the upload does not wait for a server to
+	// load it.
+	l.serve("ONLINE", "a")
 	form := slices.Concat([]byte("--x\r\nContent-Disposition: form-data; name=\"a\"; filename=\"a\"\r\n\r\n"), file, []byte("\r\n--x--\r\n"))
 	if status, text := upload(form, "multipart/form-data; boundary=x"); status != 200 || !strings.Contains(text, "events_OFFLINE") {
 		t.Fatalf("%d %s", status, text)

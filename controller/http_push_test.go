@@ -49,7 +49,8 @@ func pinotSegment(name, rows string) string {
 	return tarGz(name+"/v3/rows", rows, name+"/v3/metadata.properties", "segment.name = "+name+"\nsegment.table.name = events_REALTIME\n")
 }
 
-// pusher is a loader that converts pinotSegment archives and serves some by URI.
+// pusher extends the loader fixture for segment push tests. It converts pinotSegment archives and
+// can serve them by URI.
 type pusher struct {
 	*loader
 	at map[string]string
@@ -80,7 +81,7 @@ func newPusher(t *testing.T) *pusher {
 	return p
 }
 
-// push sends a form with alternating header names and values.
+// push uploads a segment as a form. Headers are given as alternating names and values.
 func (p *pusher) push(path, file string, status int, want string, headers ...string) {
 	p.t.Helper()
 	got, text := p.call(p.t, "POST", path, formOf(file), asForm, func(r *http.Request) {
@@ -107,7 +108,8 @@ func (p *pusher) has(want string) {
 	}
 }
 
-// Pushing a name again replaces the segment, which stays addressable by that name.
+// Pushing a segment under an existing name replaces the old segment, and the name then refers to
+// the new one.
 func TestPushAgain(t *testing.T) { testutil.VirtualTime(t, testPushAgain) }
 
 func testPushAgain(t *testing.T) {
@@ -136,7 +138,8 @@ func testPushAgain(t *testing.T) {
 	p.has("")
 }
 
-// A push supersedes the open load of a crashed controller.
+// A segment push aborts an unfinished push of the same segment that a crashed controller left
+// behind.
 func TestPushAfterCrash(t *testing.T) { testutil.VirtualTime(t, testPushAfterCrash) }
 
 func testPushAfterCrash(t *testing.T) {

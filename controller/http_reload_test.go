@@ -126,6 +126,8 @@ func testReloadErrors(t *testing.T) {
 		l.must("GET", "/segments/segmentReloadStatus/"+job, "", 404, "does not exist")
 	}
 	l.must("GET", "/segments/events/elsewhere", "", 404, "no segment")
-	l.must("GET", "/segments/segmentReloadStatus/servers", "", 404, `table \"segmentReloadStatus\" does not exist`) // this path element is also a valid table name
+	// "segmentReloadStatus" is also a valid table name, so this path must match the per-table
+	// route.
+	l.must("GET", "/segments/segmentReloadStatus/servers", "", 404, `table \"segmentReloadStatus\" does not exist`)
 	l.must("GET", "/openapi.json", "", 200, `"/segments/segmentReloadStatus/{jobId}"`)
 }

@@ -59,5 +59,5 @@ func testSessionCookie(t *testing.T) {
 	forged.Value = strings.Replace(eve.Value, strings.Split(eve.Value, ".")[1], strings.Split(bob.Value, ".")[1], 1)
 	f("GET", "/tables", "", &forged, 401)
 	f("PUT", "/users/eve", `{"password":"another horse"}`, bob, 200)
-	f("GET", "/tables", "", eve, 401) // the session ended with the old password
+	f("GET", "/tables", "", eve, 401) // changing the password invalidated the session
 }

@@ -39,7 +39,7 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	f("GET", "/tables/events", "", 404, `"code":404`, `table \"events\" does not exist`)
 	f("POST", "/tables", testTable, 404, "does not exist; create it first")
 
-	// Bad input names the field and changes nothing.
+	// Invalid input changes nothing, and the error names the offending field.
 	f("POST", "/schemas", `{"schemaName":"events","dimensionFieldSpecs":[{"name":"a","dataType":"STRNG"}]}`, 400,
 		`dimensionFieldSpecs[0].dataType`, "did you mean STRING?")
 	f("POST", "/schemas", `{`, 400, "line 1")
@@ -85,7 +85,8 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	f("PUT", "/schemas/events", strings.Replace(more, `"LONG"`, `"INT"`, 1), 409, "cannot change column")
 	f("PUT", "/schemas/other", more, 400, "differs")
 
-	// Methods and paths.
+	// Unsupported methods and unknown paths are rejected, and the console and status endpoints
+	// respond.
 	f("PATCH", "/tables", "", 405, "allowed methods: GET, POST")
 	f("GET", "/nothing", "", 404, `"code":404`)
 	f("GET", "/", "", 200, "Alluvium")
@@ -207,7 +208,8 @@ func testHTTPBrokers(t *testing.T) {
 		t.Errorf("canceling on an unknown broker: status %d", status)
 	}
 	register(t, n, &pb.Instance{Id: "Broker_0", Role: pb.Role_ROLE_BROKER, Host: "127.0.0.1", Port: 1, HttpAddr: "127.0.0.1:1"})
-	for range 2 { // one of the two finds the dead broker first
+	// Send two queries, so that one of them tries the dead broker first and has to fail over.
+	for range 2 {
 		if status, body := n.call(t, "POST", "/sql", `{"sql":"select 1"}`); status != 200 || body != `{"exceptions":[]}` {
 			t.Errorf("query: %d %s", status, body)
 		}
@@ -266,7 +268,8 @@ func testHTTPAuthentication(t *testing.T) {
 	f("reader reads", 200, "GET", "/tables", login("reader", "secret"))
 	f("reader validates", 200, "POST", "/schemas/validate", login("reader", "secret"))
 	f("reader changes", 403, "POST", "/schemas", login("reader", "secret"))
-	// This would send stored credentials to an address that the caller chooses.
+	// A read-only user must not test a stream connection, because that could send stored
+	// credentials to an address of the user's choice.
 	f("reader tries a stream", 403, "POST", "/tables/validate", login("reader", "secret"))
 	f("reader tries a stream", 403, "POST", "/tableConfigs/validate", login("reader", "secret"))
 }

@@ -57,7 +57,7 @@ func testUsers(t *testing.T) {
 	ann = as("ann", "pw-4")
 	f(ann, "GET", "/tables", "", 200, "")
 
-	// There is always an administrator.
+	// The last administrator cannot be removed.
 	f(root, "DELETE", "/users/root", "", 409, "no other administrator")
 	f(root, "PUT", "/users/root", `{"role":"USER"}`, 409, "is the only administrator")
 	f(root, "PUT", "/users/ann", `{"role":"ADMIN","password":"********"}`, 200, "updated")

@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// columnsOf lists the columns of a table as consumers decode them, by a version of
-// the schema.
+// columnsOf lists a table's columns at the given schema version, as stream consumers see them.
 func columnsOf(t *testing.T, tab *pb.Table, version uint32) string {
 	t.Helper()
 	def, err := clusterstate.DecodeTableAt(tab, version)

@@ -168,7 +168,7 @@ func testBoundaryFollowsLoads(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.commit(x.ID, 1, 200, nil)
-	at(now - 3*day) // a day before the newest
+	at(now - 3*day) // the boundary is one day before the newest OFFLINE row
 
 	if status, body := l.call(t, "POST", "/tables/events/timeBoundary", ""); status != 200 || !strings.Contains(body, "2026-01-08 00:00:00") {
 		t.Errorf("pinning the boundary: %d %s", status, body)
@@ -331,7 +331,8 @@ func testWrongTimesHideNoStream(t *testing.T) {
 	})
 }
 
-// If the config kept the old name, the metric would default to SUM.
+// Renaming a metric column must also rename it in the rollup task's config. Otherwise its
+// aggregation would revert to the default, SUM.
 func TestRenamedMetricsKeepTheirAggregation(t *testing.T) {
 	got, err := pinotconf.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`), "max", "top", nil)
 	if want := `{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"1day.mergeType":"rollup","top.aggregationType":"max"}}}}`; err != nil || string(got) != want {

@@ -25,13 +25,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
-// Periods of the leader's work.
+// Intervals of the leader's periodic work.
 const (
 	repairPeriod    = time.Second
 	retentionPeriod = time.Minute
 )
 
-// watchLeadership starts and stops lead as leadership changes.
+// watchLeadership runs Controller.lead whenever this controller is the Raft leader, and stops it
+// when leadership is lost.
 func (c *Controller) watchLeadership() {
 	stop := func() {}
 	defer func() { stop() }()
@@ -52,7 +53,8 @@ func (c *Controller) watchLeadership() {
 	}
 }
 
-// startLeading starts lead and returns a function that stops it and waits.
+// startLeading runs Controller.lead in a goroutine. It returns a function that stops the goroutine
+// and waits for it.
 func (c *Controller) startLeading() (stop func()) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	done := make(chan struct{})
@@ -147,7 +149,8 @@ func (c *Controller) admin() (*pb.User, error) {
 	return &pb.User{Name: auth.LoopbackUser, ScramVerifier: v, Admin: true}, nil
 }
 
-// hasAdmin reports whether an administrator can log in. None can after an import without secrets.
+// hasAdmin reports whether an administrator can log in. That is not the case after importing a
+// cluster state without its secrets.
 func hasAdmin(st *state.State) bool {
 	for u := range st.Users() {
 		if u.Admin && u.ScramVerifier != "" {
@@ -217,7 +220,8 @@ func (c *Controller) runHeartbeatLoop() {
 		}
 		period := min(time.Second, c.cfg.Lease/4)
 		if !c.cluster.VersionRegistered() {
-			period /= 10 // readiness depends on the registration
+			// Retry sooner, because the controller is not ready until it has registered.
+			period /= 10
 		}
 		if !c.cluster.Sleep(c.ctx, period) {
 			return
@@ -252,7 +256,8 @@ func (c *Controller) registered() bool {
 	return proto.Equal(self, known)
 }
 
-// beforeAppend rejects or completes a command on the leader.
+// beforeAppend runs on the leader before cmd is appended to the log. It returns a rejection, or
+// else assigns servers to any new segments in cmd and returns nil.
 func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
 	if res := c.admit(cmd); res != nil {
 		return res
@@ -284,7 +289,9 @@ func (c *Controller) admit(cmd *pb.Command) *pb.ApplyResponse {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
 	}
 	if state.Restricts(cmd) {
-		// An unsupported broker is cut off from the controllers, but clients may still reach it.
+		// Reject a command that restricts access while a broker runs an unsupported release. Such a
+		// broker receives no state updates, so it would not enforce the restriction, but clients
+		// may still reach it.
 		for in := range c.State().Instances() {
 			if err := proposer.CheckRelease(in); err != nil && in.Role == pb.Role_ROLE_BROKER && !in.Removed {
 				return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}

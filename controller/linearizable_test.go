@@ -81,7 +81,7 @@ func (c gatedConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// The register that clients write and read: a cluster setting.
+// registerOp is a read or write of a register, which the test implements as a cluster setting.
 type registerOp struct {
 	key   string
 	write string // "" for a read
@@ -131,7 +131,7 @@ func (h *history) reads() (n int) {
 func (h *history) add(client int, in registerOp, call time.Duration, out string, known bool) {
 	end := time.Since(h.start)
 	if !known {
-		end = 1 << 60 // it may take effect at any time, or never
+		end = 1 << 60 // a failed write may take effect at any later time, or never
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

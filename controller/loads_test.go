@@ -36,7 +36,7 @@ type loader struct {
 	deep   objstore.Store
 	store  *movable // the controller's wrapper of deep
 	folder string
-	now    atomic.Int64 // µs; the controller reads it too
+	now    atomic.Int64 // fake clock in Unix µs, shared with the controller
 }
 
 const loadServer = "Server_a_1"
@@ -158,7 +158,7 @@ func (l *loader) stage(load uint64, name string, times ...int64) {
 	l.answer("PUT", fmt.Sprintf("/%d/segments/%s", load, name), l.segmentFile(name, nil, times...), 200, nil)
 }
 
-// serve lets the server report segments in a state.
+// serve makes the fake server report the named segments in the given state.
 func (l *loader) serve(state string, names ...string) {
 	l.t.Helper()
 	r := &pb.HeartbeatRequest{InstanceId: loadServer}
@@ -339,7 +339,7 @@ func testReplacedSegmentsAreKeptAWhile(t *testing.T) {
 		}
 	}
 	f(DefaultRetiredKeep-time.Second, true)
-	f(2*time.Second, true) // the archived state still needs it
+	f(2*time.Second, true) // retained because the archived state still refers to the segment
 	l.awaitArchived(t)
 	f(0, false)
 	if l.visible() != 1 {
@@ -407,7 +407,7 @@ func TestAbortWithoutServers(t *testing.T) { testutil.VirtualTime(t, testAbortWi
 
 func testAbortWithoutServers(t *testing.T) {
 	l := newLoader(t)
-	l.now.Add((time.Hour).Microseconds()) // the only server is silent
+	l.now.Add((time.Hour).Microseconds()) // the only server's lease expires
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
 	if got := l.State().Segment("a").Replicas; len(got) != 0 || len(l.objects()) != 1 {

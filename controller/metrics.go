@@ -94,7 +94,7 @@ func (s heartbeatCollector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// attach lets the gauges read a node.
+// attach sets the Raft node whose statistics the gauges report.
 func (m *metrics) attach(n *raft.Node) { m.node.Store(n) }
 
 func (m *metrics) stat(f func(raft.Stats) uint64) func() float64 {

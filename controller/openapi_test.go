@@ -80,7 +80,7 @@ func (d *apiDocument) checkObject(at string, schema, v map[string]any) string {
 
 // wantParameters lists the GET operations that need parameters or have side effects.
 var wantParameters = []string{"/sql", "/periodictask/run", "/tasks/scheduler/jobDetails",
-	"/tenants/rebalanceStatus/{job}"} // needs another kind of job
+	"/tenants/rebalanceStatus/{job}"} // needs the ID of a tenant rebalance job
 
 // Every operation declares a response type, and read-only operations conform to it.
 func TestResponsesMatchOpenAPI(t *testing.T) { testutil.VirtualTime(t, testResponsesMatchOpenAPI) }

@@ -47,7 +47,7 @@ func (c *fakeServers) held(id string) int {
 	return h.Consuming + h.Sealed
 }
 
-// until lets the servers work until a condition holds.
+// until runs the fake servers until a condition holds.
 func (c *fakeServers) until(what string, ok func() bool) {
 	c.t.Helper()
 	eventually(c.t, what, func() bool {
@@ -207,7 +207,7 @@ func testTenants(t *testing.T) {
 	f("GET", "/segments/events/tiers", "", 200, "x_REALTIME")
 	f("GET", "/tables/events/instances", "", 200, `"instances":["Server_b_1","Server_c_1"]`)
 
-	f("PUT", "/tables/events", on("DefaultTenant", "1"), 200) // the tenant changes live
+	f("PUT", "/tables/events", on("DefaultTenant", "1"), 200) // move the live table to another tenant
 	status, answer := n.call(t, "POST", "/tables/events/rebalance", "")
 	if status != 200 {
 		t.Fatal(answer)

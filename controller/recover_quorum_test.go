@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// Clients cannot write the setting, so they could not post a list of settings that includes it.
+// The internal setting SettingRecoveredFrom must not be listed. Clients cannot write it, so posting
+// the listed settings back would fail.
 func TestRecoveredFromIsNotListed(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := one(t, nil)
@@ -37,8 +38,8 @@ type logOfTerm struct {
 
 func (l logOfTerm) Term(uint64) uint64 { return l.term }
 
-// The survivor's log is longer than the archive. If a leader of a later term wrote the archive, the
-// additional entries are those of a deposed leader.
+// The surviving controller's log is longer than the archive. If the archive has a later Raft term,
+// it must win anyway, because the survivor's extra entries came from a deposed leader.
 func TestRecoverQuorumComparesTerms(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		dir, ctx := t.TempDir(), t.Context()

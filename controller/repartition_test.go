@@ -33,7 +33,7 @@ func TestNewPartitionPausesUpsertTable(t *testing.T) {
 			}
 		}
 		check("", 0, 1)
-		check("", 0, 1) // from a second server
+		check("", 0, 1) // a second server proposes the same partitions
 		check(clusterstate.TableRepartitioned, 2)
 		if code, body := n.call(t, "POST", "/tables/events/resumeConsumption", ""); code != http.StatusOK {
 			t.Fatalf("resumeConsumption: %d %s", code, body)

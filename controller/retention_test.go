@@ -79,8 +79,8 @@ func testExpire(t *testing.T) {
 	}
 }
 
-// A row dated in the future keeps its segment. Retention must report that, and must not delete the
-// segment under any setting.
+// A row with a future timestamp prevents its segment from expiring. Retention must report that, and
+// must not delete the segment under any setting.
 func TestFutureRowsAreReported(t *testing.T) { testutil.VirtualTime(t, testFutureRowsAreReported) }
 
 func testFutureRowsAreReported(t *testing.T) {
@@ -95,7 +95,9 @@ func testFutureRowsAreReported(t *testing.T) {
 	tab := n.State().TableByName("events")
 	register(t, n, serverInstance("Server_a_1", 1))
 	propose(t, n, tab.Id, 0)
-	for i, days := range [][2]int{{-3, 30}, {0, 9000}, {0, 30}, {-3, 0}} { // The last two are not reported.
+	// Each pair is a segment's time range in days from now. Only the first two segments must be
+	// reported.
+	for i, days := range [][2]int{{-3, 30}, {0, 9000}, {0, 30}, {-3, 0}} {
 		seg := consuming(n, tab.Id, 0)
 		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, EndOffset: offset(i + 1), Rows: 1, Records: 1}); err != nil {
 			t.Fatal(err)

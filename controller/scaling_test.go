@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestScaleAdvice asks for advice about a small cluster whose servers are busy.
+// TestScaleAdvice checks the autoscaling recommendation for a small cluster with busy servers.
 func TestScaleAdvice(t *testing.T) { testutil.VirtualTime(t, testScaleAdvice) }
 
 func testScaleAdvice(t *testing.T) {

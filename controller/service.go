@@ -155,7 +155,8 @@ func (c *Controller) StopPartition(ctx context.Context, r *pb.StopPartitionReque
 func (c *Controller) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	res, err := c.cluster.Propose(ctx, cmd)
 	if err == nil && len(cmd.GetUpdateLocks().GetSession().GetWanted()) > 0 {
-		// The broker waits for this index, and watchers are not woken for entries without changes.
+		// The broker waits until its watch reaches this index. Request a notification explicitly,
+		// because an entry without changes does not wake watchers.
 		c.cluster.Node.Expect(res.Index)
 	}
 	return res, err

@@ -81,7 +81,8 @@ func checkSuggestedStream(t *testing.T, n *testNode, s *fakeStreamChecker, bad *
 		text, err := os.ReadFile(path)
 		return &tableapi.Suggestion{Schema: jsondoc.Encode(string(text)), Config: jsondoc.Encode(stream), Notes: []string{table}}, err
 	}
-	n.http.Config.Handler = n.newHandler() // handlers copy their config
+	// Rebuild the handlers, because they hold a copy of the config.
+	n.http.Config.Handler = n.newHandler()
 	const kafka = `{"table":"x","streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}`
 	f := func(body string, answer *pb.CheckStreamResponse, code int, want string) {
 		t.Helper()

@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// A partition whose consumer is stuck goes to another server once, and not back and
-// forth.
+// A partition whose consumer is stuck is reassigned once, and does not bounce between servers.
 func TestStuckPartitionIsMoved(t *testing.T) { testutil.VirtualTime(t, testStuckPartitionIsMoved) }
 
 func testStuckPartitionIsMoved(t *testing.T) {

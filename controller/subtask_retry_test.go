@@ -51,7 +51,7 @@ func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
 	return f
 }
 
-// lease asks for work as an idle minion does.
+// lease requests a subtask, as an idle minion does.
 func (f *subtaskFixture) lease() []*pb.TaskUnit {
 	f.t.Helper()
 	res, err := f.node.LeaseUnits(f.t.Context(), &pb.LeaseUnitsRequest{
@@ -128,7 +128,8 @@ func TestUnloadableOutputIsRetried(t *testing.T) {
 }
 
 func TestRejectedCommitIsRetried(t *testing.T) {
-	// The commit sets a mark on a table that does not exist, which is "not found", not a conflict.
+	// The commit sets a watermark on a table that does not exist, so it fails with "not found"
+	// rather than with a conflict.
 	f := newSubtaskFixture(t, tasks.Mark{Table: 999, Type: schema.TaskMerge, Value: "1"})
 	f.build()
 	f.serverReports("ONLINE", "")

@@ -117,7 +117,8 @@ func testSuggest(t *testing.T) {
 		text, err := os.ReadFile(path)
 		return &tableapi.Suggestion{Schema: text, Config: []byte(`{}`), Notes: []string{table, filepath.Base(path)}}, err
 	}
-	n.http.Config.Handler = n.newHandler() // handlers copy their config
+	// Rebuild the handlers, because they hold a copy of the config.
+	n.http.Config.Handler = n.newHandler()
 	f("table=x&file=../a.json", `{"a":1}`, 200, `{"schema":{"a":1},"config":{},"notes":["x","sample.json"]}`)
 	f("table=x&file=a.b.csv.gz", `1`, 200, `"sample.csv.gz"`)
 	f("table=x&file=a.json", "", 400, "the file is empty")

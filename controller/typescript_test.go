@@ -86,7 +86,8 @@ func (op *uiOperation) names(in string) string {
 	return strings.Join(out, " | ")
 }
 
-// ts returns the TypeScript type of the JSON content, or otherwise if there is no JSON content.
+// ts returns the TypeScript type of the JSON content. If there is no JSON content, it returns the
+// fallback type in the parameter otherwise.
 func (c uiContent) ts(otherwise string) string {
 	if doc, ok := c["application/json"]; ok {
 		return tsType(doc.Schema, "  ")

@@ -54,7 +54,8 @@ func testUnresponsiveInstancesAreRemoved(t *testing.T) {
 	}
 }
 
-// TestDroppedComesBack lets a StatefulSet shrink and grow again within a lease.
+// TestDroppedComesBack simulates a StatefulSet that scales down and up again within one lease
+// period, so that a new process starts under the ID of a dropped instance.
 func TestDroppedComesBack(t *testing.T) { testutil.VirtualTime(t, testDroppedComesBack) }
 
 func testDroppedComesBack(t *testing.T) {

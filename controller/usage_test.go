@@ -55,7 +55,7 @@ func testStorageIsCharged(t *testing.T) {
 	f(31, "0: 100")
 	f(31, "0: 100")
 	f(70, "0: 3000", "1: 1000")
-	f(65, "0: 3000", "1: 1000")            // by a leader whose clock is behind
+	f(65, "0: 3000", "1: 1000")            // charged by a leader whose clock is behind
 	f(310, "0: 3000", "1: 1000", "5: 100") // the cluster did not run meanwhile
 }
 

@@ -25,7 +25,9 @@ func testWipeIgnoresUnstartedInstances(t *testing.T) {
 	})
 }
 
-// A restored cluster keeps the files of the original, so an erasure must not report success.
+// If a restored cluster shares the deep store with the original cluster, the files that the other
+// cluster needs are not deleted. A wipe must then fail instead of reporting that the rows are
+// erased.
 func TestWipeFailsInSharedDeepStore(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})

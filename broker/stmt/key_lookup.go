@@ -19,7 +19,9 @@ import (
 // number of each match, and the index of its key.
 type KeyLookup struct {
 	query *Prepared
-	Keys  *column.Batch // input of the current run: the key columns, then each key's index
+	// Keys holds the keys to look up in the current execution: the key columns, followed by a
+	// column with each key's index.
+	Keys  *column.Batch
 }
 
 type lookupID struct {
@@ -27,10 +29,11 @@ type lookupID struct {
 	columns string
 }
 
-// maxLookups bounds the lookups that a session caches.
+// maxLookups is the maximum number of prepared key lookups that a session caches.
 const maxLookups = 64
 
-// lookupBy returns the lookup on some columns of a table, preparing it if necessary.
+// lookupBy returns the KeyLookup that searches a table by the given columns, preparing it if it is
+// not cached.
 func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*KeyLookup, error) {
 	id := strings.Join(columns, "\x00")
 	if l := env.CachedLookup(t, id); l != nil {
@@ -57,7 +60,8 @@ func (env *Env) CachedLookup(t *schema.Table, id string) *KeyLookup {
 	return nil
 }
 
-// PrepareLookup plans the query of l and caches l under id. v is the relation of the keys.
+// PrepareLookup plans the query of l and caches l under id. v is the virtual relation that supplies
+// the keys to look up.
 func (env *Env) PrepareLookup(r *Execution, t *schema.Table, id string, l *KeyLookup, parsed *sql.Statement, v *plan.Virtual) (*KeyLookup, error) {
 	q, err := env.PlanIn(r.Ctx, syntax.Unguarded(parsed), nil, true, WithVirtual(env.Catalog().In(env.Settings.SearchPath()), v))
 	if err != nil {
@@ -74,8 +78,9 @@ func (env *Env) PrepareLookup(r *Execution, t *schema.Table, id string, l *KeyLo
 	return l, nil
 }
 
-// KeyRelation returns a relation of the rows that keys points to, which are values of some columns of
-// a table, and the conditions that join it to the table under its alias.
+// KeyRelation exposes the batch *keys as a virtual relation, with one column for each of the given
+// columns of t. It also returns the equality conditions that join the relation to t, which the
+// query must name as alias.
 func KeyRelation(b *sql.Builder, t *schema.Table, alias string, columns []string, keys **column.Batch) (*plan.Virtual, []*pg.Node) {
 	v, where := BatchRelation(b, keys), make([]*pg.Node, len(columns))
 	for i, c := range columns {
@@ -84,8 +89,9 @@ func KeyRelation(b *sql.Builder, t *schema.Table, alias string, columns []string
 	return v, where
 }
 
-// BatchRelation returns a relation of the batch that rows points to when the query runs. AddColumn
-// declares its columns.
+// BatchRelation returns a virtual relation that yields the batch *rows. The pointer is dereferenced
+// when the query runs, so a plan can be reused with other batches. Declare the relation's columns
+// with AddColumn.
 func BatchRelation(b *sql.Builder, rows **column.Batch) *plan.Virtual {
 	return &plan.Virtual{Schema: catalog.TempSchema, Name: b.Alias("rows"), Batches: OneBatch(rows)}
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// SearchKeys implements txn.KeySearch. It reads the committed events, regardless of the session's
-// snapshot, writes and privileges. It bypasses admission, because the statement that commits may
-// already hold a slot.
+// SearchKeys implements txn.KeySearch. It reads all committed row versions, regardless of the
+// session's snapshot, uncommitted writes and privileges. It bypasses admission control, because the
+// committing statement may already hold an admission slot.
 func (env *Env) SearchKeys(ctx context.Context, t *schema.Table, keys *column.Batch, within clusterview.SeqRange) (bool, error) {
 	var b sql.Builder
 	table := b.Alias("table")
@@ -35,7 +35,8 @@ func (env *Env) SearchKeys(ctx context.Context, t *schema.Table, keys *column.Ba
 	if err != nil {
 		return false, err
 	}
-	ctx, done, err := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
+	// BeginPlanning makes the search subject to cancellation and the statement timeout.
+	ctx, done, err := env.BeginPlanning(ctx, "")
 	if err != nil {
 		return false, err
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// OutputBatchBytes bounds the estimated text of a result batch that has more than one row.
+// OutputBatchBytes limits the estimated size of a result batch when encoded as text. A batch with a
+// single row may exceed it.
 const OutputBatchBytes = 4 << 20
 
 // outputRows bounds the memory for encoding a query's result. The encoders buffer a row or a whole
@@ -37,12 +38,15 @@ func (o *outputRows) Next() (*column.Batch, error) {
 	b, from, to := o.batch, o.next, o.next+1
 	size := batchTextBytes(b, from, to)
 	if size > OutputBatchBytes {
-		// A buffer exists twice while it grows.
+		// Reserve twice the row's size, because the encoder's old and new buffers coexist while the
+		// buffer grows.
 		if err := o.memory.Set(2 * int64(size)); err != nil {
 			return nil, err
 		}
 	}
-	for to < b.N { // Doubling avoids an estimate for each row.
+	// Extend the output range by doubling it, which is cheaper than estimating the size of each row
+	// separately.
+	for to < b.N {
 		end := min(2*to-from, b.N)
 		if size += batchTextBytes(b, to, end); size > OutputBatchBytes {
 			break

@@ -24,8 +24,8 @@ func (env *Env) PlanIn(ctx context.Context, parsed *sql.Statement, types []schem
 	return env.planWith(ctx, parsed, types, keepSubqueries, names, env.Statistics)
 }
 
-// PlanAfter is like Plan, but applies what executions of the stale plan have observed. stale may be
-// nil.
+// PlanAfter is like Plan, but corrects the statistics with runtime feedback collected by stale, the
+// previous plan of the same query. stale may be nil.
 func (env *Env) PlanAfter(ctx context.Context, stale *compiler.Query, parsed *sql.Statement, types []schema.Type, keepSubqueries bool) (*compiler.Query, error) {
 	return env.planWith(ctx, parsed, types, keepSubqueries, env.PlanCatalog(), stale.WithFeedback(env.Statistics))
 }
@@ -45,14 +45,16 @@ func (env *Env) planWith(ctx context.Context, parsed *sql.Statement, types []sch
 		DisabledRules: env.Settings.Parsed().DisabledRules,
 	})
 	env.PlanSeconds.Observe(env.Now().Sub(start).Seconds())
-	if ctx.Err() != nil { // constant folding ignores errors, including this one
+	// Check for cancellation explicitly, because constant folding swallows all errors, including
+	// cancellation.
+	if ctx.Err() != nil {
 		return nil, env.FnContext(ctx).Canceled()
 	}
 	return q, err
 }
 
-// compileWithTags is like Compile, but relations that are read at a tag have their definitions of
-// that time.
+// compileWithTags is like Compile, but if the query reads a relation as of a tag (a named commit),
+// it uses the definition that the relation had at that tag.
 func (env *Env) compileWithTags(ctx context.Context, parsed *sql.Statement, opt plan.Options) (*compiler.Query, error) {
 	if env.Past == nil {
 		return env.Compile(ctx, parsed, opt)
@@ -77,7 +79,7 @@ func (env *Env) Replan(ctx context.Context, p *Prepared) error {
 	return env.ReplanWith(p, func(next *Prepared) error { return env.PlanQuery(ctx, next, p.Parsed) })
 }
 
-// ReplanWith is Replan for a statement whose query is planned by planInto.
+// ReplanWith is like Replan, but calls planInto to build the new plan.
 func (env *Env) ReplanWith(p *Prepared, planInto func(next *Prepared) error) error {
 	moved := p.SystemTime != env.Settings.Parsed().SystemTimeText || p.Query.Uncacheable && !p.StoredAt.IsZero()
 	if p.CatalogVersion == env.Txn.CatalogVersion() && !moved && !p.Query.Stale(env.Statistics) {

@@ -19,7 +19,7 @@ import (
 // Statement is the executable plan of a statement. Each package under broker/stmt implements it for
 // its kinds of statements.
 type Statement interface {
-	// Execute runs the statement p and sets the tag and the rows of r.
+	// Execute runs the statement p and stores its command tag and result rows in r.
 	Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
 }
 
@@ -35,7 +35,9 @@ type Kind uint8
 const (
 	KindWrite Kind = iota // DML, COPY FROM, COPY TO files, and most commands outside PostgreSQL's grammar
 	KindDDL
-	KindRead // SHOW TABLES and the like, EXPLAIN and COPY TO STDOUT; a statement inside has its own kind
+	// KindRead covers SHOW TABLES and similar commands, EXPLAIN and COPY TO STDOUT. A statement
+	// nested in EXPLAIN or COPY is classified separately.
+	KindRead
 )
 
 // Prepared is a statement that is ready to run. It belongs to one session, and is updated in place
@@ -45,7 +47,7 @@ type Prepared struct {
 	// Columns describes the rows; nil for statements that return none.
 	Columns        []plan.OutCol
 	ParamTypes     []schema.Type
-	Query          *compiler.Query // SELECT and EXPLAIN
+	Query          *compiler.Query // the plan of a SELECT or EXPLAIN
 	Names          plan.Catalog    // the catalog of Query, if it is not the session's
 	CatalogVersion uint64          // Txn.CatalogVersion at plan time
 	SharedVersion  uint64          // Txn.SharedVersion at plan time; set for writes
@@ -53,7 +55,7 @@ type Prepared struct {
 	DeclaredTypes  []schema.Type
 	// Constants are the parameter values of an auto-parameterized query.
 	Constants []column.Value
-	locking   *lockingPlan // nil without a locking clause
+	locking   *lockingPlan // nil unless the query has FOR UPDATE or FOR SHARE
 	shape     string       // caches Shape
 	// Statement executes the statement. It is nil for a query, and for a utility statement that the
 	// session executes itself.
@@ -63,8 +65,9 @@ type Prepared struct {
 	Inner *Prepared
 
 	StoredAt time.Time
-	FromSQL  bool // it was stored by PREPARE
-	// keyLookup is true for a query that need not see the write buffer; see RunPlan.
+	FromSQL  bool // created by the SQL command PREPARE
+	// keyLookup marks an internal key lookup, for which RunPlan does not flush the transaction's
+	// write buffer. The caller searches the buffer itself.
 	keyLookup bool
 	// RedactsRows is true if the session cannot read all of the target table, so errors must not
 	// show rows.
@@ -105,14 +108,16 @@ func (p *Prepared) IsWrite() bool { return p.Statement != nil && p.Kind == KindW
 // hidesRows reports whether errors of a statement must not show rows.
 func (p *Prepared) hidesRows() bool { return p != nil && (p.RedactsRows || p.Inner.hidesRows()) }
 
-// policyReads reports whether a policy of the statement reads other tables. A partial result of
-// that read could make the policy more permissive.
+// policyReads reports whether the statement is subject to a security policy that reads other
+// tables. Partial results are then unsafe, because missing rows could make the policy more
+// permissive.
 func (p *Prepared) policyReads() bool {
 	return p != nil && (p.Query != nil && p.Query.PolicyReads || p.Inner.policyReads())
 }
 
-// readsWritten reports whether a statement reads tables that SQL can write. Stream tables lag
-// behind their source in any case, so they are not worth waiting for.
+// readsWritten reports whether the statement reads tables that SQL statements can modify. Only for
+// such tables is it worth waiting for the broker to catch up with recent commits; tables fed by a
+// stream lag behind their source anyway.
 func (p *Prepared) readsWritten() bool {
 	switch {
 	case p.Inner != nil:
@@ -126,9 +131,9 @@ func (p *Prepared) readsWritten() bool {
 // MaxAttempts bounds the attempts of an autocommit statement that conflicts with a schema change.
 const MaxAttempts = 4
 
-// Retry calls once with the statement's plan. In autocommit mode, it prepares the statement again
-// and retries after a serialization failure, for up to times attempts. A failed attempt commits
-// nothing.
+// Retry executes p by passing its plan to the callback once. In autocommit mode, it handles a
+// serialization failure by preparing p again and retrying. The parameter times limits the total
+// number of attempts. A failed attempt commits nothing.
 func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement) error) error {
 	if err := env.ReprepareIfStale(r.Ctx, p); err != nil {
 		return err
@@ -138,7 +143,8 @@ func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement)
 		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == times {
 			return err
 		}
-		r.Runner = env.OpenRunner(r, false) // the old runner is pinned to the old state
+		// The previous runner is pinned to the cluster state that the failed attempt saw.
+		r.Runner = env.OpenRunner(r, false)
 		if err := env.Reprepare(r.Ctx, p); err != nil {
 			return err
 		}

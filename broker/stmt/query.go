@@ -45,7 +45,8 @@ func (env *Env) RunPlan(r *Execution, p *Prepared, root plan.Node, opts rel.Env)
 	return rel.Run(r.FnCtx, root, opts)
 }
 
-// Query runs a query as a part of a statement, which continues when the rows are closed.
+// Query runs a query on behalf of an enclosing statement. Closing the returned rows does not end
+// that statement.
 func (env *Env) Query(r *Execution, p *Prepared, params []column.Value) (rel.Rows, error) {
 	if r.Runner == nil {
 		r.Runner = env.OpenRunner(r, false)
@@ -161,13 +162,15 @@ func (env *Env) RunQuery(ctx context.Context, r *Execution, p *Prepared, params 
 	return nil
 }
 
-// BeginWithRunner calls Begin and opens the statement's leaf runner.
+// BeginWithRunner calls Begin and opens the runner that executes the statement's table scans (plan
+// leaves).
 func (env *Env) BeginWithRunner(ctx context.Context, r *Execution, text string, trace bool) {
 	env.Begin(ctx, r, text)
 	r.Runner = env.OpenRunner(r, trace)
 }
 
-// OpenRunner returns a leaf runner. All queries on one runner see the same cluster state.
+// OpenRunner returns a runner that executes the leaves of a plan, which are the parts that read
+// tables. All queries on one runner see the same cluster state.
 func (env *Env) OpenRunner(r *Execution, trace bool) leaf.Runner {
 	return env.OpenRunnerAt(r, trace, env.Settings.Parsed().Snapshot, env.Txn.ReadSnapshot(r.Paused))
 }
@@ -185,8 +188,9 @@ func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *sna
 	})
 }
 
-// watchPrivileges makes the result fail if access to its relations changes. It also rejects
-// session-wide time travel for policies that read other tables.
+// watchPrivileges arranges for a running query to fail if the user's access to the relations that
+// it reads changes. It returns an error if snapshot, system_time or valid_time is set and the query
+// is subject to a security policy that reads other tables.
 func (env *Env) watchPrivileges(r *Execution, q *compiler.Query) error {
 	k := env.Settings.Parsed()
 	if q.PolicyReads && (k.Snapshot != "" || k.SystemTime != nil || k.ValidTime != nil) {
@@ -203,8 +207,9 @@ func (env *Env) watchPrivileges(r *Execution, q *compiler.Query) error {
 	return nil
 }
 
-// ReadLatest makes the statement's queries bypass any snapshot until back is called. Constraints
-// must hold for the latest data.
+// ReadLatest makes the statement's queries read the latest data instead of a snapshot, until the
+// returned function is called. Constraint checks need this, because constraints must hold for the
+// latest data.
 func (env *Env) ReadLatest(r *Execution) (back func()) {
 	if !env.Txn.ReadsSnapshot() {
 		return func() {}
@@ -214,7 +219,8 @@ func (env *Env) ReadLatest(r *Execution) (back func()) {
 	return func() { r.Runner = old }
 }
 
-// firstRowOf returns the first row of a prepared query as a part of a statement, nil for none.
+// firstRowOf runs a prepared query within a statement and returns its first row, or nil if the
+// result is empty.
 func (env *Env) firstRowOf(r *Execution, q *Prepared) (*column.Batch, error) {
 	rows, err := env.Query(r, q, nil)
 	if err != nil {
@@ -232,7 +238,7 @@ func (env *Env) firstRowOf(r *Execution, q *Prepared) (*column.Batch, error) {
 	}
 }
 
-// Evaluate computes expressions of a statement that refer to no rows.
+// Evaluate evaluates expressions that contain no column references.
 func (env *Env) Evaluate(ctx context.Context, parsed *sql.Statement, exprs []*pg.Node) ([]column.Value, error) {
 	alone := *parsed
 	alone.Node = sql.Select{Columns: exprs}.Node()

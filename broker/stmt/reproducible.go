@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// PlanAtCommit plans a query with the definitions that the hash chain has at a commit. It also
-// returns the IDs of the tables that the query reads. The plan has no fallback, which would be
-// planned with the current definitions.
+// PlanAtCommit plans a query against the catalog definitions that were recorded in the commit log
+// as of commit. It also returns the IDs of the tables that the query reads. The result has no
+// fallback plan, because a fallback would be planned against the current definitions.
 func (env *Env) PlanAtCommit(ctx context.Context, parsed *sql.Statement, st *clusterview.State, commit uint64) (*Prepared, []uint32, error) {
 	opt := plan.Options{
 		Dialect: fn.Postgres, SearchPath: env.Settings.SearchPath(), Statistics: env.Statistics, KeepSubqueries: true,
@@ -30,8 +30,9 @@ func (env *Env) PlanAtCommit(ctx context.Context, parsed *sql.Statement, st *clu
 	return &Prepared{Parsed: parsed, Query: q, Columns: q.Columns}, past.Tables, nil
 }
 
-// ReadReproducibly makes the statement's queries treat a commit as the present, bypass the result
-// cache and reject partial results. It gives r a private FnCtx until restore is called.
+// ReadReproducibly makes the statement's queries read as if the given commit were the latest,
+// bypass the result cache and reject partial results. It gives r its own copy of FnCtx until
+// restore is called.
 func (env *Env) ReadReproducibly(r *Execution, commit uint64) (restore func()) {
 	k, outer, ctx := env.Settings.Parsed(), r.FnCtx, *r.FnCtx
 	servers := map[string]string{}

@@ -31,10 +31,10 @@ import (
 // lockingPlan describes a query with a locking clause. The query has two extra output columns for
 // each locked table: the segment and the row number. The keys of temporal tables follow.
 type lockingPlan struct {
-	parsed   *sql.Statement // with the extra columns
+	parsed   *sql.Statement // the query with the extra output columns added
 	tables   []lockedTable
 	width    int           // number of columns that the client sees
-	temporal []lockedTable // locked as a whole
+	temporal []lockedTable // temporal tables, which take a table lock instead of row locks
 	// unlockable describes a relation that the locking clause covers but that does not support row
 	// locks. It is "" if there is none.
 	unlockable string
@@ -63,8 +63,9 @@ func (env *Env) checkLockable(p *Prepared) error {
 }
 
 // lockTemporal locks the temporal tables that a query is about to read. Their rows have no stable
-// positions, so each table is locked as a whole. The lock only excludes other locking clauses; a
-// write to a returned key makes this transaction's commit fail. The result has a read for each table.
+// positions, so each table is locked as a whole. The lock blocks only other locking queries, not
+// writers: a concurrent write to a returned key makes this transaction's commit fail instead.
+// lockTemporal returns one TemporalRead per table to track those keys.
 func (h *lockingPlan) lockTemporal(env *Env, r *Execution) (reads []*txn.TemporalRead, _ error) {
 	if h == nil || !env.Txn.IsOpen() {
 		return nil, nil
@@ -82,15 +83,16 @@ func (h *lockingPlan) lockTemporal(env *Env, r *Execution) (reads []*txn.Tempora
 	return reads, nil
 }
 
-// temporalKeyOutputs returns the outputs for the key of a locked temporal table, or nil if the key
-// columns may be masked, forbidden or renamed.
+// temporalKeyOutputs returns select-list entries for the key columns of a locked temporal table. It
+// returns nil if the key columns may be masked, unreadable for the user, or renamed.
 func (env *Env) temporalKeyOutputs(parsed *sql.Statement, r *pg.RangeVar, t *schema.Table) (outputs []*pg.Node) {
 	o, _ := env.Catalog().Protected(catalog.OID(t.ID))
 	times := parsed.TimesOf(r)
 	if !env.Authz.Rights().ReadsAll(o) || len(r.Alias.GetColnames()) > 0 || times != nil && times.System != nil || env.Settings.Parsed().SystemTime != nil {
 		return nil
 	}
-	for _, name := range t.Temporal().Key { // renamed, because ORDER BY matches output names
+	// Alias the added columns as "$key", so that a name in ORDER BY cannot resolve to them.
+	for _, name := range t.Temporal().Key {
 		outputs = append(outputs, sql.As(syntax.InternalColumn(syntax.AliasOrName(r), name), "$key"))
 	}
 	return outputs
@@ -132,7 +134,8 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		}
 		t := lockedTable{Table: table}
 		t.mode, t.policy = lockingOf(own, r)
-		if t.Model() == schema.ModelTemporal { // has no stable row positions
+		// Rows of a temporal table have no stable positions, so they are tracked by key.
+		if t.Model() == schema.ModelTemporal {
 			outputs := env.temporalKeyOutputs(parsed, r, table)
 			t.keyColumns, keys = len(outputs), append(keys, outputs...)
 			h.temporal = append(h.temporal, t)
@@ -148,7 +151,9 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	more = append(more, keys...)
 	own.TargetList = append(slices.Clone(own.TargetList), more...)
 	if len(own.DistinctClause)+len(own.GroupClause)+len(own.ValuesLists) > 0 || own.HavingClause != nil || own.Larg != nil {
-		more = nil // the planner rejects these forms
+		// The planner rejects a locking clause with DISTINCT, GROUP BY, VALUES, HAVING or a set
+		// operation.
+		more = nil
 	}
 	next := *parsed
 	next.Node = sql.SelectNode(own)
@@ -231,7 +236,8 @@ func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *s
 	case found.Offline != nil || found.Table.Model() == schema.ModelUpsert || found.Table.Source() == schema.SourceStream:
 		h.unlockable = "a stream table"
 	default:
-		// A lock makes writers fail, so it takes the UPDATE privilege, as in PostgreSQL.
+		// A row lock makes concurrent writers fail, so locking requires the UPDATE privilege, as in
+		// PostgreSQL.
 		if o, ok := env.Catalog().Protected(found.OID); ok && !env.Authz.Rights().OnAnyColumn(o).Has(access.Update) {
 			return nil, authz.Denied(o)
 		}
@@ -240,12 +246,13 @@ func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *s
 	return nil, err
 }
 
-// lockingRows locks each batch of rows and removes the extra columns.
+// lockingRows wraps the result of SELECT … FOR UPDATE or FOR SHARE. It locks the rows of each batch
+// and strips the internal columns that identify them.
 type lockingRows struct {
 	rel.Rows
 	r     *Execution
 	of    *lockingPlan
-	reads []*txn.TemporalRead // from lockTemporal
+	reads []*txn.TemporalRead // one per locked temporal table; see lockTemporal
 }
 
 // Next implements rel.Rows.
@@ -280,16 +287,19 @@ func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) erro
 	}
 	var rows []locks.Rows
 	for segment, numbers := range batch[t.ID].BySegment {
-		if !strings.HasPrefix(segment, clusterstate.UncommittedSegment("")) { // other sessions cannot see these
+		// The transaction's own uncommitted rows need no lock, because other sessions cannot see
+		// them.
+		if !strings.HasPrefix(segment, clusterstate.UncommittedSegment("")) {
 			rows = append(rows, locks.Rows{Table: t.ID, Segment: segment, Mode: t.mode, Numbers: numbers})
 		}
 	}
 	if len(rows) == 0 {
 		return nil
 	}
-	// An autocommit statement that would not wait needs no lock: its commit fails, and is retried, if
-	// the rows have changed or another session has locked them FOR UPDATE. With locks, competing
-	// queue workers would use up their retries while one of them commits.
+	// An autocommit statement with SKIP LOCKED takes no locks and relies on the read set: its
+	// commit fails, and is retried, if the rows have changed or another session has locked them FOR
+	// UPDATE. If it took locks, workers competing for a queue table would use up their retries
+	// while the lock holder commits.
 	if env.Txn.IsOpen() || t.policy != pg.LockWaitPolicy_LockWaitSkip {
 		if err := env.lockRows(h.r, t, rows); err != nil {
 			return err
@@ -299,7 +309,7 @@ func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) erro
 	return nil
 }
 
-// PrepareLockingPart prepares a query of WITH that has a locking clause.
+// PrepareLockingPart prepares a CTE that has a FOR UPDATE or FOR SHARE clause.
 func (env *Env) PrepareLockingPart(ctx context.Context, parsed *sql.Statement, given []schema.Type) (*Prepared, error) {
 	p := &Prepared{Parsed: parsed, DeclaredTypes: given}
 	switch err := env.PlanLocking(ctx, p, parsed); {
@@ -313,7 +323,8 @@ func (env *Env) PrepareLockingPart(ctx context.Context, parsed *sql.Statement, g
 	return p, nil
 }
 
-// checkLocksTaken rejects a query of a data-modifying statement if it would ignore a locking clause.
+// checkLocksTaken returns an error if a query inside a data-modifying statement has a FOR UPDATE or
+// FOR SHARE clause that would be silently ignored.
 func (p *Prepared) checkLocksTaken() error {
 	if !p.Query.NestedLocking && (p.locking != nil || p.Parsed == nil || !syntax.HasLockingClause(p.Parsed.Node)) {
 		return nil

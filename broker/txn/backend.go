@@ -56,7 +56,8 @@ type CommitLog interface {
 	Log() commitlog.Log
 	// Commits iterates over all commits, until one cannot be read.
 	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
-	// AwaitCommit waits a limited time for a cluster state that has a commit.
+	// AwaitCommit waits, with a timeout, until this broker's cluster state includes the commit with
+	// the given number.
 	AwaitCommit(ctx context.Context, number uint64) (*clusterview.State, error)
 	// OwnCommits returns a predicate that reports whether a commit to table id belongs to the
 	// history of table. The IDs can differ if table is a clone.
@@ -67,8 +68,9 @@ type CommitLog interface {
 
 // HistoryPruner is the part of Writer that EXPIRE and ERASE use.
 type HistoryPruner interface {
-	// Horizons returns a table's current retention horizon, nil if it has all its history, and the
-	// horizon that its RETAIN clause calls for now, nil if there is none.
+	// Horizons returns two retention horizons, the points before which history is dropped. now is
+	// the horizon in effect, or nil if the table has its full history. due is the horizon that the
+	// table's RETAIN clause implies at the current time, or nil if there is none.
 	Horizons(t *schema.Table) (now, due *pb.Horizon)
 	// KnownSince returns the earliest commit at which a table can be read, and its time in Unix
 	// µs. It returns 0 if no history has expired.
@@ -110,7 +112,8 @@ func AllocationError(err error) error {
 	return sqlerr.New(sqlerr.CannotConnectNow, "could not allocate sequence values from any controller: %w", err)
 }
 
-// HistoryPruner returns the Writer, or an error that says that the feature what is not supported.
+// HistoryPruner returns tx.Writer as a HistoryPruner. If the broker accepts no writes, it returns a
+// "not supported" error for the feature named by what.
 func (tx *Txn) HistoryPruner(what string) (HistoryPruner, error) {
 	f := tx.Writer
 	if f == nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// localCatalog caches the session's catalog overlay, with the state that it was built from.
+// localCatalog caches the committed catalog overlaid with the session's uncommitted DDL and
+// temporary objects. It also records those inputs, to detect when the cache is stale.
 type localCatalog struct {
 	catalog catalog.Reader
 	last    *pb.Command // the transaction's last DDL command
@@ -57,8 +58,9 @@ func (tx *Txn) SharedVersion() uint64 {
 	return tx.Shared.Version() ^ tx.settings.Parsed().RoleHash
 }
 
-// UncommittedSequence returns the object in the command that creates q in this transaction, or nil
-// if q is committed. Until the commit, that object counts the allocated values.
+// UncommittedSequence returns the catalog object of sequence q if this transaction created q, and
+// nil otherwise. Until the transaction commits, the returned object tracks the values allocated
+// from the sequence.
 func (tx *Txn) UncommittedSequence(q *catalog.ResolvedSequence) *pb.SQLObject {
 	for i := range tx.Writes.changes {
 		put := tx.Writes.changes[i].Command.GetPutObject()

@@ -39,7 +39,9 @@ func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
 			if slices.ContainsFunc(w.Tables, func(t *pb.TableWrites) bool { return t.Horizon != nil }) { // the idempotency token applies only to row writes
 				w.Info = &pb.CommitInfo{Author: info.Author, Message: info.Message}
 			}
-		case w != nil && len(info.Reads) > 0: // writes no temporal table, but depends on one
+		// The transaction writes no temporal table but has read one, so the commit must still
+		// validate those reads.
+		case w != nil && len(info.Reads) > 0:
 			w.Info = &pb.CommitInfo{Base: info.Base, Reads: info.Reads, ReadKeys: info.ReadKeys}
 		}
 	}
@@ -85,15 +87,17 @@ func (tx *Txn) commit(ctx context.Context, t *WriteSet) error {
 	case err == nil:
 		t.changes = nil
 	case sqlerr.Code(err) == sqlerr.TransactionUnknown:
-		t.changes = nil // the commit may have succeeded, so its blocks must stay
+		// The commit may have succeeded, so its staged blocks must not be discarded.
+		t.changes = nil
 	default:
 		t.rollbackTo(0, tx.Writer)
 	}
 	return err
 }
 
-// CheckNoPendingCommit rejects a tag of the present state if the transaction has written to a
-// temporal table. These writes have no commit number yet, so the tag would omit them.
+// CheckNoPendingCommit returns an error if the transaction has uncommitted writes to a temporal
+// table. It guards tagging the current state: the writes have no commit number yet, so the tag
+// would omit them.
 func (tx *Txn) CheckNoPendingCommit(ctx context.Context) error {
 	if err := tx.FlushWrites(ctx); err != nil {
 		return err

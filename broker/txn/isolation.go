@@ -10,9 +10,11 @@ import (
 )
 
 // ReadSnapshot returns the snapshot for a statement, or nil to read the latest data. Under
-// REPEATABLE READ and SERIALIZABLE, all statements share one. A paused statement gets its own at
-// the start, so that last_snapshot is known with the first rows and another session can resume the
-// read.
+// REPEATABLE READ and SERIALIZABLE, all statements share one snapshot.
+//
+// paused is true if the client fetches the result incrementally. Such a statement pins its own
+// snapshot before it reads, so that last_snapshot is available with the first rows and another
+// session can resume the read.
 func (tx *Txn) ReadSnapshot(paused bool) *snapshot.Tracker {
 	switch {
 	case tx.View != nil:
@@ -132,9 +134,9 @@ func (tx *Txn) PinStatementView() (back func()) {
 	return func() { tx.View = nil }
 }
 
-// ClaimRows returns the rows of b that no earlier part has updated or deleted, and marks them as
-// modified. As in PostgreSQL, only one modification of a row takes effect. The first two columns of
-// b are the segment and row number. v may be nil.
+// ClaimRows returns the rows of b that no other data-modifying CTE or clause of the statement has
+// updated or deleted, and marks them as modified. As in PostgreSQL, only one modification of a row
+// takes effect. The first two columns of b are the segment and row number. v may be nil.
 func (v *statementView) ClaimRows(t *schema.Table, b *column.Batch) *column.Batch {
 	if v == nil {
 		return b
@@ -156,7 +158,8 @@ func (tx *Txn) RequireUnchanged(t *schema.Table) Change {
 		}
 	}
 	c := Change{Table: t.ID, Keys: &pb.KeyWrites{Written: read.Written, Still: true}}
-	// Written does not count the rows of file loads.
+	// The Written row count excludes rows loaded from files, so for a table that accepts file
+	// loads, the commit must also check the table version.
 	if t.Type == schema.Offline && t.Model() != schema.ModelTemporal {
 		c.Read = read
 	}

@@ -27,8 +27,9 @@ func (tx *Txn) CommitOnce(ctx context.Context, table uint32, key, digest []byte,
 	if written {
 		return err
 	}
-	// A retry can fail before its commit because the first attempt succeeded, for example with a
-	// unique violation. The error stands only if the key is unknown.
+	// If this request is a retry and the first attempt succeeded, the write can fail before it
+	// reaches the commit, for example with a unique violation. Look up the idempotency key, and
+	// return the write's error only if the key was never committed.
 	check := Change{Table: table, Request: &pb.RequestKey{Key: key, Digest: digest, CheckOnly: true}}
 	checkErr := tx.Apply(ctx, check)
 	if code := sqlerr.Code(checkErr); errors.Is(checkErr, ErrDuplicateRequest) || code == sqlerr.TokenReused || code == sqlerr.TransactionUnknown {

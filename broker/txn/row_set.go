@@ -69,9 +69,11 @@ func (g *RowSet) Has(segment []byte, row int64) bool {
 	return rows != nil && rows.Contains(uint32(row))
 }
 
-// Encode converts the set to the delete bitmaps of a commit, and consumes the set. blocks are the
-// transaction's own blocks. Servers present a run of them as one segment named after the first, so
-// those row numbers are mapped back to each block.
+// Encode converts the set to the delete bitmaps of a commit. The set must not be used afterwards.
+//
+// blocks are the blocks that the transaction itself has written. Servers expose consecutive
+// uncommitted blocks as one segment named after the first block, so Encode maps the row numbers of
+// such a segment back to the individual blocks.
 func (g *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error) {
 	for i, b := range blocks {
 		rows := g.BySegment[clusterstate.UncommittedSegment(b.Id)]
@@ -96,7 +98,7 @@ func (g *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error)
 	return out, nil
 }
 
-// below returns the rows below n.
+// below returns the row numbers that are less than n.
 func below(rows *roaring.Bitmap, n uint64) *roaring.Bitmap {
 	out := rows.Clone()
 	out.RemoveRange(n, 1<<32)
@@ -170,8 +172,8 @@ func (h ReadSet) Changes() (out []Change, err error) {
 	return out, nil
 }
 
-// addReadSet adds the read set to the commit. It goes first, because later changes can alter or
-// drop its tables.
+// addReadSet adds the read set to the commit. The read set precedes all other changes, because they
+// may alter or drop the tables that it refers to.
 func (tx *Txn) addReadSet() error {
 	if tx.Writes.empty() || len(tx.ReadSet) == 0 {
 		return nil

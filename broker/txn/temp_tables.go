@@ -74,7 +74,8 @@ func (tx *Txn) SetTempRows(def *schema.Table, blocks []TempBlock) {
 	x := tx.Temps.Of(def)
 	x.Blocks = blocks
 	if !tx.open && x.onCommit == pg.OnCommitAction_ONCOMMIT_DELETE_ROWS {
-		x.Blocks = nil // the statement was a transaction of its own
+		// In autocommit mode, ON COMMIT DELETE ROWS takes effect at the end of the statement.
+		x.Blocks = nil
 	}
 	tx.Temps.recountMemory()
 }
@@ -182,7 +183,8 @@ func (t *TempSpace) Close() {
 		t.file.Close()
 	}
 	for _, x := range t.tables {
-		x.Blocks = nil // a prepared statement can still reference the table
+		// Release the rows explicitly, because a prepared statement may still reference the table.
+		x.Blocks = nil
 	}
 	*t = TempSpace{version: t.version + 1, made: t.made}
 }
@@ -277,8 +279,8 @@ func (tx *Txn) DiscardTemps() {
 	tx.Temps.version++
 }
 
-// DeleteTempRows deletes rows from a temporary table, and adds the blocks that were appended to
-// draft, a copy of the table.
+// DeleteTempRows removes the rows in deleted from a temporary table. draft is a working copy of the
+// table; any blocks that the statement has appended to draft are added to the table as well.
 func (tx *Txn) DeleteTempRows(draft *TempTable, deleted *RowSet) error {
 	old := tx.Temps.Of(draft.Table)
 	next, numbers := TempTable{Table: draft.Table}, deleted.BySegment[""]

@@ -65,7 +65,8 @@ func (t *TempSpace) dropReaders(id uint32) {
 	}
 }
 
-// CheckNoViews fails if a view depends on the table, whose columns therefore cannot change.
+// CheckNoViews returns an error if a view depends on the temporary table. The columns of such a
+// table must not be changed.
 func (t *TempSpace) CheckNoViews(x *TempTable) error {
 	for _, o := range t.views {
 		if slices.Contains(o.Uses, catalog.ObjectID(x.oid)) {

@@ -26,10 +26,11 @@ import (
 // Large commits therefore pay nothing, and a hash collision never aborts a transaction.
 
 const (
-	// maxReadKeyBytes bounds the keys that a transaction retains. Further reads depend on their whole
-	// table.
+	// maxReadKeyBytes limits the memory for the keys in a transaction's temporal read set. Beyond
+	// the limit, a read records no keys and conflicts with any later write to its table.
 	maxReadKeyBytes = 32 << 20
-	// maxRebases bounds step 2, which repeats if another large commit arrives in the meantime.
+	// maxRebases limits how often a transaction revalidates its reads against the latest commit
+	// (step 2 above). It must do so again whenever another large commit arrives in the meantime.
 	maxRebases = 32
 )
 
@@ -37,16 +38,18 @@ const (
 var ErrKeysMayConflict = sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: a temporal table was modified concurrently").
 	WithHint("The transaction might succeed if retried.")
 
-// KeySearch reports whether any stored row of a temporal table in the range rows has one of the keys.
-// keys has the key columns, followed by the first sequence number that counts for each key.
+// KeySearch reports whether temporal table t stores a row with one of the given keys within the
+// sequence number range rows. keys holds the key columns, followed by a column with the lowest
+// sequence number to consider for each key.
 type KeySearch func(ctx context.Context, t *schema.Table, keys *column.Batch, rows clusterview.SeqRange) (bool, error)
 
-// TemporalRead is a statement's dependency on keys of a temporal table.
+// TemporalRead records which keys of a temporal table a statement has read, so that the commit can
+// detect concurrent writes to them.
 type TemporalRead struct {
 	table *schema.Table
 	base  uint64        // the keys were read at this commit or a later one
 	keys  *column.Batch // nil if the statement depends on the whole table
-	bytes *int64        // size of the keys of all reads of the transaction
+	bytes *int64        // total key size, shared by all reads of the transaction
 }
 
 // NewTemporalRead returns a read without keys. Call it before the statement queries the table.
@@ -61,7 +64,8 @@ func (tx *Txn) NewTemporalRead(t *schema.Table) *TemporalRead {
 	return r
 }
 
-// AddRows adds the keys of rows that have the table's columns. r may be nil.
+// AddRows records the keys of the given rows, which must have all columns of the table. r may be
+// nil.
 func (r *TemporalRead) AddRows(rows *column.Batch) {
 	if r != nil {
 		r.AddKeys(rowblock.KeyColumns(r.table, rows))
@@ -89,7 +93,8 @@ func (r *TemporalRead) AddWholeTable() { r.keys = nil }
 // tableReads are the reads of one table. The list is not empty.
 type tableReads []*TemporalRead
 
-// temporalReads groups the reads that a commit of t depends on by table.
+// temporalReads returns the reads of temporal tables that must be validated when t commits, grouped
+// by table.
 func (tx *Txn) temporalReads(t *WriteSet) (tables []tableReads) {
 	reads := slices.Clone(tx.TemporalReads)
 	for i := range t.changes {
@@ -114,8 +119,9 @@ func (reads tableReads) base() uint64 {
 	return slices.MinFunc(reads, func(a, b *TemporalRead) int { return cmp.Compare(a.base, b.base) }).base
 }
 
-// keysOf returns the keys of all reads, or nil if they depend on the whole table. That includes
-// reads with a schema other than the committed one, whose keys may have other types.
+// keysOf concatenates the keys of reads. It returns nil if the reads must be treated as covering
+// the whole table: either a read recorded no keys, or it used a schema version other than the
+// committed one, so its keys may have different types.
 func (tx *Txn) keysOf(reads tableReads) *column.Batch {
 	t := tx.Writer.Log().State.Tables[reads[0].table.ID]
 	if t == nil || t.Def == nil || slices.ContainsFunc(reads, func(r *TemporalRead) bool {
@@ -196,7 +202,8 @@ func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableRea
 	return nil
 }
 
-// splitKeys divides the result of keysOf into the argument of KeySearch for each bucket that has keys.
+// splitKeys groups keys, the result of keysOf, by hash bucket. It adds the column that KeySearch
+// expects: for each key, the first sequence number that the read did not see.
 func (reads tableReads) splitKeys(t *clusterview.Table, keys *column.Batch) map[schema.Bucket]*column.Batch {
 	if keys == nil {
 		return nil

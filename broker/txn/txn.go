@@ -40,22 +40,23 @@ type Txn struct {
 	settings *settings.Values
 	Temps    TempSpace
 	local    localCatalog
-	// WriteIndex is a log index that all reads of the current data-modifying statement have reached.
-	// It is only a lower bound: DML inside EXPLAIN ANALYZE or COPY keeps an older value, which at worst
-	// causes a redundant conflict check.
+	// WriteIndex is a Raft log index up to which the current data-modifying statement is known to
+	// see all changes. It is only a lower bound: DML inside EXPLAIN ANALYZE or COPY keeps an older
+	// value, which at worst causes a redundant conflict check.
 	WriteIndex uint64
 	// SearchKeys must be set before the first write to a temporal table.
 	SearchKeys KeySearch
-	// Locks is nil until the session requests a lock. Expressions can do so from other goroutines.
+	// Locks is nil until the session requests a lock. It is atomic because SQL functions can
+	// request locks from other goroutines.
 	Locks atomic.Pointer[locks.Holder]
 }
 
-// current is the state that ends with a transaction.
+// current is the per-transaction part of Txn. It is reset when the transaction ends.
 type current struct {
 	open    bool
 	Scope   Scope
 	Writes  WriteSet
-	buffers []*writeBuffer // one for each table; logically after Writes
+	buffers []*writeBuffer // one per table; buffered rows are newer than all changes in Writes
 	ReadSet ReadSet
 	// TemporalReads are the keys of temporal tables that were read FOR UPDATE.
 	TemporalReads []*TemporalRead
@@ -77,7 +78,8 @@ func New(cfg Config, values *settings.Values) *Txn {
 	return &Txn{Config: cfg, settings: values}
 }
 
-// Begin opens an explicit transaction. The caller lowers Scope for an implicit one.
+// Begin opens a transaction with ExplicitScope. For an implicit transaction, the caller then sets a
+// narrower Scope.
 func (tx *Txn) Begin() { tx.current = current{open: true, Scope: ExplicitScope} }
 
 // End drops the state of a transaction that has committed or rolled back.
@@ -150,7 +152,8 @@ func (tx *Txn) CommittedRows(table uint32) uint64 {
 }
 
 // CatalogIndex returns the log index up to which the broker has applied all DDL. A statement that
-// deletes rows calls it before it resolves foreign keys, so that the commit can detect a newer one.
+// deletes rows records this index before it resolves foreign keys, so that the commit can detect a
+// foreign key that was added later.
 func (tx *Txn) CatalogIndex() uint64 {
 	if tx.Writer == nil {
 		return 0
@@ -238,16 +241,17 @@ func (tx *Txn) Atomically(ctx context.Context, f func() error) error {
 	return err
 }
 
-// Scope says which statements share a transaction.
+// Scope specifies which statements share a transaction.
 type Scope int
 
 const (
-	// StatementScope is for a statement that is known to be the only one.
+	// StatementScope is a transaction that consists of a single statement.
 	StatementScope Scope = iota
 	// PipelineScope is for the statements up to the next Sync. As in PostgreSQL 15, a pipeline is a
 	// transaction but not a transaction block: SET LOCAL warns, and LOCK TABLE fails.
 	PipelineScope
-	// ScriptScope is for the statements of one text, which are an implicit transaction block.
+	// ScriptScope covers the statements of one multi-statement query string, which form an implicit
+	// transaction block.
 	ScriptScope
 	// ExplicitScope is for the statements between BEGIN and COMMIT.
 	ExplicitScope

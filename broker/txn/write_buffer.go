@@ -17,7 +17,8 @@ import (
 type writeBuffer struct {
 	table *schema.Table
 	rows  *column.Batch
-	// keys are the encoded unique keys of the rows, and claims their hashes for the commit.
+	// keys holds the encoded unique keys of the buffered rows. claims holds the key hashes that the
+	// commit sends for conflict detection.
 	keys   map[string]struct{}
 	claims []*pb.KeyWrites
 }
@@ -41,7 +42,8 @@ func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Bat
 		tx.buffers[at].rows.Extend(rows)
 	}
 	l := tx.buffers[at]
-	if claim != nil { // includes foreign key references
+	// claim covers foreign key references as well as unique keys.
+	if claim != nil {
 		l.claims = append(l.claims, claim)
 	}
 	eachKey(func(text []byte) {

@@ -18,17 +18,18 @@ import (
 
 // WriteVersion identifies the committed writes to a table that a statement sees.
 type WriteVersion struct {
-	// DeadIndex is a log index up to which deletes are seen.
+	// DeadIndex is a Raft log index up to which the statement sees all deletes.
 	DeadIndex uint64
 	// Written is the number of committed rows.
 	Written uint64
 }
 
-// checkedVersion is the latest WriteVersion with which a change is known not to conflict. The
-// leaves of a query update it concurrently. A lost update only causes another check.
+// checkedVersion is the latest WriteVersion with which a change is known not to conflict. The table
+// scans of a query update it concurrently. A lost update only causes a redundant check.
 type checkedVersion struct{ deadIndex, written atomic.Uint64 }
 
-// add appends changes that a statement made after it had seen all deletes up to a log index.
+// add appends a statement's changes to the write set. index is the log index up to which the
+// statement saw all deletes; later conflict checks start from there.
 func (t *WriteSet) add(index uint64, changes ...Change) {
 	for _, c := range changes {
 		if len(c.Dead) > 0 || c.Keys != nil {
@@ -53,7 +54,8 @@ func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 			continue
 		}
 		if c.Truncate {
-			return nil // The transaction sees no committed rows.
+			// After its own TRUNCATE, the transaction sees no committed rows that could conflict.
+			return nil
 		}
 		if c.Block != nil {
 			ownBlocks[c.Block.Id] = true
@@ -87,8 +89,9 @@ func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 	return nil
 }
 
-// ConflictCheck returns leaf.Options.CheckConflicts for a statement that sees writes. A transaction
-// with a snapshot needs none, because it sees no later commits.
+// ConflictCheck returns the leaf.Options.CheckConflicts callback for a statement that reads the
+// transaction's uncommitted writes. It returns nil under REPEATABLE READ and SERIALIZABLE, because
+// the snapshot hides later commits.
 func (tx *Txn) ConflictCheck(writes *WriteSet) func(context.Context, uint32, WriteVersion) error {
 	if !tx.open || tx.Repeatable() || tx.Definer == nil {
 		return nil

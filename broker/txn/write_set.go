@@ -13,15 +13,21 @@ type Change struct {
 	Table        uint32 // the table that the following fields apply to
 	Truncate     bool
 	Dead         []*pb.DeadRows
-	CatalogIndex uint64         // with Truncate or Dead: Txn.CatalogIndex before foreign keys were resolved
+	// CatalogIndex accompanies Truncate or Dead. It is the value of Txn.CatalogIndex before the
+	// statement resolved foreign keys, and lets the commit detect a foreign key added since.
+	CatalogIndex uint64
 	Held         []*pb.DeadRows // rows that must be unchanged at commit
 	Block        *pb.WriteBlock
-	Keys         *pb.KeyWrites // key hashes of the whole statement, with its first Block or alone
-	Read         *pb.TableRead // with Keys: the commit fails if the table has changed since this version
+	// Keys holds the key hashes of the whole statement. It is set on the change with the
+	// statement's first Block, or on a separate change.
+	Keys         *pb.KeyWrites
+	// Read may accompany Keys. The commit fails if the table has changed since this version.
+	Read         *pb.TableRead
 
 	// DependsOn, if not nil, is the read of a temporal table from which the change derives.
 	DependsOn *TemporalRead
-	// Rollback is the commit whose state to restore, or clusterstate.RollbackToEmpty with Truncate.
+	// Rollback is the commit number that ROLLBACK TABLE restores. If Truncate is set, it may
+	// instead be clusterstate.RollbackToEmpty.
 	Rollback uint64
 	// Horizon is the table's new retention horizon.
 	Horizon *pb.Horizon
@@ -106,7 +112,8 @@ func (t *WriteSet) commands() (out []*pb.Command) {
 			out = append(out, c.Command)
 			continue
 		}
-		if c.Table == 0 { // only an undo action for temporary objects
+		// A change without a table only carries an undo action for temporary objects.
+		if c.Table == 0 {
 			continue
 		}
 		var w *pb.CommitWrites
@@ -198,7 +205,8 @@ func (t *WriteSet) rollbackTo(n int, w Writer) {
 	}
 }
 
-// effects returns the last DDL command, and the catalog changes of all of them.
+// effects returns the transaction's last DDL command, and the catalog changes made by all of its
+// DDL commands.
 func (t *WriteSet) effects() (last *pb.Command, effects []*pb.Change) {
 	for i := range t.changes {
 		if c := &t.changes[i]; len(c.Effects) > 0 {

@@ -19,14 +19,15 @@ const (
 	targetInFlight, maxInFlight = 2, 4
 	// groupDelay is how long a group waits for more statements while other groups are in flight.
 	groupDelay = 2 * time.Millisecond
-	// maxGroupedRows is the row count from which a statement commits on its own.
+	// maxGroupedRows is the threshold for group commit: an insert with at least this many rows
+	// commits on its own.
 	maxGroupedRows = 1000
 )
 
-// groupCommitter batches concurrent inserts into group commits. A second group starts only once it
-// has half of the outstanding statements. Two groups of similar size therefore alternate, one
-// staging while the other commits, which maximizes the statements per commit. If commits are slow,
-// more groups start after groupDelay.
+// groupCommitter batches concurrent inserts into group commits. While one group is in flight, the
+// next group starts only when it holds half of all outstanding statements. Two groups of similar
+// size therefore alternate, one staging while the other commits, which maximizes the statements per
+// commit. If commits are slow, more groups start after groupDelay.
 type groupCommitter struct {
 	run func(*group) // stages and commits a group
 	ctx context.Context
@@ -88,7 +89,8 @@ func (s *groupCommitter) join(t *schema.Table, rows *column.Batch) (*group, *par
 	return g, p
 }
 
-// startOverdue starts the open group after groupDelay, so that it does not wait for a stuck one.
+// startOverdue starts the pending group after groupDelay, so that a stalled group commit does not
+// hold up later inserts.
 func (s *groupCommitter) startOverdue() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +168,9 @@ func (w *Writer) run(g *group) {
 	if len(staged) == 1 || sqlerr.Code(staged[0].err) == sqlerr.TransactionUnknown {
 		return
 	}
-	for _, p := range staged { // one table's error must not fail the others
+	// The combined commit failed. Retry each table separately, so that an error in one table does
+	// not fail the inserts into other tables.
+	for _, p := range staged {
 		w.commitParts([]*part{p})
 	}
 }

@@ -16,7 +16,8 @@ type inlineBudget struct {
 	full      bool // the cluster-wide limit is reached
 }
 
-// inlineCheckInterval is how often the total over all tables is recomputed.
+// inlineCheckInterval is how often the total size of the rows stored inline in the cluster state is
+// recomputed.
 const inlineCheckInterval = time.Second
 
 func (h *inlineBudget) hasCapacity(st *clusterview.State, table uint32) bool {

@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// stageHedgeDelay is how long the servers may take to stage a block before another one is tried too.
+// stageHedgeDelay is how long to wait for servers to stage a block before sending a hedged request
+// to an additional server.
 const stageHedgeDelay = 2 * time.Second
 
 // send stages a block on as many servers as the table needs, and records them in b.Servers.
@@ -51,7 +52,8 @@ func stageCopies(ctx context.Context, need int, replicas []string, substitutes f
 	}
 	outcomes := make(chan outcome)
 	candidates, pending := replicas, 0
-	substituted := need == 1 // the only copy must be on a replica
+	// If only one copy is needed, it must be on a replica, so substitute servers are never tried.
+	substituted := need == 1
 	tryNext := func() {
 		if len(candidates) == 0 && !substituted {
 			candidates, substituted = substitutes(), true
@@ -96,7 +98,9 @@ func stageCopies(ctx context.Context, need int, replicas []string, substitutes f
 	return staged, errors.Join(append(errs, context.Cause(ctx))...)
 }
 
-// substitutesFor returns the servers that are not replicas but have every tag of some replica.
+// substitutesFor returns the servers that may temporarily store a staged block in place of an
+// unavailable replica. A server qualifies if it is not a replica itself and has all the tags of one
+// of the replicas.
 func substitutesFor(st *clusterview.State, replicas []string) []string {
 	var out []string
 	for id, in := range st.Instances {

@@ -14,7 +14,7 @@ import (
 )
 
 func TestStageCopies(t *testing.T) {
-	// The first letter of a server's name says what it does: succeed, fail or hang.
+	// The first letter of a server's name selects its behavior: succeed, fail or hang.
 	stage := func(ctx context.Context, server string) error {
 		switch server[0] {
 		case 'f':

@@ -71,7 +71,7 @@ type Writer struct {
 	old    commitlog.Cache
 }
 
-// New returns a writer. ctl and servers are those of the broker.
+// New returns a Writer that commits through ctl and stages rows on servers.
 func New(view *clusterview.View, ctl api.Controller, servers scatter.Servers, log *slog.Logger) *Writer {
 	var id [9]byte
 	rand.Read(id[:]) // never fails (crypto/rand)
@@ -120,7 +120,8 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	return blocks, nil
 }
 
-// stageBlock stages rows of one bucket, or inlines them if they take at most carry bytes.
+// stageBlock stages the rows of one hash bucket on servers. If the rows fit in carry bytes, it
+// embeds them in the returned block instead.
 func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.Bucket, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf) // StageBlock does not retain the data
@@ -160,8 +161,9 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 	return b, w.send(ctx, t, b, data, seg.Replicas)
 }
 
-// place returns a bucket's write segment. On the table's first write, it creates the write
-// partitions and waits for the bucket's servers.
+// place returns the segment that receives SQL writes to a hash bucket of t. On the table's first
+// write, it asks the controller to create the write partitions and waits until servers have been
+// assigned to the segment.
 func (w *Writer) place(ctx context.Context, t *schema.Table, bucket schema.Bucket) (*pb.Segment, error) {
 	if seg := w.view.State().Tables[t.ID].Bucket(bucket).Segment(); len(seg.GetReplicas()) > 0 {
 		return seg, nil
@@ -271,7 +273,8 @@ func (w *Writer) propose(cmd *pb.Command) error {
 	defer cancel()
 	res, err := w.ctl.Propose(ctx, cmd)
 	if errors.Is(err, api.ErrConflict) && writesDisabledTable(w.view.State(), cmd) {
-		// Unlike other conflicts, this one persists, so it must not be a serialization failure.
+		// Do not report a serialization failure, which clients would retry: writes keep failing for
+		// as long as the table is disabled.
 		return sqlerr.New(sqlerr.ObjectNotInState, "%w", err)
 	}
 	if err != nil {

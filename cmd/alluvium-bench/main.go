@@ -43,7 +43,7 @@ alluvium binary in the same directory as alluvium-bench.`,
 			if err := settings.Apply(cmd.Flags(), ""); err != nil {
 				return err
 			}
-			// Child processes inherit the limit through the environment.
+			// Pass the --simd limit to child processes through the environment.
 			if err := os.Setenv(settings.EnvName("simd"), simdLimit); err != nil {
 				return err
 			}

@@ -19,7 +19,8 @@ import (
 // suiteFunc runs a benchmark that compares engines.
 type suiteFunc func(context.Context, io.Writer, bench.Options) error
 
-// benchSuites are the benchmarks that load generated tables into Alluvium and its peers.
+// benchSuites returns the benchmarks that load generated tables into Alluvium and into the engines
+// that it is compared with.
 func benchSuites() []*cobra.Command {
 	return []*cobra.Command{
 		benchSSB(),

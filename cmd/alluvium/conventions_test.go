@@ -29,7 +29,8 @@ func runCLI(t *testing.T, line string) (string, error) {
 	return out.String(), err
 }
 
-// stubController answers every request with body. It returns its host:port and a request counter.
+// stubController starts a server that responds to every request with body. It returns its host:port
+// and a request counter.
 func stubController(t *testing.T, body string) (string, *atomic.Int32) {
 	var requests atomic.Int32
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

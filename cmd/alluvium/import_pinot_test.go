@@ -91,7 +91,8 @@ func TestFromPinot(t *testing.T) {
 	}
 	sum("recent", 200)
 
-	// The task that moves rows waits for the copy, and resumes at Pinot's watermark.
+	// RealtimeToOfflineSegmentsTask stays disabled until the segments are copied, and then
+	// continues from Pinot's watermark.
 	pinot.noFiles.Store(true)
 	f(imports+"--table moved --segments --yes", "moved: created", "resumes at 2023-11-17T00:00:00Z", "starts after the watermark", "FAILED to copy")
 	pinot.noFiles.Store(false)

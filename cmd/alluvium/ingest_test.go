@@ -116,7 +116,8 @@ func (in *installation) start(flags ...string) {
 			return rest.CheckHealth(in.t.Context(), httpClient, "http://"+in.addrs[flag]+"/health/readiness")
 		})
 	}
-	// A server is ready before it has registered, and until then no table can be created.
+	// A server reports ready before it has registered with the controller. Wait for the
+	// registration too, because no table can be created without it.
 	api := &rest.Client{Address: "http://" + in.addrs["controller-addr"], User: "admin", Password: testPassword}
 	api.HTTP.Transport = httpClient.Transport
 	testutil.Eventually(in.t, func() error {
@@ -292,7 +293,9 @@ func (in *installation) killIngest(n int, args ...string) {
 	var uploads atomic.Int64
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/segments/") && uploads.Add(1) > int64(n) {
-			io.Copy(io.Discard, r.Body) // the server notices a disconnect only after the body
+			// Drain the body: net/http detects a client disconnect only after the body has been
+			// read.
+			io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()
 			return
 		}

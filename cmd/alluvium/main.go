@@ -32,7 +32,9 @@ func main() {
 	defer stop()
 	cmd := newRoot()
 	chooseKernels(cmd)
-	cmd.InitDefaultCompletionCmd() // Cobra would add it too late for the next call.
+	// Cobra adds the completion command only during Execute. Add it now, so that
+	// rejectUnknownSubcommands covers it.
+	cmd.InitDefaultCompletionCmd()
 	rejectUnknownSubcommands(cmd)
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		var quiet *cli.ExitError

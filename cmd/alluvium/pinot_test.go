@@ -267,8 +267,8 @@ func (p *testPinot) createTables() {
 	push("visits", event(0), event(1), event(2))
 	push("archive", event(7), event(8), event(9))
 
-	// Simulate a minion that has moved two days, and has pushed the third without advancing the
-	// watermark yet.
+	// Simulate a Pinot minion that has moved two days of rows to the OFFLINE table, and has
+	// uploaded the third day's segment without advancing the watermark yet.
 	table("moved", "DefaultTenant", cents, 2, "visits")
 	table("moved", "DefaultTenant", cents, 0)
 	push("moved", eventAt(1, dayOf(1)), eventAt(2, dayOf(2)))

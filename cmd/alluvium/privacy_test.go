@@ -19,8 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// shop is an installation with a Kafka topic, and tables that identify people by customer ID and by
-// a hashed email address.
+// shop is a test fixture: a running node with a Kafka topic, and tables that identify people by
+// customer ID and by a hashed email address.
 type shop struct {
 	*installation
 	conn  *pgx.Conn
@@ -142,7 +142,9 @@ func TestPrivacy(t *testing.T) {
 		t.Fatalf("addresses are in %q, her page in %q", clear, page)
 	}
 
-	// A column of the same name that cannot hold the value is skipped. One that can is reported.
+	// A column with a matching name is skipped silently if its type cannot hold the value (flags).
+	// If the type could hold the value but cannot be searched (scores), the command reports the
+	// table.
 	s.exec(`CREATE TABLE flags (email boolean, customer date)`, `CREATE TABLE scores (customer numeric)`)
 	s.privacy(1, `(?s)clicks_REALTIME +1 +SELECT.*not searched: table scores`, "find", "customer=4711")
 	s.exec(`DROP TABLE scores`)

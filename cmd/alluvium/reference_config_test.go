@@ -21,7 +21,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/reference"
 )
 
-// componentCommands start a long-running process. Their flags share one page.
+// componentCommands are the commands that start a long-running process. Their flags are documented
+// on one reference page.
 var componentCommands = []string{"standalone", "controller", "broker", "server", "minion"}
 
 func commandPageName(cmd *cobra.Command) string {

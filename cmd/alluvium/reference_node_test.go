@@ -68,8 +68,9 @@ type descCollector struct{ desc *prometheus.Desc }
 func (c descCollector) Describe(out chan<- *prometheus.Desc) { out <- c.desc }
 func (descCollector) Collect(chan<- prometheus.Metric)       {}
 
-// registeredMetrics adds the metrics of a registry. Gather omits the metrics that have no series
-// yet, and Describe omits types and unchecked collectors, so it takes both.
+// registeredMetrics adds all metrics of registry to the metrics map. It needs both Gather and
+// Describe: Gather omits metrics that have no series yet, and Describe omits metric types and
+// unchecked collectors.
 func registeredMetrics(t *testing.T, registry *prometheus.Registry, metrics map[string]metricInfo) {
 	descs := make(chan *prometheus.Desc)
 	go func() {
@@ -90,7 +91,8 @@ func registeredMetrics(t *testing.T, registry *prometheus.Registry, metrics map[
 			t.Fatal(err)
 		}
 		m := metricInfo{help: help, kind: "gauge", labels: strings.Fields(strings.ReplaceAll(match[3], ",", " "))}
-		// Registering a descriptor again fails with an error that contains its collector.
+		// To learn the metric's type, register its descriptor a second time. The resulting error
+		// contains the existing collector.
 		var duplicate prometheus.AlreadyRegisteredError
 		errors.As(registry.Register(descCollector{desc}), &duplicate)
 		switch duplicate.ExistingCollector.(type) {

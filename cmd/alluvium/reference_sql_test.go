@@ -19,7 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// exampleSession runs the SQL of the reference. Each example has its own session.
+// exampleSession runs the SQL examples of the reference documentation. Each example has its own
+// session.
 type exampleSession struct {
 	t    *testing.T
 	conn *pgconn.PgConn
@@ -126,7 +127,8 @@ func addCategory(pages pageSet, index *markdownPage, source *reference.Page, hea
 	var links []string
 	for _, e := range source.Entries {
 		name := heading(e)
-		if isOperator(name) { // Symbols have no anchor.
+		// A heading that consists only of symbols has no anchor to link to.
+		if isOperator(name) {
 			links = append(links, inlineCode(name))
 		} else {
 			links = append(links, fmt.Sprintf("[%s](%s.md#%s)", inlineCode(name), source.Name, headingAnchor(name)))
@@ -264,7 +266,9 @@ func writeStatementPages(t *testing.T, pages pageSet, n *node.Node) {
 		p := addCategory(pages, index, source, func(e *reference.Entry) string { return e.Heading })
 		for _, e := range source.Entries {
 			example := exampleOf(e)
-			if e.Heading != "RECEIPT" { // a signature differs in every run
+			// The RECEIPT example is not run, because its output contains a signature that differs
+			// every time.
+			if e.Heading != "RECEIPT" {
 				example, _ = runExample(t, n, example)
 			}
 			p.paragraph("## " + e.Heading)
@@ -275,7 +279,8 @@ func writeStatementPages(t *testing.T, pages pageSet, n *node.Node) {
 	}
 }
 
-// writeSystemTablePages reads the columns from the catalog, and checks that it has the descriptions.
+// writeSystemTablePages generates the reference pages for the system tables from the catalog, and
+// checks that the catalog includes their descriptions.
 func writeSystemTablePages(t *testing.T, pages pageSet, n *node.Node) {
 	s := openExampleSession(t, n)
 	defer s.close()

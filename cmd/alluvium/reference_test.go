@@ -28,8 +28,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// The tests in the reference_*_test.go files generate docs/reference. They are in this package
-// because only it has the command tree.
+// The tests in the reference_*_test.go files generate docs/reference. They live in package main
+// because no other package can access the command tree.
 
 var rewriteReference = flag.Bool("rewrite", false, "regenerate docs/reference")
 
@@ -40,7 +40,8 @@ const (
 	maxPageLines   = 400
 )
 
-// TestReferenceIsComplete compares the descriptions with the registries, in both directions.
+// TestReferenceIsComplete checks that every registered type, option, setting and function is
+// documented, and that everything documented exists.
 func TestReferenceIsComplete(t *testing.T) {
 	var types []string
 	for _, typ := range pgtype.AllTypes() {
@@ -79,7 +80,7 @@ func loadEntries(pattern string) (entries []*reference.Entry) {
 	return entries
 }
 
-// checkEntry requires a description and the given attributes.
+// checkEntry checks that a reference entry has a description and the given attributes.
 func checkEntry(t *testing.T, pattern string, e *reference.Entry, attributes ...string) {
 	t.Helper()
 	if e.Description == "" {
@@ -144,7 +145,8 @@ func checkFunctionsDescribed(t *testing.T) {
 		if slices.Contains(agg.Names(), name) {
 			checkAggregateSignatures(t, name, e)
 		}
-		// No registry lists the planner's functions. Their examples prove that they exist.
+		// Functions that the planner implements are in no registry, so exclude them from the
+		// comparison. Running their examples verifies that they exist.
 		if e.Attribute("planner") == "" {
 			described = append(described, e.Names()...)
 		}
@@ -229,7 +231,7 @@ func (p *markdownPage) codeBlock(language, text string) {
 	p.paragraph("```" + language + "\n" + strings.TrimRight(text, "\n") + "\n```")
 }
 
-// table starts a table. Its rows follow with row.
+// table writes the header of a Markdown table. Call row to add its rows.
 func (p *markdownPage) table(headers ...string) {
 	p.line("")
 	p.row(headers...)

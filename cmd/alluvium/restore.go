@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
-// addBootstrapFlags adds the flags of the commands that create a cluster from the state of another.
+// addBootstrapFlags adds the flags of the commands that create a cluster from another cluster's
+// saved state.
 func addBootstrapFlags(cmd *cobra.Command, cfg *node.Config, dry *bool) {
 	fs := cmd.Flags()
 	fs.StringVar(&cfg.DataDir, "data-dir", "data", "empty data directory for the new cluster's first controller or standalone process")

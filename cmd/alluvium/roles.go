@@ -18,7 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
-// roleFlags are the flags of the commands that run roles.
+// roleFlags are the flags of the commands that start node roles, such as the controller, broker and
+// server.
 type roleFlags struct {
 	cfg                 node.Config
 	logLevel, logFormat string

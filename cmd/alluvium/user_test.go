@@ -70,7 +70,9 @@ func checkPermissions(t *testing.T, dir string) {
 			t.Errorf("%s has mode %v", path, info.Mode())
 		}
 		if d.IsDir() && d.Name() == "raft" && info.Mode().Perm()&0o070 == 0 {
-			return fs.SkipDir // holds users and stream secrets, but the group cannot enter it
+			// The Raft directory holds users and stream secrets. The modes of its files do not
+			// matter, because the group has no access to the directory.
+			return fs.SkipDir
 		}
 		if d.IsDir() || info.Mode().Perm()&0o040 == 0 {
 			return nil

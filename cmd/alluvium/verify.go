@@ -107,7 +107,8 @@ func (f *verifyFlags) run(ctx context.Context) (_ *verify.Report, err error) {
 	return verify.Run(ctx, f.opt)
 }
 
-// verifyExitCode returns the documented exit status of a finding, and 0 for any other error.
+// verifyExitCode returns the documented exit status for a verification failure, such as a bad
+// signature. It returns 0 for any other error.
 func verifyExitCode(err error) int {
 	var forgery *verify.ForgeryError
 	switch {

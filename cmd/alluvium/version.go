@@ -52,7 +52,8 @@ func chooseKernels(root *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		// Child processes, such as those of `alluvium demo`, inherit the limit.
+		// Pass the --simd limit to child processes, such as those of `alluvium demo`, through the
+		// environment.
 		if err := os.Setenv(settings.EnvName("simd"), limit); err != nil {
 			return err
 		}

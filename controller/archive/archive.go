@@ -48,7 +48,7 @@ var ErrArchiveAhead = errors.New("the deep store has a newer cluster state than 
 // object is one file of the archive.
 type object struct {
 	key       string
-	after, to uint64    // after is 0 for a snapshot
+	after, to uint64    // covers the log indexes in (after, to]; after is 0 for a snapshot
 	term      uint64    // 0 if unknown
 	time      time.Time // zero if unknown
 	snapshot  bool
@@ -63,7 +63,7 @@ func journalKey(cluster string, after, to, term uint64, at time.Time) string {
 	return fmt.Sprintf("%s%s/%016x-%016x%s%s", prefix, cluster, to, after, stamp(term, at), journalSuffix)
 }
 
-// stamp returns the optional part of a key.
+// stamp returns the "_<term>@<time>" part of an object key, omitting zero values.
 func stamp(term uint64, at time.Time) (text string) {
 	if term != 0 {
 		text = "_" + strconv.FormatUint(term, 10)
@@ -108,8 +108,8 @@ func list(ctx context.Context, store objstore.Store, cluster string) ([]object, 
 	return out, err
 }
 
-// chain returns the newest snapshot with the journals that continue it, and the
-// index that they lead to; nil when there is no snapshot.
+// chain returns the newest snapshot, the consecutive journals that follow it, and the last log
+// index that they cover. It returns nil if there is no snapshot.
 func chain(objects []object) (out []object, reached uint64) {
 	for i := len(objects) - 1; i >= 0 && out == nil; i-- {
 		if objects[i].snapshot {
@@ -148,7 +148,8 @@ func get(ctx context.Context, store objstore.Store, key string, read func(io.Rea
 	}
 	defer r.Close()
 	in := bufio.NewReader(r)
-	if head, _ := in.Peek(16); crypt.Encrypted(head) { // a read error recurs below
+	// An error from Peek can be ignored, because the next read reports it again.
+	if head, _ := in.Peek(16); crypt.Encrypted(head) {
 		return fmt.Errorf("%s is encrypted: specify the cluster key with --cluster-key", key)
 	}
 	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// history is a log with its state.
+// history is an in-memory command log together with the state that results from applying it.
 type history struct {
 	st    *state.State
 	log   map[uint64][]byte
@@ -175,7 +175,7 @@ func checkSealed(t *testing.T, store objstore.Store) {
 	}
 }
 
-// TestWipe leaves one snapshot, which journals then continue.
+// TestWipe checks that Wipe leaves a single snapshot, and that archiving continues from it.
 func TestWipe(t *testing.T) {
 	ctx, rng := t.Context(), rand.New(rand.NewPCG(1, 0))
 	store, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
@@ -195,7 +195,9 @@ func TestWipe(t *testing.T) {
 		if got, err := Read(ctx, store, "", "k"); err != nil || text(t, got) != text(t, h.st) {
 			t.Fatalf("the restored state differs (error: %v)", err)
 		}
-		if round == 1 { // in other rounds, wipe at an already archived index
+		// In this round, the state is ahead of the archive when it is wiped. In the other rounds,
+		// it is already archived.
+		if round == 1 {
 			h.random(t, rng)
 		}
 		if err := w.Wipe(ctx, h.st, h.time(), h); err != nil {

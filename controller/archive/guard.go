@@ -16,10 +16,12 @@ import (
 )
 
 const (
-	// listingTTL is how long a Guard may miss a cluster that has begun to use the deep store.
+	// listingTTL is how long a Guard caches the list of clusters that use the deep store. A new
+	// cluster can go unnoticed for this long.
 	listingTTL = time.Second
-	// stateTTL is how long a Guard caches another cluster's state. A cluster inherits files only
-	// when it is created, so an older state protects more of this cluster's files, never fewer.
+	// stateTTL is how long a Guard caches another cluster's state. Staleness is safe: a cluster
+	// gains references to this cluster's files only when it is created, so an older state can only
+	// protect more files than necessary.
 	stateTTL = time.Minute
 )
 
@@ -49,7 +51,7 @@ type Guard struct {
 
 type cachedState struct {
 	st    *state.State
-	index uint64 // of the archive's newest object
+	index uint64 // log index of the archive's newest object
 	read  time.Time
 }
 

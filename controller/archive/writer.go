@@ -28,8 +28,9 @@ type Log interface {
 	Term(index uint64) uint64
 }
 
-// A new snapshot is due when the journals since the last one exceed both its size and
-// minJournalBytes, or when there are maxJournals of them.
+// The writer archives a new snapshot when the journals written since the previous snapshot are
+// larger in total than both that snapshot and minJournalBytes, or when their number reaches
+// maxJournals.
 const (
 	minJournalBytes = 1 << 20
 	maxJournals     = 500
@@ -49,7 +50,7 @@ type Writer struct {
 
 	loaded                      bool
 	reached                     uint64    // last archived log index
-	time                        time.Time // its recovery point
+	time                        time.Time // recovery point of the last archived state
 	snapshotBytes, journalBytes int64     // size of the last snapshot, and of the journals since
 	count                       int       // journals since the last snapshot
 }
@@ -66,8 +67,8 @@ func (w *Writer) Reached() uint64 { return w.reached }
 // Time returns the recovery point of the archived state, or zero if it is unknown.
 func (w *Writer) Time() time.Time { return w.time }
 
-// Open loads the position of the archive unless it is already loaded. It returns ErrArchiveAhead if
-// the archive is past index.
+// Open determines the last archived log index, unless it is already known. It returns
+// ErrArchiveAhead if the archive is newer than index.
 func (w *Writer) Open(ctx context.Context, index uint64) error {
 	if w.loaded {
 		return nil
@@ -75,8 +76,8 @@ func (w *Writer) Open(ctx context.Context, index uint64) error {
 	return w.loadPosition(ctx, index)
 }
 
-// Write brings the archive up to a state whose recovery point is at, or unknown if at is zero.
-// After an error it can be called again.
+// Write updates the archive to the given state. The parameter at is the state's recovery point (see
+// TimeOf), or zero if unknown. Write may be retried after an error.
 func (w *Writer) Write(ctx context.Context, st *state.State, at time.Time, log Log) error {
 	if err := w.Open(ctx, st.Index); err != nil {
 		return err
@@ -130,7 +131,9 @@ func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 	}
 	if key := w.store.ClusterKey(); key != "" && len(links) > 0 {
 		if info, err := w.store.Head(ctx, links[0].key); err != nil || info.EncryptedBy != key {
-			w.snapshotBytes = 0 // force a snapshot, so that a restore needs no old key or plaintext object
+			// The archived snapshot may not be encrypted with the current cluster key. Force a new
+			// snapshot, so that a restore needs neither an old key nor a plaintext object.
+			w.snapshotBytes = 0
 		}
 	}
 	w.loaded = true
@@ -143,7 +146,9 @@ func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log
 		err := log.Commands(w.reached, st.Index, func(index uint64, raw []byte) error {
 			cmd := &pb.Command{}
 			if err := proto.Unmarshal(raw, cmd); err != nil {
-				return nil // the state machine rejected it too
+				// Skip an undecodable command. The state machine rejected it too, so it had no
+				// effect.
+				return nil
 			}
 			state.MapSecrets(cmd, w.seal)
 			return j.Add(index, cmd)
@@ -172,7 +177,7 @@ func (w *Writer) snapshot(ctx context.Context, st *state.State, at time.Time, lo
 	return w.prune(ctx, kept)
 }
 
-// prune deletes the objects that precede the newest kept snapshots.
+// prune deletes the archive objects that are older than the oldest snapshot to be retained.
 func (w *Writer) prune(ctx context.Context, kept int) error {
 	objects, err := list(ctx, w.store, w.cluster)
 	if err != nil {

@@ -28,7 +28,7 @@ func TestNewSegmentsAreBalanced(t *testing.T) {
 
 func TestScaleOutMovesNoMoreThanNeeded(t *testing.T) {
 	c := newCluster(t, realtime(`,"segmentsConfig":{"replication":2}`), "a", "b", "c")
-	c.sealed(30, []string{"a", "b"}, []string{"b", "c"}, []string{"c", "a"}) // 20 each
+	c.sealed(30, []string{"a", "b"}, []string{"b", "c"}, []string{"c", "a"}) // 20 replicas per server
 	if p := c.plan(Scope{Even: true}); len(p.Moves) != 0 {
 		t.Fatalf("%d moves in a balanced cluster", len(p.Moves))
 	}
@@ -94,13 +94,14 @@ func TestLostServers(t *testing.T) {
 		}
 	}
 	repair()
-	f("[a]", "[a]", "[a]", "[b]", "[b]") // 4 had no server
+	f("[a]", "[a]", "[a]", "[b]", "[b]") // partition 4 was unassigned before the repair
 	if n := repair(); n != 0 {
 		t.Errorf("%d moves in a healthy cluster", n)
 	}
 	c.gone["a"] = true
 	repair()
-	f("[b]", "[b a]", "[b]", "[b]", "[b]") // a may have the only replica of partition 1
+	// The lost server "a" stays assigned to partition 1, because it may have the only copy.
+	f("[b]", "[b a]", "[b]", "[b]", "[b]")
 	if n := repair(); n != 0 {
 		t.Errorf("%d moves after the repair", n)
 	}
@@ -133,7 +134,7 @@ func TestMovesAreMadeBeforeTheyBreak(t *testing.T) {
 	if a := c.survey().Unit(c.rules(), seg()).AbortMove(); len(a) != 1 || fmt.Sprint(a[0].Replicas, a[0].Leaving) != "[a b] []" {
 		t.Errorf("taken back: %v", a)
 	}
-	c.gone["c"] = true // the target is lost, so b is retained
+	c.gone["c"] = true // the move's destination is lost, so the replica on "b" is retained
 	p := c.plan(Scope{Lost: true})
 	if len(p.Moves) != 1 || fmt.Sprint(p.Moves[0].To) != "[a b]" {
 		t.Fatalf("after the loss of the new server: %+v", p.Moves)

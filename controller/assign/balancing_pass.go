@@ -38,7 +38,8 @@ func (g *group) balance() {
 	}
 }
 
-// shouldMove reports whether the emptiest server could even out the counts by taking a replica of it.
+// shouldMove reports whether moving one of the item's replicas to the least loaded server would
+// make the replica counts more even.
 func (e *balancingPass) shouldMove(it *item) bool {
 	to := e.order[0]
 	return e.canAccept(to, it) && slices.ContainsFunc(it.at, func(from int32) bool { return e.count[from] >= e.count[to]+2 && e.allows(it, to, from) })

@@ -16,7 +16,7 @@ type candidates struct {
 	strict       bool // enforce maxPerDomain even if a replica stays unplaced
 }
 
-// candidatesFor returns the eligible servers for one partition of a class.
+// candidatesFor returns the servers that may host one partition of a placement class.
 func (c *Cluster) candidatesFor(class *Class, replication int, partition uint32) *candidates {
 	s := &candidates{domain: make([]int32, len(c.servers))}
 	for i := range s.domain {

@@ -19,8 +19,7 @@ type Health struct {
 	Alive func(id string) bool
 	// Gone reports whether a server is considered lost, so that its segments must be reassigned.
 	Gone func(id string) bool
-	// Free returns the bytes that may still be put on a server's disk, -1 when that
-	// is not known.
+	// Free returns a server's available disk space in bytes, or -1 if it is unknown.
 	Free func(id string) int64
 	// Reports returns true if a server has reported the segment as ready. It is used only for
 	// segments whose Serving list is empty.
@@ -40,7 +39,7 @@ type server struct {
 	load     load
 }
 
-// load is a server's total over all tables.
+// load is a server's load, summed over all tables.
 type load struct {
 	consuming int64
 	bytes     int64
@@ -149,8 +148,9 @@ func (c *Cluster) CountTagged(tag string) int {
 	return n
 }
 
-// Signature hashes the servers' IDs, pools, tags, and draining and lost status. If silent is true,
-// it also covers temporary unresponsiveness.
+// Signature returns a hash of the servers' IDs, pools, tags, and draining and lost status, for
+// change detection. If silent is true, the hash also reflects which servers are temporarily
+// unresponsive.
 func (c *Cluster) Signature(silent bool) uint64 {
 	h := fnv.New64a()
 	for i := range c.servers {

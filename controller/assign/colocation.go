@@ -8,12 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Tables with the same number of buckets hash equal keys to equal buckets. If equal buckets also
-// share their servers, a join on the keys needs no shuffle. Each such table therefore copies the
-// placement of the oldest one, its anchor. Colocation is a preference: repairs and drains ignore
-// it, and the next rebalance restores it.
+// Tables with the same number of hash buckets map a given key to the same bucket number. If
+// corresponding buckets are also on the same servers, a join on the key needs no shuffle. Each such
+// table therefore copies the placement of the oldest table with that bucket count, called its
+// anchor. Colocation is a preference: repairs and drains ignore it, and the next rebalance restores
+// it.
 
-// Anchor returns the ID of the table whose placement r copies, or 0.
+// Anchor returns the ID of the table that r's table is colocated with, meaning that it copies that
+// table's bucket placement. It returns 0 if there is none.
 func (c *Cluster) Anchor(r *Rules) uint32 {
 	if !r.colocatable() {
 		return 0
@@ -33,8 +35,9 @@ func (r *Rules) colocatable() bool {
 	return r.Together && r.def.Buckets() > 1 && !r.Classes[0].Clustered() && r.Classes[0].parts == nil
 }
 
-// anchorPlacement returns the servers of each bucket of the table's anchor. It returns nil if the
-// table has no anchor, or if that placement would be invalid or unbalanced for g.
+// anchorPlacement returns the servers of each bucket of the anchor, the table that this table is
+// colocated with. It returns nil if there is no anchor, or if the anchor's placement would be
+// invalid or unbalanced for g.
 func (g *group) anchorPlacement(r *Rules) [][]int32 {
 	anchor := g.c.Anchor(r)
 	if anchor == 0 {
@@ -61,16 +64,18 @@ func (g *group) anchorPlacement(r *Rules) [][]int32 {
 	for _, s := range g.members {
 		least, most = min(least, count[s]), max(most, count[s])
 	}
-	// Colocated tables all put their extra buckets on the same servers. That is acceptable only if
-	// it does not double the load of those servers.
+	// If the buckets do not divide evenly among the servers, all colocated tables put the remainder
+	// on the same servers. Accept that imbalance only if no server gets twice as many buckets as
+	// another.
 	if most > least+1 || most >= 2*least {
 		return nil
 	}
 	return placement
 }
 
-// colocate moves the group's buckets to the servers of the table's anchor, and reports whether it
-// could. The group then needs no balancing.
+// colocate moves each of the group's buckets to the servers that hold the same bucket of the anchor
+// table (see Cluster.Anchor). It reports whether it succeeded, in which case the group needs no
+// balancing.
 func (g *group) colocate(r *Rules) bool {
 	placement := g.anchorPlacement(r)
 	if placement == nil || !g.scope.Consuming {

@@ -20,7 +20,7 @@ func realtime(more string) string {
  "stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}` + more + `}`
 }
 
-// cluster is a state with one table.
+// cluster is a test fixture that holds a cluster state with one table.
 type cluster struct {
 	t    testing.TB
 	st   *state.State
@@ -28,7 +28,7 @@ type cluster struct {
 	gone map[string]bool
 }
 
-// newCluster makes a cluster with servers given as id, or id/pool, or id/pool/tag.
+// newCluster creates a test cluster. Each server is specified as "id", "id/pool" or "id/pool/tag".
 func newCluster(t testing.TB, config string, servers ...string) *cluster {
 	c := &cluster{t: t, st: state.New(), gone: map[string]bool{}}
 	c.apply(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{
@@ -76,7 +76,7 @@ func (c *cluster) segment(partition uint32) *pb.Segment {
 	return nil
 }
 
-// seal ends the first segment of a partition and brings it to a status.
+// seal ends the first segment of a partition and advances the segment to the given status.
 func (c *cluster) seal(id uint32, server string, status pb.SegmentStatus) {
 	name := c.segment(id).Name
 	c.apply(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{

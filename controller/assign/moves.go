@@ -22,9 +22,9 @@ func (c *Cluster) Begin(r *Rules, m *Move) []*pb.Assignment {
 	return u.propagate(a)
 }
 
-// FinishMove returns the assignments that drop the leaving replicas once all others serve, or nil
-// while they are still needed. If the replication factor has grown since the move began, leaving
-// replicas are retained instead.
+// FinishMove returns the assignments that complete a move by dropping the old replicas, which are
+// marked as leaving. It returns nil until all other replicas are serving queries. If the
+// replication factor has grown since the move began, old replicas are retained instead.
 func (u *Unit) FinishMove() []*pb.Assignment {
 	seg, c := u.lead, u.c
 	if len(seg.Leaving) == 0 {
@@ -54,7 +54,8 @@ func (u *Unit) FinishMove() []*pb.Assignment {
 	return u.propagate(a)
 }
 
-// keep returns an assignment that retains up to n leaving replicas, or nil if none of them serves.
+// keep returns an assignment that cancels the removal of up to n replicas that are marked as
+// leaving. It returns nil if no such replica is serving queries.
 func (u *Unit) keep(n int) *pb.Assignment {
 	seg := u.lead
 	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas, Replicas: seg.Replicas}
@@ -153,7 +154,9 @@ func (c *Cluster) newCountedGroup(r *Rules, key groupKey) *group {
 		want: r.Replication, count: make([]int32, len(c.servers))}
 	for i := range c.servers {
 		held := c.st.Held(r.TableID, c.servers[i].id)
-		if g.count[i] = int32(held.Sealed); g.consuming || r.Together { // one consuming segment per partition
+		// Colocated partitions are placed as a whole. Each has one consuming segment, so counting
+		// consuming segments counts partitions.
+		if g.count[i] = int32(held.Sealed); g.consuming || r.Together {
 			g.count[i] = int32(held.Consuming)
 		}
 	}

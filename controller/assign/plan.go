@@ -9,17 +9,19 @@ import (
 
 // Scope restricts which replicas a plan may move.
 type Scope struct {
-	// Lost only adds missing replicas. Misplaced replicas stay.
+	// Lost restricts the plan to adding missing replicas. Replicas on the wrong servers are not
+	// moved.
 	Lost bool
-	// From only moves replicas off this server.
+	// From, if set, restricts the plan to moving replicas off the server with this ID.
 	From string
 	// Consuming allows consuming segments to move.
 	Consuming bool
-	// Even also moves replicas to balance the load.
+	// Even allows the plan to move replicas in order to balance the load.
 	Even bool
 }
 
-// Move gives the target servers of a segment and of the rest of its Unit.
+// Move specifies the target servers for a segment and for any segments that must move with it (see
+// Unit).
 type Move struct {
 	Segment *pb.Segment
 	To      []string
@@ -76,7 +78,8 @@ type item struct {
 	remoteWeight int64
 	remote       bool // needs no local disk space
 	fixed        bool // excluded from balancing
-	// postponed is true for a unit that is fixed only until a segment is built.
+	// postponed is true if the item cannot move yet only because a segment file is still being
+	// built.
 	postponed bool
 	// lost lists the lost servers that had a replica. They stay assigned until there is a
 	// replacement, because they may return.
@@ -141,19 +144,21 @@ func (r *Rules) keyOf(seg *pb.Segment, now int64) groupKey {
 	key := groupKey{class: r.classOf(seg, now), consuming: !r.Together && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING}
 	if n := max(r.Classes[key.class].parts.GetPartitions(), uint32(r.Classes[key.class].Groups.Partitions)); n > 1 {
 		key.part = seg.Partition % n
-		if r.def.Buckets() > 1 && schema.IsWritePartition(seg.Partition) { // their IDs are not consecutive
+		// The partition IDs of hash buckets are not consecutive, so use the bucket number instead.
+		if r.def.Buckets() > 1 && schema.IsWritePartition(seg.Partition) {
 			key.part = uint32(schema.BucketOfPartition(seg.Partition)) % n
 		}
 	}
 	return key
 }
 
-// add adds a segment, or the unit that it leads, with the replicas that may stay.
+// add adds seg to the group, keeping those of its current replicas that need not move. If unit is
+// not nil, seg stands for all segments in unit, which move together.
 func (g *group) add(seg *pb.Segment, unit []*pb.Segment, isRemote func(*pb.Segment) bool) {
 	remote := unit == nil && isRemote(seg)
 	it := item{seg: seg, segs: 1, bytes: int64(seg.Bytes), weight: weight(seg), remote: remote, at: make([]int32, 0, g.want)}
 	if remote {
-		it.bytes = 0 // nothing is copied
+		it.bytes = 0 // a remote-tier segment stays in the deep store, so a move copies nothing
 	}
 	building := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
 	if g.consuming {
@@ -173,7 +178,7 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, isRemote func(*pb.Segme
 			building = building || s.Status == pb.SegmentStatus_SEGMENT_ENDED
 		}
 	}
-	// An ended segment cannot move until its file is built.
+	// A segment that has finished consuming cannot move until its file is built.
 	it.fixed = building || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !g.scope.Consuming
 	it.postponed = building && unit != nil && g.scope.Consuming
 	later := false
@@ -213,8 +218,8 @@ func (g *group) stays(it *item, server int32) bool {
 	return len(it.at) < g.want && g.allows(it, server, -1)
 }
 
-// allows reports whether the per-domain limit permits a replica on server, not counting the replica
-// on except.
+// allows reports whether placing a replica on server respects the limit on replicas per failure
+// domain. The replica on the server except is not counted.
 func (g *group) allows(it *item, server, except int32) bool {
 	d := g.domain[server]
 	if d < 0 {
@@ -273,7 +278,8 @@ func (g *group) canAccept(server int32, it *item) bool {
 func (g *group) complete() {
 	for i := range g.items {
 		it := &g.items[i]
-		if it.fixed && !g.scope.Lost && len(it.at) > 0 { // left to a later plan
+		// The item cannot move now but still has a replica, so a later plan adds the missing ones.
+		if it.fixed && !g.scope.Lost && len(it.at) > 0 {
 			continue
 		}
 		for len(it.at) < g.want {
@@ -356,7 +362,7 @@ func (g *group) fallBack(it *item) {
 	}
 }
 
-// add counts a segment and records its move, if any.
+// add includes an item in the plan's statistics, and records a Move if its servers change.
 func (p *Plan) add(c *Cluster, it *item, want int) {
 	m := Move{Segment: it.seg, Bytes: it.bytes}
 	for _, id := range it.seg.Replicas {

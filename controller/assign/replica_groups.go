@@ -9,9 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// PartitionInstances assigns the servers of a class to replica groups, and the servers of each
-// group to partitions. To minimize data movement, servers keep their slots in old and a replacement
-// inherits the slot of a lost server. It fails if there are too few servers.
+// PartitionInstances assigns the servers of a placement class to replica groups, and the servers of
+// each group to partitions. To minimize data movement, servers keep the slots that they had in the
+// previous assignment old, and a replacement inherits the slot of a lost server. It fails if there
+// are too few servers.
 func PartitionInstances(c *Cluster, class *Class, old *pb.InstancePartitions) (*pb.InstancePartitions, error) {
 	if old.GetFixed() {
 		return old, nil
@@ -36,8 +37,9 @@ func PartitionInstances(c *Cluster, class *Class, old *pb.InstancePartitions) (*
 	return d.result(), nil
 }
 
-// ChangedPartitions returns the instance partitions that differ from the table's stored ones. It
-// skips classes that have too few servers.
+// ChangedPartitions recomputes a table's instance partitions (its assignment of servers to replica
+// groups) and returns those that differ from the stored version. It skips placement classes that
+// have too few servers.
 func (r *Rules) ChangedPartitions(c *Cluster) []*pb.InstancePartitions {
 	var out []*pb.InstancePartitions
 	for i := range r.Classes {
@@ -111,7 +113,8 @@ func (d *groupBuilder) inPools(group int) string {
 	return fmt.Sprintf(" in pools %q", own)
 }
 
-// keep copies the slots of old whose servers are still eligible.
+// keep carries over the servers of the previous assignment old that are still eligible, leaving
+// each in its slot.
 func (d *groupBuilder) keep(old *pb.InstancePartitions) {
 	d.groups, d.used = make([][]string, d.n), map[string]bool{}
 	if int(old.GetReplicaGroups()) != d.n {

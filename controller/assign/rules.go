@@ -9,9 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Class is a subset of a table's segments with its own set of servers.
+// Class is a placement class: a subset of a table's segments, such as the consuming segments or a
+// storage tier, that has its own set of eligible servers.
 type Class struct {
-	// Name is CONSUMING, COMPLETED, OFFLINE or that of a tier.
+	// Name is CONSUMING, COMPLETED, OFFLINE or the name of a storage tier.
 	Name   string
 	Tag    string
 	Groups schema.GroupConfig
@@ -20,15 +21,15 @@ type Class struct {
 	parts *pb.InstancePartitions
 }
 
-// Rules say where the segments of one table belong. They are immutable.
+// Rules specify which servers may host the segments of one table. They are immutable.
 type Rules struct {
 	TableID     uint32
-	Name        string // of the table
+	Name        string // table name
 	Replication int
 	// Rebalance is "on" or "off" for automatic rebalancing; "" uses the cluster setting.
 	Rebalance string
-	// Together colocates the segments of each partition (see Unit). Only the first class is used
-	// then.
+	// Together is true if all segments of a partition must be on the same servers (see Unit). In
+	// that case, only Classes[0] is used.
 	Together bool
 	// Classes holds the class of new segments, then the class of sealed segments if it differs,
 	// then the tiers.
@@ -53,7 +54,8 @@ func RulesOf(tab *pb.Table) (*Rules, error) {
 	return r, nil
 }
 
-// RulesFor returns the rules that a table would have.
+// RulesFor returns the placement rules for a table with the given type and config. The table need
+// not exist.
 func RulesFor(typ schema.TableType, cfg *schema.TableConfig) *Rules {
 	return rulesFor(&schema.Table{Type: typ, Config: cfg, Schema: &schema.Schema{}})
 }
@@ -97,7 +99,8 @@ func partsOf(tab *pb.Table, class string) *pb.InstancePartitions {
 	return nil
 }
 
-// DependsOnAge reports whether segments change class when they are sealed or grow older.
+// DependsOnAge reports whether segments move to a different placement class, and so possibly to
+// other servers, when they are sealed or grow older.
 func (r *Rules) DependsOnAge() bool { return r.sealed > 0 || len(r.tiers) > 0 }
 
 // Clustered reports whether the class has replica groups.

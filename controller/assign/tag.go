@@ -12,10 +12,11 @@ import (
 // TenantOf returns the tenant that a tag names.
 func TenantOf(tag string) string { return clusterstate.TenantOf(tag) }
 
-// BrokerTag returns the tag that the brokers of a tenant carry; "" is the default one.
+// BrokerTag returns the tag of a tenant's brokers. An empty name means the default tenant.
 func BrokerTag(tenant string) string { return orDefault(tenant) + clusterstate.SuffixBroker }
 
-// ServerTag returns the tag of the servers that hold a tenant's tables of a type.
+// ServerTag returns the tag of the servers that host a tenant's tables of the given type, OFFLINE
+// or REALTIME.
 func ServerTag(tenant string, typ schema.TableType) string {
 	return orDefault(tenant) + "_" + string(typ)
 }

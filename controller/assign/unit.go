@@ -34,8 +34,9 @@ func (c *Cluster) Unit(r *Rules, seg *pb.Segment) *Unit {
 	return u
 }
 
-// units yields the lead and the segments of each unit. The slice is nil if the table is not
-// colocated.
+// units iterates over the table's Units, the sets of segments that move together. It yields each
+// Unit's lead segment and all of its segments. The slice is nil if the table's segments move
+// individually.
 func (c *Cluster) units(r *Rules) iter.Seq2[*pb.Segment, []*pb.Segment] {
 	return func(yield func(*pb.Segment, []*pb.Segment) bool) {
 		var part []*pb.Segment // the current colocated partition
@@ -60,7 +61,8 @@ func (c *Cluster) units(r *Rules) iter.Seq2[*pb.Segment, []*pb.Segment] {
 	}
 }
 
-// leadOf returns the newest visible segment that has replicas, or else the last segment.
+// leadOf returns the segment whose placement the rest of a partition follows: the newest visible
+// segment that has replicas, or else the last segment.
 func leadOf(segs []*pb.Segment) *pb.Segment {
 	for _, seg := range slices.Backward(segs) {
 		if clusterstate.Visible(seg) && len(seg.Replicas) > 0 {
@@ -96,7 +98,7 @@ func (u *Unit) dispensable(id string) bool {
 	return !slices.ContainsFunc(u.all, func(seg *pb.Segment) bool { return !u.c.dispensable(seg, id) })
 }
 
-// propagate extends the lead's assignment to the whole unit.
+// propagate applies the lead segment's assignment to every segment of the unit.
 func (u *Unit) propagate(a *pb.Assignment) []*pb.Assignment {
 	if a == nil {
 		return nil
@@ -114,7 +116,8 @@ func sameServers(seg *pb.Segment, replicas, leaving []string) bool {
 	return slices.Equal(seg.Replicas, replicas) && slices.Equal(seg.Leaving, leaving)
 }
 
-// scattered reports whether any segment is assigned differently from its lead.
+// scattered reports whether any segment of a unit has different servers than the unit's lead
+// segment.
 func scattered(lead *pb.Segment, all []*pb.Segment) bool {
 	return slices.ContainsFunc(all, func(seg *pb.Segment) bool { return !sameServers(seg, lead.Replicas, lead.Leaving) })
 }

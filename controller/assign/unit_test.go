@@ -60,7 +60,7 @@ func TestPartitionsMoveWhole(t *testing.T) {
 		}
 		c.serve(a.Segment)
 	}
-	c.grow(part, 1, "a") // a segment opened during the move joins it
+	c.grow(part, 1, "a") // a segment opened during the move is moved as well
 	c.assign(c.settle(c.segment(part))...)
 	if got, to := c.where(part), m.To[0]; got != strings.TrimSpace(strings.Repeat(to+" ", 5)) {
 		t.Errorf("the partition is on %s, want %s", got, to)
@@ -72,8 +72,8 @@ func TestPartitionsMoveWhole(t *testing.T) {
 	}
 }
 
-// TestScatteredPartition checks that a scattered partition is colocated again and that new segments
-// inherit its servers.
+// TestScatteredPartition checks that a partition whose segments are on different servers is
+// colocated again, and that new segments inherit the partition's servers.
 func TestScatteredPartition(t *testing.T) {
 	c := newCluster(t, realtime(together), "a", "b")
 	c.open(0, "a")

@@ -44,8 +44,9 @@ type Manager struct {
 	errs componentErrors
 }
 
-// Audit blocks move to the deep store once they hold auditRunBytes of text or the oldest reaches
-// auditRunAge. A page holds about half as many bytes, in at most auditPageBlocks blocks.
+// Blocks of audit entries move from the cluster state to the deep store when their text totals
+// auditRunBytes or the oldest block reaches auditRunAge. One read request returns about
+// auditRunBytes/2 bytes, in at most auditPageBlocks blocks.
 const (
 	auditRunBytes   = 8 << 20
 	auditRunAge     = time.Hour
@@ -74,10 +75,11 @@ func (mgr *Manager) CheckEnable(cmd *pb.Command) error {
 // componentErrors maps a health component to its last error message.
 type componentErrors struct{ sync.Map }
 
-// StoreComponent is the health component for archiving and expiry.
+// StoreComponent is the name under which errors in archiving or expiring the audit log appear in
+// health reports.
 const StoreComponent = "audit trail"
 
-// ReceiverComponent returns the health component of a receiver.
+// ReceiverComponent returns the name under which an audit log receiver appears in health reports.
 func ReceiverComponent(name string) string { return "audit receiver " + name }
 
 func (mgr *Manager) recordError(component string, err error) {
@@ -147,8 +149,8 @@ func (mgr *Manager) Archive(ctx context.Context, runBytes uint64) error {
 
 var errNoAuditStore = api.Errorf(http.StatusServiceUnavailable, "cannot read the audit log: this controller has no deep store (--deep-store)")
 
-// dueBlocks returns the blocks for the next object, or nil until the size or age threshold is
-// reached.
+// dueBlocks returns the audit blocks to archive in the next deep store object, or nil if neither
+// the size nor the age threshold has been reached.
 func dueBlocks(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.AuditBlock) {
 	size := uint64(0)
 	for b := range st.AuditLog().Blocks(st.AuditLog().Head().GetArchived() + 1) {
@@ -213,8 +215,8 @@ func (mgr *Manager) Expire(ctx context.Context, now time.Time) error {
 	return mgr.deleteObjects(ctx, path.Dir(last.Object)+"/", last.Last)
 }
 
-// deleteObjects deletes the objects under prefix whose first entry is at most upTo, including
-// leftovers of an interrupted leader.
+// deleteObjects deletes the archived audit objects under prefix whose first entry number is at most
+// upTo. That includes orphaned objects from a leader that was interrupted while archiving.
 func (mgr *Manager) deleteObjects(ctx context.Context, prefix string, upTo uint64) error {
 	var keys []string
 	end := fmt.Sprintf("%s%020d", prefix, upTo+1)

@@ -105,7 +105,8 @@ func TableObject(st *state.State, name string) (access.Object, bool) {
 	return ObjectOfTables(st.TablesNamed(raw))
 }
 
-// ObjectOfTables returns the privilege object of a table or hybrid pair, REALTIME first.
+// ObjectOfTables returns the object on which privileges are granted for a table. For a hybrid
+// table, the caller passes both tables, with the REALTIME table first.
 func ObjectOfTables(halves []*pb.Table) (o access.Object, ok bool) {
 	if len(halves) == 0 {
 		return o, false
@@ -118,8 +119,9 @@ func ObjectOfTables(halves []*pb.Table) (o access.Object, ok bool) {
 	return o, true
 }
 
-// ViewSources returns the transitive source tables of the materialized view in table store. Their
-// policies also apply to it.
+// ViewSources returns the tables that a materialized view reads, directly or indirectly. store is
+// the ID of the view's backing table. The security policies of the source tables also apply to the
+// view.
 func (az *Authorizer) ViewSources(store uint32) (from []access.Object) {
 	st, ids := az.Cluster.State(), []uint32{store}
 	for o := range st.Objects() {

@@ -54,7 +54,8 @@ type RoleState struct {
 // RoleState returns the roles and grants in st.
 func (az *Authorizer) RoleState(st *state.State) RoleState { return RoleState{st, az.Model(st)} }
 
-// Docs returns all roles by name. attributes selects the roles whose attributes are included.
+// Docs returns the API representation of every role, keyed by name. A role's custom attributes are
+// included only if attributes(role) returns true.
 func (s RoleState) Docs(attributes func(role string) bool) map[string]*RoleDoc {
 	out := map[string]*RoleDoc{}
 	for _, u := range s.Model.Roles() {
@@ -146,7 +147,7 @@ func (s RoleState) object(g *GrantDoc) (access.Object, error) {
 	return access.Object{}, apierr.Invalid("cannot grant privileges on %s %q: it does not exist", cmp.Or(g.On, `(field "on" is missing)`), g.Name)
 }
 
-// grants returns what a document grants to a role.
+// grants returns the privileges that a role document grants to the role.
 func (s RoleState) grants(role string, d *GrantDoc) (access.Object, []access.Grant, error) {
 	o, err := s.object(d)
 	if err != nil {
@@ -201,7 +202,7 @@ func (s RoleState) ReplaceGrants(edits *access.Edits, role string, list []GrantD
 	return nil
 }
 
-// role converts the document. old is the existing role, or nil.
+// role converts the API document to its stored form. old is the existing role, or nil.
 func (d *RoleDoc) role(old *pb.User) (u *pb.User, err error) {
 	if err := access.CheckName(d.Name); err != nil && old == nil {
 		return nil, apierr.Invalid("%v", err)

@@ -40,8 +40,8 @@ const (
 // retryInterval is how often under-replicated tables are retried if no server has changed.
 const retryInterval = 30 * time.Second
 
-// agePeriod is how often tables are checked for segments that have changed class
-// (assign.Rules.DependsOnAge).
+// agePeriod is how often the balancer checks for segments that belong on other servers because they
+// were sealed or have aged into another tier; see assign.Rules.DependsOnAge.
 const agePeriod = time.Minute
 
 // Balancer schedules segment moves on the leader. It remembers which tables it has checked, in
@@ -62,10 +62,10 @@ type tableState struct {
 	rules   *assign.Rules
 	version uint32 // table version from which rules was built
 	parts   int
-	// checked is set by the first check for missing replicas. short is true if some could not be
-	// placed.
+	// checked is true once the table has been checked for missing replicas. short is true if that
+	// check could not place all of them.
 	checked, short bool
-	health         uint64 // server signature at that check
+	health         uint64 // assign.Cluster.Signature at the last check for missing replicas
 	tried          time.Time
 	// balanced is true if placement has been checked since the servers last changed.
 	balanced bool
@@ -95,8 +95,8 @@ func (k *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now tim
 	return out
 }
 
-// assignments splits list into commands of bounded size, but never within an assign.Unit, whose
-// assignments must be adjacent.
+// assignments splits list into commands of bounded size. It never splits an assign.Unit (segments
+// that must move together), so the assignments of a Unit must be adjacent in list.
 func (k *Balancer) assignments(st *state.State, reason string, list []*pb.Assignment) []*pb.Command {
 	var out []*pb.Command
 	for len(list) > 0 {
@@ -129,7 +129,8 @@ func (k *Balancer) prune(st *state.State) {
 	}
 }
 
-// finishMoves completes the moves whose new replicas serve, and aborts moves that timed out.
+// finishMoves completes the moves whose new replicas are serving queries, and aborts the moves that
+// have timed out.
 func (k *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Time) []*pb.Assignment {
 	var out []*pb.Assignment
 	still, seen := map[string]time.Time{}, map[string]bool{}
@@ -229,7 +230,8 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 			unseen = append(unseen, tab)
 		}
 	}
-	// Least recently checked first, so that a flapping server cannot starve the last tables.
+	// Handle the least recently checked tables first. Otherwise a flapping server could make every
+	// pass spend its budget on the same tables.
 	byLastCheck := func(a, b *pb.Table) int { return k.tables[a.Id].tried.Compare(k.tables[b.Id].tried) }
 	slices.SortStableFunc(urgent, byLastCheck)
 	slices.SortStableFunc(unseen, byLastCheck)
@@ -238,7 +240,8 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 			break
 		}
 		w := k.tableStateOf(tab)
-		// A mere recheck leaves the replica groups to autoRebalance, which waits for a stable cluster.
+		// Recompute replica groups only for tables that have lost replicas or were never checked.
+		// For other tables, leave that to autoRebalance, which waits until the cluster is stable.
 		if n < len(urgent) || !w.checked {
 			if cmd := repartition(c, tab, w.rules); cmd != nil {
 				cmds = append(cmds, cmd)
@@ -288,7 +291,9 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 			continue
 		}
 		if anchor := c.Anchor(w.rules); anchor != 0 && (busy[anchor] || !k.tables[anchor].balanced) {
-			continue // follow the anchor once it has settled, so that no bucket moves twice
+			// This table copies the placement of its anchor table. Wait until the anchor is
+			// balanced, so that no bucket moves twice.
+			continue
 		}
 		if cmd := repartition(c, tab, w.rules); cmd != nil {
 			out = append(out, cmd)

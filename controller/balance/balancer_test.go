@@ -97,7 +97,8 @@ func TestRecheckReachesEveryTable(t *testing.T) {
 	}
 }
 
-// Each command moves whole partitions of a colocated table, although that exceeds the size limit.
+// The segments of a colocated partition are reassigned in a single command, even if the command
+// then exceeds the size limit.
 func TestCommandsKeepUnitsWhole(t *testing.T) {
 	const unit = 3
 	s := newSim(t, 1)
@@ -119,7 +120,8 @@ func TestCommandsKeepUnitsWhole(t *testing.T) {
 	}
 }
 
-// A recheck after a health change must not bypass the rebalance delay for replica groups.
+// When a server's health changes, the check for missing replicas must not rearrange replica groups
+// before the rebalance delay has passed.
 func TestRecheckKeepsReplicaGroups(t *testing.T) {
 	s := newSim(t, 2)
 	s.createTable("t", 2, 2)
@@ -161,7 +163,7 @@ func TestConcurrentRebalancesShareTheLoad(t *testing.T) {
 		}
 	}
 	s.quiesce(400)
-	// A move takes two assignments.
+	// s.moves counts assignments, and each move needs two: one to begin it and one to finish it.
 	if n := s.st.Held(0, "s2").Consuming; n != 4 || s.moves != 2*4 {
 		t.Errorf("the new server has %d of 8 segments after %d moves", n, s.moves/2)
 	}

@@ -82,7 +82,8 @@ func TestFewBucketsAreNotColocated(t *testing.T) {
 	}
 }
 
-// During a burst, buckets often have a segment that is being built when the rebalance is planned.
+// During a burst of writes, a bucket often has a segment whose file is still being built when the
+// rebalance is planned.
 func TestBucketsMoveAfterTheirBuilds(t *testing.T) {
 	s := newSim(t, 0)
 	s.addServers(1)

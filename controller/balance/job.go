@@ -24,7 +24,7 @@ const (
 // Params are the parameters of a job. Zero limits default to the cluster's.
 type Params struct {
 	Reason string `json:"reason,omitempty"`
-	// KeepConsuming leaves segments that still consume where they are.
+	// KeepConsuming excludes consuming segments from the move.
 	KeepConsuming bool  `json:"keepConsuming,omitempty"`
 	Moves         int   `json:"movesPerServer,omitempty"`
 	Bytes         int64 `json:"bytesAtOnce,omitempty"`
@@ -300,7 +300,9 @@ func (k *Balancer) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, n
 
 // start begins as many moves as the limits allow, counting the moves of all jobs.
 func (k *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assignment {
-	const ahead = 2000 // lookahead, so that one busy server does not block the plan
+	// Look this far ahead in the list of planned moves, so that one busy server does not block all
+	// later moves.
+	const ahead = 2000
 	busy, bytes := map[string]int{}, int64(0)
 	for seg := range st.Unsettled() {
 		for _, id := range c.Waiting(seg) {
@@ -327,7 +329,7 @@ func (k *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Ass
 		}
 		seg := st.Segment(mv.Segment.Name)
 		if seg == nil || !slices.Equal(seg.Replicas, mv.Segment.Replicas) || !slices.Equal(seg.Leaving, mv.Segment.Leaving) {
-			continue // stale: re-planned in the next round
+			continue // the move is stale and will be planned again in the next round
 		}
 		mv.Segment = seg
 		for _, a := range c.Begin(k.rulesOf(st, seg), &mv) {

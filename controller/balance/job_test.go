@@ -37,7 +37,8 @@ func newCopies(t *testing.T, partitions int) (*sim, *pb.Job) {
 func TestAddedCopiesAreLimited(t *testing.T) {
 	s, job := newCopies(t, 10)
 	begun := 0
-	for range 4 { // none of them serves meanwhile
+	// No new replica becomes ready during these steps, so no move finishes.
+	for range 4 {
 		cmds, _ := s.k.Step(s.st, assign.Health{}, Limits{Moves: 3}, s.now, job)
 		for _, cmd := range cmds {
 			begun += len(cmd.GetAssignSegments().Assignments)
@@ -56,7 +57,7 @@ func TestAddedCopiesAreLimited(t *testing.T) {
 	}
 }
 
-// A move that another job overrides is not a failure, but a timeout is.
+// A segment move counts as failed if it times out, but not if another job reassigns the segment.
 func TestOvertakenMoves(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		t.Run(fmt.Sprint("given up ", late), func(t *testing.T) {
@@ -65,7 +66,7 @@ func TestOvertakenMoves(t *testing.T) {
 			m := resume(job)
 			s.k.movers[job.Id] = m
 			for range maxTries {
-				m.moving[seg.Name] = activeMove{added: []string{"s9"}} // never became a replica
+				m.moving[seg.Name] = activeMove{added: []string{"s9"}} // s9 is not among the segment's replicas
 				if late {
 					s.k.markTimedOut([]*pb.Assignment{{Segment: seg.Name}})
 				}

@@ -41,8 +41,8 @@ func TestSimulation(t *testing.T) {
 // simServer is a server of the simulation.
 type simServer struct {
 	up     bool
-	since  time.Time            // when up last changed
-	copies map[string]time.Time // when its copy of a segment is ready
+	since  time.Time            // when the server last went up or down
+	copies map[string]time.Time // by segment: when this server's copy becomes ready
 	breaks bool                 // new replicas never become ready
 }
 
@@ -66,7 +66,7 @@ type sim struct {
 
 const tick = 5 * time.Second
 
-// simLease is how long a server may be silent until it is lost.
+// simLease is how long a simulated server may miss heartbeats before it is considered lost.
 const simLease = 40 * time.Second
 
 var simLimits = Limits{Auto: true, Delay: 10 * time.Second, Moves: 3, Timeout: 5 * time.Minute}
@@ -342,7 +342,9 @@ func (s *sim) serverWork(seg *pb.Segment) {
 			}
 		}
 		if !s.ready(id, seg) {
-			if srv.up && slices.Contains(seg.Serving, id) { // first segments count as served from the beginning
+			// A partition's first segment is marked as served when it is created, so withdraw the
+			// mark while the copy is not ready.
+			if srv.up && slices.Contains(seg.Serving, id) {
 				s.apply(&pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{InstanceId: id, Off: []string{seg.Name}}}})
 			}
 			continue

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 )
 
-// Dashboard is a page of queries.
+// Dashboard is a page of panels, each of which visualizes the result of a query.
 type Dashboard struct {
 	Title string `json:"title"`
 	// RefreshSeconds is the automatic refresh interval. Zero disables it.
@@ -199,7 +199,7 @@ func (p *Panel) Check() error {
 	return checkText("title", p.Title)
 }
 
-// checkWithParameters is Check, and also rejects references to undefined parameters.
+// checkWithParameters is like Check, but also rejects references to undefined parameters.
 func (p *Panel) checkWithParameters(parameters []string) error {
 	if err := p.Check(); err != nil {
 		return err

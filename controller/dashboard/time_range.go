@@ -45,7 +45,7 @@ var (
 func parseTimeRange(text string, now time.Time) (from, to time.Time, err error) {
 	tooLong := fmt.Errorf("time range %q is longer than 100 years", text)
 	if m := relativeRange.FindStringSubmatch(text); m != nil {
-		n, _ := strconv.Atoi(m[1]) // at most five digits
+		n, _ := strconv.Atoi(m[1]) // cannot fail: the pattern allows at most five digits
 		unit := rangeUnits[m[2]]
 		if time.Duration(n) > maxTimeRange/unit {
 			return from, to, tooLong

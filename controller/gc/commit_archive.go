@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// runCommits is the number of commits in one archived run.
+// runCommits is the number of consecutive commit records that are archived together as one run.
 const runCommits = 4096
 
 // RunCommitArchiver archives old temporal commits until ctx is done. It runs on the leader.
@@ -30,9 +30,9 @@ func (c *Collector) RunCommitArchiver(ctx context.Context) {
 	}
 }
 
-// ArchiveCommits packs old commits into runs, leaving at least keep unpacked. It uploads the
-// records before it proposes. The object key is deterministic, so a retry overwrites the leftover
-// of an interrupted attempt.
+// ArchiveCommits archives old commit records in runs of consecutive commits, leaving at least the
+// newest keep commits unarchived. It uploads a run before it proposes the state change. The object
+// key is deterministic, so a retry overwrites the object of an interrupted attempt.
 func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 	for {
 		before, list := c.Cluster.State().CommitLog().OldCommits(min(runCommits, keep), keep)
@@ -59,7 +59,7 @@ func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 	}
 }
 
-// commitsKey returns the deep store key of a run's records.
+// commitsKey returns the deep store key for a run of archived commit records.
 func commitsKey(cluster string, r *pb.CommitRun) string {
 	return fmt.Sprintf("commits/%s/%016x-%016x-%x", cluster, r.First, r.Last, r.Hash[:8])
 }
@@ -71,7 +71,8 @@ func (c *Collector) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest)
 	}
 	run, records := c.Cluster.State().CommitLog().CommitRecords(r.GetFirst())
 	switch {
-	case run == nil: // the caller may have a newer state
+	// Return a retryable error, because this controller's state may be older than the caller's.
+	case run == nil:
 		return nil, api.Errorf(http.StatusServiceUnavailable, "no archive of old commits begins with commit %d", r.GetFirst())
 	case run.Object == "":
 		return &pb.CommitRecords{First: run.First, Data: records}, nil

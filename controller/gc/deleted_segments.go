@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// PruneDeleted removes the records of deleted segments that their servers have processed. before is the
-// result of the previous call, or nil.
+// PruneDeleted removes the tombstones of deleted segments once their servers have processed the
+// deletion. before is the state that the previous call returned, or nil.
 func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*state.State, error) {
 	st := c.Cluster.State()
 	if before == nil {
@@ -23,7 +23,8 @@ func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*sta
 	names, left := acknowledgedDeletions(before, st, observed, c.Placement.HealthOf(st, observed).Gone)
 	for _, seg := range left {
 		if c.DeepStore == nil {
-			break // left to a leader that has a deep store
+			// Keep the tombstones, so that a later leader with a deep store can delete the files.
+			break
 		}
 		if err := c.deleteObject(ctx, seg); err != nil {
 			return before, err
@@ -40,9 +41,9 @@ func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*sta
 	return st, nil
 }
 
-// acknowledgedDeletions returns the segments that were deleted in before and whose remaining servers have all
-// applied that state. Segments in left have lost a server, so their deep store object may still
-// exist.
+// acknowledgedDeletions returns the segments that were already deleted in the earlier state before,
+// and whose surviving servers have all applied that state. Segments that have lost a server are
+// returned in left instead of names, because their deep store objects may not have been deleted.
 func acknowledgedDeletions(before, now *state.State, observed map[string]members.Observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
 	stillThere := map[string]bool{}
 	for seg := range now.Deleted() {
@@ -82,8 +83,8 @@ func (c *Collector) deleteObject(ctx context.Context, seg *pb.Segment) error {
 // maxSegmentsPerCommand keeps deletion commands small.
 const maxSegmentsPerCommand = 1000
 
-// snapshotRetention is how long segments of a table stay for snapshots once they were replaced,
-// truncated or deleted.
+// snapshotRetention returns how long a table's replaced, truncated or deleted segments are retained
+// so that snapshots can still read them.
 func (c *Collector) snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
 	if def, err := clusterstate.DecodeTable(tab); err == nil && def.Config.SnapshotRetention != nil {
 		return *def.Config.SnapshotRetention
@@ -107,7 +108,8 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 			}
 			oldest[seg.TableId] = c.Now().Add(-keep).UnixMicro()
 		}
-		// Until its retirement is archived, a restore needs the segment's file.
+		// Keep the file until the archived cluster state records that the segment was retired. A
+		// restore from an older archive would still need it.
 		if seg.RetiredMicros <= oldest[seg.TableId] && c.Archive.IsArchived(seg.RetiredIndex) {
 			byTable[seg.TableId] = append(byTable[seg.TableId], seg.Name)
 		}

@@ -16,11 +16,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// horizonStep rate-limits automatic horizon moves, because each one is a commit. Tables with a
-// short retention move more often.
+// horizonStep is the minimum interval between automatic advances of a table's retention horizon,
+// each of which adds a commit. Tables with a short retention period use a shorter interval.
 const horizonStep = 24 * time.Hour
 
-// AdvanceHorizons moves the history horizons of temporal tables according to RETAIN.
+// AdvanceHorizons expires old history of temporal tables by advancing their retention horizons
+// according to their RETAIN clauses.
 func (c *Collector) AdvanceHorizons(ctx context.Context) error {
 	st := c.Cluster.State()
 	if tasks.Stopped(st, schema.TaskForget) {
@@ -41,7 +42,7 @@ func (c *Collector) AdvanceHorizons(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// dueHorizon returns a table's next horizon, or nil if no move is due.
+// dueHorizon returns a table's next retention horizon, or nil if it is not yet time to advance it.
 func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, error) {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
@@ -63,7 +64,8 @@ func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, err
 	return to, nil
 }
 
-// keepsPins reports whether next retains all pins (tags and holds) of old.
+// keepsPins reports whether the retention horizon next preserves everything that old preserves for
+// tags and legal holds.
 func keepsPins(old, next *pb.Horizon) bool {
 	for _, p := range old.GetPins() {
 		if !slices.ContainsFunc(next.Pins, func(n *pb.Pin) bool { return proto.Equal(n, p) }) {

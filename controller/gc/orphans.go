@@ -36,7 +36,8 @@ func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
 		}
 		seg := st.Segment(m[2])
 		if seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
-			continue // the upload may be about to be recorded
+			// A server may have just uploaded this file and not yet marked the segment as durable.
+			continue
 		}
 		if have, err := c.DeepStore.Key(seg.GetUri()); seg == nil || err == nil && have != key {
 			out = append(out, key)

@@ -26,7 +26,8 @@ const KindPurge = clusterstate.JobPurge
 type PurgeParameters struct {
 	Where string `json:"where"`
 	Now   int64  `json:"nowMicros"`
-	// BucketEnds is the position of a temporal table at the time of ERASE. Later rows are not erased.
+	// BucketEnds holds the end sequence number of each bucket of a temporal table at the time of
+	// ERASE. Rows written later are not erased.
 	clusterstate.BucketEnds
 	// Erasure also discards the stored contents of rejected records, which no predicate can match.
 	Erasure bool `json:"erasure,omitempty"`
@@ -55,7 +56,7 @@ func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, keptOut b
 	return nil
 }
 
-// Erase begins the job of an ERASE that a broker has checked.
+// Erase starts the purge job for an ERASE statement that a broker has already validated.
 func (c *Collector) Erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Job) (*pb.DefineResponse, error) {
 	tab := c.Cluster.State().Table(asked.TableId)
 	if tab == nil || !tab.Temporal {
@@ -69,7 +70,8 @@ func (c *Collector) Erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Jo
 	return &pb.DefineResponse{Index: job.Number, Changes: []*pb.Change{{Entity: &pb.Change_Job{Job: job}}}}, nil
 }
 
-// BeginPreempting cancels the automatic tasks that hold a job's locks, and then starts the job.
+// BeginPreempting starts a job after canceling any automatic tasks that hold locks that the job
+// needs.
 func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.Cluster.State().Jobs() {
 		if jobstate.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
@@ -81,8 +83,9 @@ func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, 
 	return c.Jobs.Begin(ctx, job)
 }
 
-// HoldersOf returns what may still have rows of a table after a purge: its backups, clones and
-// branches, and other clusters in the deep store, for which files are kept.
+// HoldersOf lists the places that may still contain a table's rows after a purge: its backups,
+// clones and branches, and other clusters that share the deep store. Files that any of them refer
+// to are not deleted.
 func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
 	holders := recovery.Relatives(st, tab)
 	if c.DeepStore == nil {
@@ -210,8 +213,9 @@ func purgeUpdate(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJ
 	return &pb.AdvanceJob{Progress: raw, Status: status, Total: 1, Done: map[pb.JobStatus]uint64{pb.JobStatus_JOB_DONE: 1}[status]}
 }
 
-// SegmentsToRewrite returns the segments that may still hold purged rows, because they predate the job or
-// were re-ingested. It seals consuming segments; waits describes a segment that is not ready.
+// SegmentsToRewrite returns the segments that may still hold rows to purge, because they predate
+// the job or were re-ingested. It requests that consuming segments be sealed. If a segment cannot
+// be rewritten yet, waits gives the reason.
 func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job *pb.Job, seen map[string]bool) (todo []*pb.Segment, waits string, err error) {
 	ends, temporal := false, st.Table(job.TableId).GetTemporal()
 	how := PurgeParameters{}
@@ -221,7 +225,10 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 	for seg := range st.TableSegments(job.TableId) {
 		there := seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
 		made := seg.EndReason == "task" && seg.CommittedMicros > job.CreatedMicros
-		if temporal { // row numbers are immune to clock skew and cover rows that no segment had yet
+		// For a temporal table, compare row sequence numbers instead of creation times. They are
+		// immune to clock skew, and cover rows that were committed but not yet in a segment when
+		// the job began.
+		if temporal {
 			there, made = seg.FirstSeq < how.Of(schema.BucketOfPartition(seg.Partition)), seg.EndReason == "task" && seg.Load > job.Number
 		}
 		switch {
@@ -231,7 +238,9 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			waits = "segment " + seg.Name + " is being uploaded to the deep store"
-		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && clusterstate.SeqCount(seg) > 0: // earlier removals must be reported again
+		// A temporal segment is included even if all of its rows are gone, because the task's
+		// result must also account for rows that were removed earlier.
+		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && clusterstate.SeqCount(seg) > 0:
 			todo = append(todo, seg)
 		}
 	}
@@ -241,7 +250,8 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 	return todo, waits, err
 }
 
-// undeleted describes a remaining file with purged rows, or returns "".
+// undeleted describes a file with purged rows that has not been deleted yet. It returns "" if there
+// is none.
 func undeleted(st *state.State, job *pb.Job) string {
 	for seg := range st.RetiredSegments() {
 		if seg.TableId == job.TableId {

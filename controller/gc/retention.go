@@ -82,7 +82,7 @@ func (c *Collector) Expire(ctx context.Context) error {
 // unexpirable summarizes the segments that the last retention pass could not expire.
 type unexpirable struct {
 	segments int
-	first    string // table and reason of the first one
+	first    string // table and reason for the first such segment
 }
 
 func (d *unexpirable) add(table string, kept []string) {
@@ -100,7 +100,7 @@ func (d *unexpirable) count() int {
 	return d.segments
 }
 
-// health is the text for /health.
+// health returns the message to show in /health.
 func (d *unexpirable) health() string {
 	if d.count() == 0 {
 		return "ok"
@@ -114,13 +114,13 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 	oldest := now.Add(-def.Config.Retention).UnixMicro()
 	// Upsert and dedup partitions expire in order. Otherwise superseded rows could reappear.
 	together, stays := def.Model().Versioned(), map[uint32]bool{}
-	blocked := map[uint32]bool{} // partitions blocked by a reported segment
+	blocked := map[uint32]bool{} // partitions held back by a segment that is already listed in kept
 	for seg := range st.TableSegments(def.ID) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
 		if !clusterstate.Visible(seg) {
-			continue // staged or retired
+			continue // not yet committed by its load, or already replaced
 		}
 		expires, doubt := checkExpiry(def, seg, oldest, doubtful)
 		doubt = cmp.Or(doubt, clusterstate.RetentionObstacle(def, seg, now.UnixMicro()))
@@ -141,8 +141,8 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 	return names, kept
 }
 
-// checkExpiry reports whether a segment is older than oldest and, if not, why its timestamps are
-// implausible.
+// checkExpiry reports whether a segment is older than the retention cutoff oldest. If the segment
+// is retained because its timestamps are implausible, it also returns the reason.
 func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (expires bool, doubt string) {
 	doubt = clusterstate.ImplausibleTimes(def, seg)
 	if newest, ok := expiryTime(def, seg, doubt != "", doubtful); ok && newest < oldest {
@@ -154,9 +154,12 @@ func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, doubtful stri
 	return false, doubt
 }
 
-// expiryTime returns the time in microseconds from which retention counts, or false if the segment never
-// expires. That is normally its newest row. Without a time range it is the seal time, and if only
-// the minimum is implausible, no earlier than the arrival.
+// expiryTime returns the time, in Unix microseconds, from which a segment's retention period is
+// measured. It returns false if the segment never expires.
+//
+// The time is normally the timestamp of the newest row. For a segment without a time range, it is
+// the time at which the segment was sealed. If only the oldest timestamp is implausible, the result
+// is no earlier than the time at which the segment was ingested.
 func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int64, bool) {
 	oldest, newest, ok := clusterstate.SegmentTimes(def, seg)
 	arrived := clusterstate.ArrivalTime(seg)

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Retention is registered as a task type to give it a history and dry runs. The leader executes it,
-// because there is nothing to build.
+// Retention is registered as a task type so that it has a job history and supports dry runs. The
+// leader executes it directly instead of a worker, because it builds no segments.
 
 func init() { tasks.Add(&tasks.Type{Name: schema.TaskRetention, Plan: planRetention}) }
 
@@ -49,7 +49,9 @@ func (c *Collector) runRetentionJob(ctx context.Context, st *state.State, tab *p
 	if err != nil {
 		return err
 	}
-	job.Locks = []string{fmt.Sprintf("retention/%d", tab.Id)} // not the rewrite lock, so merges continue
+	// Use a dedicated lock instead of the table's rewrite lock, so that retention does not block
+	// segment merges.
+	job.Locks = []string{fmt.Sprintf("retention/%d", tab.Id)}
 	job, err = c.Jobs.Begin(ctx, job)
 	if errors.Is(err, api.ErrConflict) {
 		return nil // a retention job is running or paused

@@ -30,7 +30,7 @@ func TestDoubtfulTimes(t *testing.T) {
 	}
 	all := map[string]bool{settings.DoubtfulKeep: true, settings.DoubtfulArrival: true, settings.DoubtfulDelete: true}
 	seconds := time.UnixMicro(now.Unix() * 1000)
-	hours := time.UnixMicro(now.Unix() / 86400 * 3600e6) // days taken for hours: 1972
+	hours := time.UnixMicro(now.Unix() / 86400 * 3600e6) // epoch days misread as epoch hours, which gives 1972
 	f("fresh rows", now, now, 0, nil)
 	f("a backfill of 3 years ago", now.Add(-3*year), now.Add(-3*year), 0, all)
 	f("seconds for ms", seconds, seconds, 0, map[string]bool{settings.DoubtfulDelete: true})

@@ -70,8 +70,9 @@ func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 	return next, err
 }
 
-// finishWipe sets the outcome of a wipe that every instance has completed. The wipe fails if the deep
-// store has another cluster's state, because purges have then kept the files that it refers to.
+// finishWipe sets the outcome of a wipe job that every instance has completed. The job fails if
+// another cluster shares the deep store, because purges do not delete files that the other cluster
+// refers to.
 func (c *Collector) finishWipe(ctx context.Context, st *state.State, next *pb.AdvanceJob) error {
 	next.Status = pb.JobStatus_JOB_DONE
 	if c.DeepStore == nil {
@@ -89,8 +90,8 @@ func (c *Collector) finishWipe(ctx context.Context, st *state.State, next *pb.Ad
 	return nil
 }
 
-// deletesOwnerless reports whether files of deleted backups or tables remain. No purge waits for
-// such files.
+// deletesOwnerless reports whether files of dropped tables or deleted backups are still awaiting
+// deletion. Purge jobs do not wait for such files.
 func deletesOwnerless(st *state.State) bool {
 	for file := range st.Deleted() {
 		if st.Table(file.TableId) == nil {
@@ -100,7 +101,8 @@ func deletesOwnerless(st *state.State) bool {
 	return false
 }
 
-// IsErasing reports whether a purge or wipe job is open, and so waiting for file deletions.
+// IsErasing reports whether a purge or wipe job is in progress. Such jobs cannot finish until files
+// have been deleted.
 func IsErasing(st *state.State) bool {
 	for job := range st.Jobs() {
 		if (job.Kind == clusterstate.JobPurge || job.Kind == clusterstate.JobWipe) && jobstate.JobOpen(job) {
@@ -110,8 +112,9 @@ func IsErasing(st *state.State) bool {
 	return false
 }
 
-// RunLogWiper wipes the local Raft log for each wipe job, until shutdown. It waits one period between
-// sealing and deleting, so that followers can fetch the entries.
+// RunLogWiper deletes the old entries of the local Raft log whenever a wipe job runs, because they
+// may contain purged rows. It first seals the log and deletes the entries one jobs.Period later,
+// which gives followers time to replicate them. It returns at shutdown.
 func (c *Collector) RunLogWiper() {
 	var sealed struct{ job, index uint64 }
 	for c.Cluster.Sleep(c.Ctx, jobs.Period) {

@@ -24,7 +24,8 @@ var readableByAll = setOf(
 // exposesRows lists the paths that return row values and so require unrestricted SELECT.
 var exposesRows = setOf("/segments/{table}/{segment}")
 
-// actions overrides OPERATE for routes that can bypass row-level security or change privileges.
+// actions lists the routes that require a privilege other than the default OPERATE, because they
+// can bypass row-level security or change privileges.
 var actions = map[string]access.Action{
 	"POST /cluster/configs": access.Administer, "DELETE /cluster/configs/{name}": access.Administer, "POST /v1/apply": access.Administer,
 	"POST /v1/state/export": access.Administer, "POST /v1/controllers/{id}": access.Administer, "POST /v1/suggest/stream": access.Administer,

@@ -56,7 +56,7 @@ var definitionPaths = map[string]bool{
 // auditedCall is the audit state of a request.
 type auditedCall struct {
 	entry audit.Entry
-	begun bool // authorized; entry lacks only the outcome
+	begun bool // the request was authorized, and entry is complete except for the outcome
 }
 
 type callKey struct{}
@@ -91,8 +91,11 @@ func (srv *Server) recordOutcome(at *auditedCall, r *http.Request, status int) {
 		e.Outcome = audit.Failed
 	}
 	switch {
-	case at.begun && (e.ID != "" || auditlog.Policy(srv.Cluster.State()) != nil): // the call may have turned the audit on, or off
-		_ = srv.Recorder.AddSync(e) // the call has already run; the entry stays queued
+	// Record the outcome if auditing was on before the call or is on now. The call itself may have
+	// changed the setting.
+	case at.begun && (e.ID != "" || auditlog.Policy(srv.Cluster.State()) != nil):
+		// It is too late to fail the call. On error, the entry stays queued.
+		_ = srv.Recorder.AddSync(e)
 	case !at.begun && status == http.StatusForbidden && e.User != "":
 		e.Statement = audit.Clip(redactedURL(r.URL), maxRejectedURL)
 		srv.Recorder.RecordRejection(e)
@@ -115,7 +118,9 @@ func (srv *Server) auditIntent(rt *Route, next http.Handler) http.Handler {
 			return
 		}
 		at.entry.Statement = redactedURL(r.URL)
-		if !rt.File && at.entry.Kind != audit.Erasure { // an erasure's predicate identifies the data subject
+		// Omit the body of an erasure request, because its predicate identifies the person being
+		// erased.
+		if !rt.File && at.entry.Kind != audit.Erasure {
 			at.entry.Statement += redactedBody(r)
 		}
 		if p != nil && at.entry.Kind != audit.Trail {

@@ -29,8 +29,9 @@ func (a *router) catchUpForRead(next http.Handler) http.Handler {
 // catchUpTimeout limits the best-effort catch-up before a change.
 const catchUpTimeout = time.Second
 
-// catchUpForWrite keeps a stale follower from rejecting a valid change. Without a leader the request
-// proceeds: it either fails by itself or repairs the cluster.
+// catchUpForWrite catches up with the leader before a mutating request, so that a stale follower
+// does not reject a valid change. If there is no leader, the request proceeds anyway, because it
+// may be the one that repairs the cluster.
 func (a *router) catchUpForWrite(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if srv := a.srv; srv.Cluster.Node != nil && !srv.Cluster.IsLeader() {

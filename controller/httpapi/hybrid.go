@@ -175,8 +175,9 @@ func mergeMaps(a, b reflect.Value) reflect.Value {
 	return out
 }
 
-// mergeStrings reduces two typed table names to the raw name, merges JSON objects, and joins other
-// strings.
+// mergeStrings merges a string field from the responses for the two tables of a hybrid table. Table
+// names are reduced to the name without a type suffix, JSON objects are merged, and other strings
+// are joined.
 func mergeStrings(a, b string) string {
 	nameA, _ := schema.SplitTableName(a)
 	nameB, _ := schema.SplitTableName(b)

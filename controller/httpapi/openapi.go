@@ -153,7 +153,8 @@ func (s *typeSchemas) of(t reflect.Type) map[string]any {
 	case reflect.Struct:
 		return s.object(t)
 	}
-	panic(fmt.Sprintf("openapi: unsupported type %v", t)) // found by any test that creates a controller
+	// Every test that creates a controller runs this code, so an unsupported type is caught early.
+	panic(fmt.Sprintf("openapi: unsupported type %v", t))
 }
 
 // object returns a reference to the schema of a struct, which is generated on first use.

@@ -26,7 +26,8 @@ func HasWords(name string, words []string) bool {
 	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(name, w) })
 }
 
-// SortBy sorts rows by the key by, descending if it starts with "-". An empty key keeps the order.
+// SortBy sorts rows by the named key, in descending order if the name starts with "-". An empty
+// name leaves the order unchanged.
 func SortBy[T any](rows []T, by string, orders map[string]func(a, b *T) int) error {
 	if by == "" {
 		return nil

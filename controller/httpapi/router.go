@@ -51,8 +51,9 @@ const (
 // it.
 type Route struct {
 	Method, Path string
-	// Literal marks a path with a literal where another route has a wildcard, which ServeMux rejects
-	// as a conflict.
+	// Literal marks a route whose path has a literal element where another route has a wildcard.
+	// http.ServeMux would reject the two patterns as conflicting, so Literal routes are registered
+	// on a separate mux.
 	Literal bool
 	Summary string
 	// Unsupported is the message of a Pinot operation that returns 501. Such routes are omitted from
@@ -120,8 +121,10 @@ func (a *router) add(rt *Route) {
 	mux.Handle(rt.Method+" "+rt.Path, a.measured(rt.Method+" "+rt.Path, a.srv.auditOutcome(rt, h)))
 }
 
-// find returns the mux that matches a request, or nil. A pattern that ends in a literal wins over
-// one that ends in a job ID, because a table may have any name.
+// find returns the mux that matches a request, or nil. If both match, a pattern in the main mux
+// wins provided that it ends in a literal element. For example,
+// /segments/segmentReloadStatus/servers lists the servers of a table named segmentReloadStatus,
+// rather than the status of a job named servers.
 func (a *router) find(r *http.Request) *http.ServeMux {
 	_, pattern := a.mux.Handler(r)
 	if pattern != "" && !strings.HasSuffix(pattern, "}") {
@@ -245,7 +248,9 @@ func secureHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h, frames := w.Header(), "'none'"
 		if strings.HasPrefix(r.URL.Path, SharedPages) {
-			frames = "*" // browsers send no session cookie from a cross-site frame
+			// Any site may embed a shared dashboard. That is safe because browsers do not send the
+			// session cookie from a cross-site frame.
+			frames = "*"
 		}
 		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; "+
 			"img-src 'self' data:; font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors "+frames)
@@ -265,7 +270,7 @@ type idleTimeoutBody struct {
 // Read implements io.Reader. It clears the deadline at the end of the body, because an expired
 // deadline would cancel the request context.
 func (m *idleTimeoutBody) Read(p []byte) (int, error) {
-	m.conn.SetReadDeadline(time.Now().Add(m.timeout)) // an error means that the connection has no deadlines
+	m.conn.SetReadDeadline(time.Now().Add(m.timeout)) // fails only if the connection does not support deadlines
 	n, err := m.ReadCloser.Read(p)
 	if err != nil {
 		m.conn.SetReadDeadline(time.Time{})

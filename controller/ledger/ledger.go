@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// StoppedFault is the prefix of the fault of a partition that no longer consumes, for example at a
-// gap that is not recorded yet.
+// StoppedFault prefixes the entry in Partition.Faults for a partition whose consumer has stopped,
+// for example at an offset gap that has not been recorded yet.
 const StoppedFault = "consuming stopped: "
 
 // Partition holds the totals and inconsistencies of one partition.
@@ -46,11 +46,11 @@ type Partition struct {
 	Faults []string `json:"faults"`
 }
 
-// Generation is a run of segments from one stream. A stream can recur if the table is switched back
-// to it.
+// Generation is a sequence of consecutive segments that were read from the same stream. A stream
+// can appear in several generations if the table is switched back to it.
 type Generation struct {
 	Number uint32 `json:"number"`
-	// Stream is the stream's identity, "" where it has none.
+	// Stream identifies the stream. It is empty if the source provides no stream ID.
 	Stream  string `json:"stream"`
 	Rows    uint64 `json:"rows"`
 	Records uint64 `json:"records"`
@@ -68,7 +68,9 @@ func Check(segments []*pb.Segment, gaps []*pb.Gap) []Partition {
 	}
 	for _, g := range gaps {
 		if _, ok := byPart[g.Partition]; !ok {
-			byPart[g.Partition] = nil // its rows are in the write partition, or have expired
+			// Report the gap even though the partition has no segments. Its rows have either
+			// expired or are stored together with the table's SQL writes.
+			byPart[g.Partition] = nil
 		}
 	}
 	out := make([]Partition, 0, len(byPart))
@@ -167,8 +169,8 @@ func (p *Partition) coveredByGaps(a, b *pb.Segment, gaps []*pb.Gap) bool {
 	return a.Generation != b.Generation || bytes.Equal(at, b.StartOffset)
 }
 
-// maySkipSeqs reports whether row sequence numbers between a and b may have been reserved for a
-// re-read.
+// maySkipSeqs reports whether a gap in the row sequence numbers between segments a and b is
+// legitimate, because the numbers may have been reserved for re-ingesting part of the stream.
 func maySkipSeqs(a, b *pb.Segment) bool { return a.Reread != 0 || a.Rereads != "" || b.Rereads != "" }
 
 // checkContiguous checks that b starts where a ends, or after a recorded gap.

@@ -75,7 +75,7 @@ func (l *FileLoad) SetOptions(values map[string]string) error {
 // BuildAndCommit has a server build the segments of an open load, and commits the load.
 func (mgr *Manager) BuildAndCommit(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (_ *pb.Load, names, unused []string, err error) {
 	if names, unused, err = mgr.stageBuilt(ctx, tab, l, load); err != nil {
-		mgr.Abort(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
+		mgr.Abort(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if the abort fails, the load expires later
 		return nil, nil, nil, err
 	}
 	if l, err = mgr.refresh(l); err != nil {
@@ -85,8 +85,9 @@ func (mgr *Manager) BuildAndCommit(ctx context.Context, tab *pb.Table, l *pb.Loa
 	return l, names, unused, err
 }
 
-// buildServers returns the live servers that may host a table, so that its rows and its load stay
-// within its tenants. The order is random, to spread concurrent builds.
+// buildServers returns the live servers that may build segments for a table. Only servers that may
+// host the table qualify, so that neither its data nor the build work leaves its tenants. The order
+// is random, to spread concurrent builds.
 func buildServers(instances iter.Seq[*pb.Instance], observed map[string]members.Observation, rules *assign.Rules) (servers []*pb.Instance) {
 	for in := range instances {
 		hosts := slices.ContainsFunc(rules.Classes, func(c assign.Class) bool { return clusterstate.HasTag(in, c.Tag) })
@@ -130,7 +131,9 @@ func (mgr *Manager) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, l
 	names, unused, err = mgr.BuildFile(ctx, load)
 	var ours *api.Error
 	switch {
-	case errors.As(err, &ours): // not caused by the file, so keep the status code
+	// An api.Error is not caused by invalid input, so keep its status code instead of returning
+	// 400.
+	case errors.As(err, &ours):
 		return nil, nil, api.Errorf(ours.Code, "%v", err)
 	case err != nil:
 		return nil, nil, apierr.Invalid("%v", err)

@@ -115,7 +115,9 @@ func (mgr *Manager) Begin(ctx context.Context, b *pb.BeginLoad) (*pb.Load, error
 // Commit waits up to wait for servers to load the staged segments, and then makes them visible
 // atomically. segments is the expected count.
 func (mgr *Manager) Commit(ctx context.Context, l *pb.Load, segments uint64, wait time.Duration) (*pb.Load, error) {
-	if l.Status == pb.LoadStatus_LOAD_OPEN && l.Segments == segments { // otherwise there is nothing to wait for
+	// There is no need to wait for the servers if the load has already ended or has the wrong
+	// number of segments.
+	if l.Status == pb.LoadStatus_LOAD_OPEN && l.Segments == segments {
 		if err := mgr.awaitStaged(ctx, l, wait); err != nil {
 			return nil, err
 		}
@@ -145,7 +147,8 @@ func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Durat
 			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because servers have not loaded some segments yet: %s%s",
 				strings.Join(missing[:min(len(missing), 3)], "; "), more)
 		}
-		// Polling adds at most an eighth to the wait; exponential backoff could double it.
+		// Sleep for an eighth of the time elapsed so far. Polling then lengthens the wait by about
+		// an eighth at most, whereas a doubling backoff could double it.
 		if !mgr.Cluster.Sleep(ctx, min(max(mgr.Now().Sub(start)/8, commitPoll), time.Second)) {
 			return api.ErrUnavailable
 		}
@@ -286,7 +289,9 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return err // an unresolved key could belong to a live segment
+		// Delete nothing if a segment's object key is unknown, because its file would be mistaken
+		// for an orphan.
+		return err
 	}
 	var orphans []string
 	err := mgr.DeepStore.List(ctx, KeyPrefix(st.Table(l.TableId).GetName(), l.Id), func(i objstore.Info) error {

@@ -62,8 +62,9 @@ func (mgr *Manager) loadView(ctx context.Context, tab *pb.Table, def *schema.Tab
 	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Path: path, Format: "json"})
 }
 
-// sourceMarks fingerprints a view's inputs in the form of pb.Load.Files. It returns nil if the
-// state cannot show changes, as for consuming tables and other views.
+// sourceMarks returns a fingerprint of a view's source tables, in the format of pb.Load.Files. It
+// returns nil if changes to a source cannot be detected from the cluster state, as for a table that
+// consumes a stream or for another view.
 func (mgr *Manager) sourceMarks(view *pb.Table, text string) []uint64 {
 	names, err := mgr.TableNames(text)
 	if err != nil {
@@ -90,7 +91,7 @@ func (mgr *Manager) sourceMarks(view *pb.Table, text string) []uint64 {
 }
 
 // describeRows writes a fingerprint that changes whenever the table's rows do. It returns false if
-// there is none.
+// no such fingerprint can be derived from the cluster state.
 func describeRows(w io.Writer, st *state.State, tab *pb.Table) bool {
 	fmt.Fprintln(w, tab.Id, tab.Version)
 	for seg := range st.TableSegments(tab.Id) {
@@ -116,7 +117,8 @@ func (mgr *Manager) queryView(ctx context.Context, def *schema.Table, text strin
 	}
 	// Like Pinot's task, override the broker's default limit of ten rows.
 	text = mgr.WithDefaultLimit(text, math.MaxInt32)
-	// Streamed results preserve NULLs by default, but the view must match Pinot's results.
+	// Disable null handling, which is on by default for streamed results, so that the view has the
+	// same rows as it would in Pinot.
 	body, err := json.Marshal(proxy.QueryRequest{SQL: text, Options: "enableNullHandling=false"})
 	if err != nil {
 		return err

@@ -90,8 +90,8 @@ func (mgr *Manager) PushSegment(ctx context.Context, p *Push, body io.Reader) (*
 	return mgr.pushNative(ctx, p, f)
 }
 
-// pushTarget returns the target table. It catches up first, because another controller may have
-// handled startReplaceSegments or the previous push.
+// pushTarget returns the table that a pushed segment belongs to. It first catches up with the
+// leader, because another controller may have handled startReplaceSegments or the previous push.
 func (mgr *Manager) pushTarget(ctx context.Context, p *Push, table, name string) (*pb.Table, error) {
 	if err := CheckSegmentName(name); err != nil {
 		return nil, err
@@ -122,7 +122,8 @@ func (mgr *Manager) pushPinotArchive(ctx context.Context, p *Push, f *Upload) (t
 	// Omit the modification time so that the output is deterministic.
 	load := &FileLoad{Name: name, Files: []BatchFile{{Path: f.Path, Format: "pinot", Bytes: f.Size}}}
 	var unused []string
-	if l := mgr.Cluster.State().AnnouncedBy(tab.Id, name); l != nil && !IsPush(l) { // endReplaceSegments commits it
+	// If startReplaceSegments announced this segment, only stage it. endReplaceSegments commits it.
+	if l := mgr.Cluster.State().AnnouncedBy(tab.Id, name); l != nil && !IsPush(l) {
 		_, unused, err = mgr.stageBuilt(ctx, tab, l, load)
 	} else {
 		unused, err = mgr.loadPushed(ctx, p, tab, load, xxhash.Sum64String(fmt.Sprint(name, f.Size, f.CRC)))
@@ -153,7 +154,8 @@ func (mgr *Manager) loadPushed(ctx context.Context, p *Push, tab *pb.Table, load
 	for _, seg := range old {
 		begin.Replaces = append(begin.Replaces, seg.Name)
 	}
-	// Concurrent pushes announce the same name, so the second is rejected.
+	// Reserve the new segment's name. Two concurrent pushes choose the same name, so the second
+	// push is rejected.
 	load.Name = freeName(st, name)
 	begin.Announced = []string{load.Name}
 	l, err := mgr.Begin(ctx, begin)
@@ -161,7 +163,7 @@ func (mgr *Manager) loadPushed(ctx context.Context, p *Push, tab *pb.Table, load
 		return nil, err
 	}
 	if _, _, unused, err = mgr.BuildAndCommit(ctx, tab, l, load); err != nil {
-		mgr.Abort(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
+		mgr.Abort(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // no effect if the load has already ended
 	}
 	return unused, err
 }
@@ -278,7 +280,8 @@ func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb
 	if err := mgr.clearName(ctx, tab, name); err != nil {
 		return nil, "", err
 	}
-	if l := mgr.Cluster.State().AnnouncedBy(tab.Id, name); l != nil { // endReplaceSegments commits it
+	// If startReplaceSegments announced this segment, only stage it. endReplaceSegments commits it.
+	if l := mgr.Cluster.State().AnnouncedBy(tab.Id, name); l != nil {
 		_, err = mgr.stageFile(ctx, tab, l, name, f)
 		return tab, name, err
 	}
@@ -287,7 +290,7 @@ func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb
 		return tab, name, err
 	}
 	if _, err := mgr.stageFile(ctx, tab, l, name, f); err != nil {
-		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
+		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if the abort fails, the load expires later
 		return nil, "", err
 	}
 	if l, err = mgr.refresh(l); err == nil {

@@ -22,8 +22,9 @@ func (mgr *Manager) WaitingFor(ctx context.Context, l *pb.Load) []string {
 	return out[:min(len(out), maxWaiting)]
 }
 
-// FinishRereads commits reread loads once servers have all their segments. It aborts a load whose
-// original segments were replaced meanwhile, which would duplicate rows.
+// FinishRereads commits the loads that re-ingest part of a stream, once servers have all of their
+// segments. It aborts such a load if the segments that it was to replace have been replaced in the
+// meantime, because committing it would duplicate rows.
 func (mgr *Manager) FinishRereads(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	var observed map[string]members.Observation

@@ -33,9 +33,11 @@ type BatchFile struct {
 const (
 	// batchPeriod is the polling interval for tables without a schedule.
 	batchPeriod = time.Minute
-	// maxConcurrentBatches is above one so that a table with large files does not block all others.
+	// maxConcurrentBatches limits how many tables run scheduled loads at once. It is greater than 1
+	// so that a table with large files does not block all others.
 	maxConcurrentBatches = 2
-	// maxBatchFiles limits an appending load. Later loads pick up the remaining files.
+	// maxBatchFiles limits the number of files in one scheduled append load. Later loads pick up
+	// the remaining files.
 	maxBatchFiles = 1000
 )
 
@@ -115,7 +117,7 @@ func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 	mgr.Log.Warn("could not load table", "table", b.def.Name, "err", err)
 	if l == nil {
 		if l, err = mgr.Begin(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
-			mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.lastError}) // on failure, the load expires
+			mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.lastError}) // if the abort fails, the load expires later
 		}
 	}
 }
@@ -131,7 +133,8 @@ func (mgr *Manager) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Ta
 	for _, s := range def.Config.Batch.Sources {
 		found, err := mgr.FindFiles(ctx, s)
 		if err == nil && len(found) == 0 && def.Config.Batch.Refresh {
-			err = errors.New("no files found; the table's rows are unchanged") // an upload may be in progress
+			// Do not empty the table: the new files may still be uploading.
+			err = errors.New("no files found; the table's rows are unchanged")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.URI, err)
@@ -164,7 +167,7 @@ func (mgr *Manager) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Ta
 func (mgr *Manager) buildOrAbort(ctx context.Context, tab *pb.Table, l *pb.Load, what *FileLoad) error {
 	_, _, _, err := mgr.BuildAndCommit(ctx, tab, l, what)
 	if err != nil {
-		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
+		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // no effect if the load has already ended
 	}
 	return err
 }
@@ -182,7 +185,9 @@ func isCurrentLoad(st *state.State, files []state.LoadedFile) bool {
 	if len(l.GetFiles()) != 2*len(files) || slices.ContainsFunc(files, func(f state.LoadedFile) bool { return f.State != state.FileLoaded || f.Load != l.Id }) {
 		return false
 	}
-	for later := range st.TableLoads(l.TableId) { // empty files still count as loaded after a replacement
+	// Check explicitly for a later load that replaced all rows, because empty files are still
+	// reported as loaded after such a load.
+	for later := range st.TableLoads(l.TableId) {
 		if later.Id > l.Id && later.Status == pb.LoadStatus_LOAD_COMMITTED && later.Mode == pb.LoadMode_LOAD_REPLACE_ALL {
 			return false
 		}

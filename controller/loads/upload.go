@@ -102,8 +102,8 @@ func (mgr *Manager) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, na
 	return mgr.proposeStaged(ctx, l, seg, key)
 }
 
-// partitionsOf returns the partitions of a file's values. A failure only disables pruning for the
-// segment.
+// partitionsOf returns the partitions that the values in a segment file fall into. A failure is not
+// fatal; it only disables partition pruning for the segment.
 func (mgr *Manager) partitionsOf(def *schema.Table, name string, f *Upload) map[uint32]*segment.Partitions {
 	if mgr.FindPartitions == nil || len(def.Config.Indexing.Partition) == 0 {
 		return nil

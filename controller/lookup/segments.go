@@ -23,13 +23,16 @@ func HasFile(s *pb.Segment) bool {
 	return s.Status == pb.SegmentStatus_SEGMENT_COMMITTED || s.Status == pb.SegmentStatus_SEGMENT_DURABLE
 }
 
-// LayoutsOf returns a memoized function from a segment's schema version to its configured layout.
+// LayoutsOf returns a memoized function that maps a schema version to the index layout that
+// segments with that version should have.
 func LayoutsOf(tab *pb.Table) func(version uint32) string {
 	known := map[uint32]string{}
 	return func(version uint32) string {
 		layout, ok := known[version]
 		if !ok {
-			if def, err := clusterstate.DecodeTableAt(tab, version); err == nil { // else no server can build it
+			// If the definition cannot be decoded, no server can build it either, so the layout
+			// stays empty.
+			if def, err := clusterstate.DecodeTableAt(tab, version); err == nil {
 				layout = def.Layout()
 			}
 			known[version] = layout

@@ -33,7 +33,8 @@ func SourcesOfQuery(parseNames func(sql string) ([]string, error), st *state.Sta
 	return BaseTables(st, ids, view.Id)
 }
 
-// BaseTables returns the tables reachable from ids through view dependencies, except but.
+// BaseTables returns the tables reachable from ids through view dependencies. The parameter but is
+// the ID of a table to exclude.
 func BaseTables(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
 	seen := map[uint32]bool{but: true}
 	for ids = slices.Clone(ids); len(ids) > 0; ids = ids[1:] {

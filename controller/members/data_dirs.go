@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// dataDirs detects two processes that run on copies of one data directory. The second is rejected
-// once the first sends another heartbeat, which distinguishes a copy from a restart.
+// dataDirs detects two processes that run on copies of the same data directory. At first, the
+// second process looks like a restart of the first. It is rejected as soon as another heartbeat
+// shows that the first process is still running.
 type dataDirs struct {
 	mu sync.Mutex
 	m  map[string]*dirClaim

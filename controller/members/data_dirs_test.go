@@ -29,7 +29,7 @@ func TestCopiedDataDirectory(t *testing.T) {
 		beat("copy", true)
 	}
 	now = now.Add(time.Minute)
-	beat("copy", false) // the other one is gone
+	beat("copy", false) // accepted, because the original process has stopped
 	now = now.Add(time.Minute)
 	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "x", Folder: "g", Incarnation: "x"}, now); err != nil || len(f.m) != 1 {
 		t.Errorf("%d data directories are tracked, %v", len(f.m), err)

@@ -57,7 +57,8 @@ func (mgr *Voters) others() []string {
 	return slices.Compact(out)
 }
 
-// requestJoin contacts the other controllers and returns why this one has no leader, if they know.
+// requestJoin sends a join request to the other controllers. It returns the reason that this
+// controller has no leader, if their responses give one.
 func (mgr *Voters) requestJoin(others []string) (why string) {
 	empty := 0
 	for _, addr := range others {
@@ -123,8 +124,8 @@ func (mgr *Voters) empty() bool {
 	return mgr.Cluster.Node.Cluster() == "" && mgr.Cluster.Node.Stats().LastIndex <= 1
 }
 
-// Join handles a join request. A follower forwards it, unless passed shows that it was forwarded
-// already.
+// Join handles a controller's request to join the cluster. A follower forwards the request to the
+// leader, unless passed is true, which means that it has already been forwarded once.
 func (mgr *Voters) Join(ctx context.Context, r *pb.JoinRequest, passed bool) (*pb.JoinResponse, error) {
 	if mgr.Cluster.Node == nil {
 		return nil, api.ErrUnavailable
@@ -188,5 +189,6 @@ func (mgr *Voters) admit(ctx context.Context, r *pb.JoinRequest) (index uint64, 
 	return index, strings.TrimSpace(note), err
 }
 
-// LeaderlessReason returns why this controller has no leader, or nil if it has one or has not asked.
+// LeaderlessReason returns why this controller has no leader. It returns nil if there is a leader
+// or no join request has been sent yet.
 func (mgr *Voters) LeaderlessReason() *string { return mgr.leaderless.Load() }

@@ -38,8 +38,8 @@ func (l *Leases) Reset() {
 	l.seen = map[string]report{}
 }
 
-// record stores a heartbeat. It returns the number that the next delta may build on, or 0 to request
-// a full report.
+// record stores a heartbeat. It returns the heartbeat number that the instance may use as the base
+// of its next delta heartbeat, or 0 to request a full report.
 func (l *Leases) record(r *pb.HeartbeatRequest) uint64 {
 	l.mu.Lock()
 	last := l.seen[r.InstanceId].beat

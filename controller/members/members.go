@@ -63,7 +63,7 @@ const (
 	StateWaiting    = "WAITING"
 )
 
-// candidates tracks the empty controllers that have asked to join.
+// candidates tracks the controllers without a Raft log that have requested to join the cluster.
 type candidates struct {
 	mu sync.Mutex
 	m  map[string]candidate
@@ -181,7 +181,8 @@ func (mgr *Voters) controllersOnce(ctx context.Context, r *pb.ControllersRequest
 	return res, nil
 }
 
-// changeTimeout allows time for a new voter to receive the whole state.
+// changeTimeout limits a Raft membership change. It is long enough for a new voter to receive the
+// whole state.
 const changeTimeout = 50 * time.Second
 
 // Change adds a controller, removes one, or both, on the leader. The new one becomes a

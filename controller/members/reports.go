@@ -43,7 +43,7 @@ func ReportsBySegment(observed map[string]Observation) map[string][]ReplicaRepor
 	return out
 }
 
-// ReportsAbout is ReportsBySegment for some segments.
+// ReportsAbout is like ReportsBySegment, but covers only the given segments.
 func ReportsAbout(observed map[string]Observation, segs []*pb.Segment) map[string][]ReplicaReport {
 	out := make(map[string][]ReplicaReport, len(segs))
 	for _, s := range segs {
@@ -62,8 +62,8 @@ func ReportsAbout(observed map[string]Observation, segs []*pb.Segment) map[strin
 	return out
 }
 
-// ConsumersOf returns what live servers report of a table's consuming
-// partitions, by partition, with the server.
+// ConsumersOf returns the reports of live servers on a table's consuming partitions, ordered by
+// partition.
 func ConsumersOf(observed map[string]Observation, tableID uint32) []Consumer {
 	var out []Consumer
 	for id, o := range observed {

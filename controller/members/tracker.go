@@ -130,7 +130,8 @@ func (t *Tracker) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.He
 }
 
 func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
-	// An unsupported instance gets no lease. It registers again, and the rejection explains why.
+	// An instance with an unsupported release gets no lease. It then tries to register again, and
+	// receives an error that explains the problem.
 	in := t.Cluster.State().Instance(r.InstanceId)
 	known := in != nil && proposer.CheckRelease(in) == nil
 	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId)}

@@ -32,7 +32,7 @@ func (mgr *Manager) AssignServers(cmd *pb.Command) {
 	}
 }
 
-// place chooses servers for the partitions among the given ones that have none yet.
+// place chooses servers for each of the given partitions that has no servers yet.
 func (mgr *Manager) place(st *state.State, tab *pb.Table, partitions []*pb.Partition) []*pb.Placement {
 	var out []*pb.Placement
 	var fresh []*pb.Segment
@@ -55,7 +55,9 @@ func (mgr *Manager) serversFor(st *state.State, tab *pb.Table, segments []*pb.Se
 	}
 	rules, err := assign.RulesOf(tab)
 	if err != nil {
-		return nil // the config is from a newer release; repair places the segments later
+		// The table's config is from a newer release. The balancer's repair pass places the
+		// segments later.
+		return nil
 	}
 	return mgr.Survey(mgr.Ctx, st).PlaceNew(rules, segments, mgr.Now().UnixMicro())
 }
@@ -79,7 +81,7 @@ func asStaged(seg *pb.Segment) *pb.Segment {
 		HasTime: seg.HasTime, MinTime: seg.MinTime, MaxTime: seg.MaxTime}
 }
 
-// placeSwapped chooses the servers of the segments that a task made.
+// placeSwapped chooses servers for the output segments of a background task.
 func (mgr *Manager) placeSwapped(st *state.State, s *pb.StageSwap) {
 	l := st.Load(s.GetLoad())
 	tab := st.Table(l.GetTableId())

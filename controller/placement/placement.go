@@ -50,7 +50,7 @@ const (
 	defaultRebalanceTimeout = time.Hour
 )
 
-// rebalanceLimits are the cluster's settings about moving segments.
+// rebalanceLimits returns the limits on segment moves from the cluster settings.
 func rebalanceLimits(st *state.State) balance.Limits {
 	number := func(name string, def int64) int64 {
 		if n, err := strconv.ParseInt(st.Setting(name), 10, 64); err == nil {
@@ -70,7 +70,7 @@ func rebalanceLimits(st *state.State) balance.Limits {
 // diskReserve makes placement leave 1/diskReserve of each disk free.
 const diskReserve = 10
 
-// HealthOf converts observations to the input of package assign.
+// HealthOf converts the leader's heartbeat observations to the assign.Health that placement uses.
 func (mgr *Manager) HealthOf(st *state.State, observed map[string]members.Observation) assign.Health {
 	lost := mgr.Lease + mgr.Grace(st)
 	return assign.Health{

@@ -16,7 +16,8 @@ func (mgr *Manager) setReadWatermarks(moves []*pb.Assignment) {
 	}
 }
 
-// readWatermark returns the highest row count that a departing replica exposed.
+// readWatermark returns the highest number of rows that any replica being removed has made visible
+// to queries.
 func readWatermark(reports map[string]members.Observation, a *pb.Assignment) (rows uint64) {
 	for _, id := range a.Expected {
 		for _, r := range reports[id].Heartbeat.GetConsumers() {

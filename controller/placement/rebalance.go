@@ -21,7 +21,8 @@ type TenantParams struct {
 	Each   balance.Params `json:"each"`
 }
 
-// TenantStep is the job step that rebalances a tenant's tables, AtOnce at a time.
+// TenantStep advances a job that rebalances all tables of a tenant, up to TenantParams.AtOnce
+// tables at a time.
 func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	var p TenantParams
 	if err := json.Unmarshal(job.Parameters, &p); err != nil {
@@ -48,7 +49,9 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 			if _, err := mgr.StartRebalance(ctx, one); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}
-			open++ // after a lock conflict, a later step retries
+			// If another job holds the table's lock, the rebalance has not started and a later step
+			// retries it.
+			open++
 		case tab == nil || part != nil && !jobstate.JobOpen(part):
 			next.Done++
 			if part.GetStatus() == pb.JobStatus_JOB_FAILED || part.GetStatus() == pb.JobStatus_JOB_CANCELLED {

@@ -54,7 +54,8 @@ type tableDemand struct {
 	replication                int
 }
 
-// tableDemands returns the demands of the tables with a valid config, reusing unchanged ones.
+// tableDemands returns the autoscaling inputs of each table with a valid config. It reuses the
+// cached values of unchanged tables.
 func tableDemands(st *state.State, previous map[uint32]tableDemand) map[uint32]tableDemand {
 	demands := make(map[uint32]tableDemand, len(previous))
 	for tab := range st.Tables() {
@@ -98,7 +99,8 @@ func (adv *ScaleAdvisor) Run(ctx context.Context) {
 	adv.scaling.mu.Lock()
 	adv.scaling.history, adv.scaling.advice = &scale.History{}, ScaleAdvice{}
 	adv.scaling.mu.Unlock()
-	// Wait one lease first. Before all instances have reported, the cluster looks too small.
+	// Wait for one lease period before the first recommendation. Until every instance has sent a
+	// heartbeat to this leader, the cluster looks smaller than it is.
 	for wait := adv.Lease; adv.Cluster.Sleep(ctx, wait); wait = scalingPeriod {
 		adv.Recommend(adv.Cluster.State(), adv.Liveness.Leases.All())
 	}
@@ -172,7 +174,9 @@ func scaleGroups(st *state.State, tables map[uint32]tableDemand, observed map[st
 		}
 		for _, consumer := range o.Heartbeat.GetConsumers() {
 			g := x.of(scale.Server, tables[consumer.TableId].serverTenant)
-			// Feeders run only on servers that hold a bucket, so their partitions add no parallelism.
+			// If a table ingests its stream through transactional commits, only the servers that
+			// hold its buckets read the stream. Its parallelism is therefore the number of buckets,
+			// not of stream partitions.
 			if schema.IsWritePartition(consumer.Partition) || len(st.Partition(consumer.TableId, schema.WritePartition).GetFed()) == 0 {
 				g.Consuming++
 			}

@@ -14,8 +14,8 @@ import (
 // reconnect.
 const StateStuck = "STUCK"
 
-// stuckCooldown is the minimum time between moves of a partition. If it stalls again, the server was
-// not the cause.
+// stuckCooldown is the minimum time between two moves of a partition whose consumer is stuck. If
+// the consumer stalls again soon after a move, the server was not the cause.
 const stuckCooldown = 15 * time.Minute
 
 // stuckMoves remembers which partitions were moved, and when.
@@ -39,7 +39,7 @@ func (m *stuckMoves) allow(table, partition uint32, now time.Time) bool {
 	return true
 }
 
-// MoveStuck gives partitions with stuck consumers to other servers.
+// MoveStuck reassigns partitions with stuck consumers to other servers.
 func (mgr *Manager) MoveStuck(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	var moves []*pb.Assignment
@@ -60,7 +60,9 @@ func (mgr *Manager) MoveStuck(ctx context.Context) error {
 			}
 			replicas := slices.Clone(seg.Replicas)
 			replicas[slices.Index(replicas, id)] = next
-			if rules.Together { // the other segments are served until the new server has them
+			// All segments of this partition must move together. Use a regular move, so that the
+			// old server keeps serving them until the new server has loaded them.
+			if rules.Together {
 				moves = append(moves, cluster.Begin(rules, &assign.Move{Segment: seg, To: replicas})...)
 			} else {
 				moves = append(moves, &pb.Assignment{Segment: seg.Name, Replicas: replicas, Expected: seg.Replicas})

@@ -49,8 +49,8 @@ func (mgr *Manager) PlanTenant(b []byte, taken []string) (*tenantDoc, []*pb.Tune
 	return doc, tunes, err
 }
 
-// chooseUntagged tags untagged instances until each tag has its wanted count. The parameter most
-// limits the total number of instances used.
+// chooseUntagged assigns tags to untagged instances until each tag has the requested number of
+// instances. The parameter most limits the total number of instances used.
 func (mgr *Manager) chooseUntagged(role pb.Role, wanted map[string]int, most int, taken []string) ([]*pb.TuneInstance, error) {
 	var free []string
 	have := map[string]int{}

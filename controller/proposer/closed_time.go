@@ -13,18 +13,23 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// maxClockLead is how far a time barrier may be ahead of the leader's clock. A barrier moves the
-// timestamps of later commands, so a broker with a wrong clock must not be able to set it freely.
+// maxClockLead is how far a time barrier (see closedTime) may be ahead of the leader's clock. All
+// later commands are timestamped after the barrier, so without this limit a broker with a wrong
+// clock could push commit times far into the future.
 const maxClockLead = time.Minute
 
-// closedTime makes FOR SYSTEM_TIME AS OF a past timestamp repeatable. A commit gets its timestamp
-// when it is proposed but becomes visible when it is applied, so a reader in between would miss a
-// commit that a later reader of the same timestamp sees. Readers therefore send a time barrier first.
+// closedTime is a closed timestamp, which makes reads with FOR SYSTEM_TIME AS OF a past timestamp
+// repeatable. A commit gets its timestamp when it is proposed but becomes visible when it is
+// applied, so a reader in between would miss a commit that a later reader of the same timestamp
+// sees. A reader therefore first sends a time barrier, which raises micros to the timestamp that it
+// reads.
 //
-// INVARIANT: a command that is enqueued after micros was raised has a timestamp greater than micros.
+// INVARIANT: a command that is enqueued after micros was raised has a timestamp greater than
+// micros.
 //
-// Only the leader's memory holds the value. A new leader relies on commands being timestamped again
-// for each attempt, which suffices unless clocks differ by more than the leader change takes.
+// The value exists only in the leader's memory. It need not survive a leader change, because a
+// retried command gets a fresh timestamp. That suffices unless the clock skew exceeds the duration
+// of the leader change.
 type closedTime struct {
 	// mu is read-locked from checking the timestamp of a command until the command is enqueued.
 	mu     sync.RWMutex

@@ -11,15 +11,18 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// maxCombineDelay limits the wait for other feeders, so that it stays well below their timeouts.
+// maxCombineDelay limits how long a commit of stream records waits to be combined with commits from
+// other servers. It is well below the servers' commit timeout.
 const maxCombineDelay = 500 * time.Millisecond
 
-// commitCombiner merges the proposals that a table's feeders make in one commit interval, so that
-// the commit rate does not grow with the number of servers. Feeders align their intervals, so their
-// proposals arrive at about the same time. A round ends as soon as every recently active feeder has
-// proposed, or after half an interval.
+// commitCombiner merges the proposals of a table's feeders, the server components that commit
+// stream records as transactions. It produces one commit per commit interval, so that the commit
+// rate does not grow with the number of servers. Feeders align their intervals, so their proposals
+// arrive at about the same time. A round ends as soon as every recently active feeder has proposed,
+// or after half an interval.
 //
-// The combined command has no idempotency key. The log rejects a repeated proposal by its offsets.
+// The combined command needs no idempotency key, because the state machine detects a repeated
+// proposal by its stream offsets.
 type commitCombiner struct {
 	apply func(*pb.Command) (*pb.ApplyResponse, error)
 
@@ -27,7 +30,8 @@ type commitCombiner struct {
 	tables map[uint32]*feederSet
 }
 
-// feederSet is the state of one table.
+// feederSet tracks the servers that commit stream records to one table, and their current round of
+// proposals.
 type feederSet struct {
 	activeUntil map[string]time.Time // by feeder
 	round       *combineRound        // nil if no proposal is waiting
@@ -46,8 +50,9 @@ type feederProposal struct {
 	err error
 }
 
-// isCombinable reports whether c only appends stream records. A message, a truncation and a read
-// set each apply to a whole commit.
+// isCombinable reports whether c can be merged with other commits, which requires that it only
+// appends stream records. A commit message, a truncation or a read set would apply to the whole
+// merged commit.
 func isCombinable(c *pb.CommitWrites) bool {
 	if len(c.Tables) != 1 || c.Info == nil {
 		return false
@@ -56,7 +61,8 @@ func isCombinable(c *pb.CommitWrites) bool {
 	return len(w.Fed) > 0 && !w.Truncate && w.Rollback == 0 && c.Info.Message == "" && len(c.Info.Reads) == 0
 }
 
-// propose applies a combinable commit. The first caller of a round applies it for all of them.
+// propose merges a commit with the other proposals of the current round and returns its result. The
+// first caller in a round applies the merged commit on behalf of all callers.
 func (c *commitCombiner) propose(cmd *pb.Command, hint *pb.CombineHint) (*pb.ApplyResponse, error) {
 	p, interval := &feederProposal{cmd: cmd}, time.Duration(hint.IntervalMicros)*time.Microsecond
 	set, round, first := c.join(p, hint.Feeder, interval)
@@ -93,7 +99,9 @@ func (c *commitCombiner) join(p *feederProposal, feeder string, interval time.Du
 	if first = set.round == nil; first {
 		set.round = &combineRound{awaited: maps.Clone(set.activeUntil), complete: make(chan struct{}), applied: make(chan struct{})}
 	}
-	set.activeUntil[feeder] = now.Add(interval * 3 / 2) // a feeder that misses a round is not awaited again
+	// The entry expires after 1.5 intervals, so once a feeder misses a round, later rounds do not
+	// wait for it.
+	set.activeUntil[feeder] = now.Add(interval * 3 / 2)
 	round = set.round
 	round.proposals = append(round.proposals, p)
 	if delete(round.awaited, feeder); len(round.awaited) == 0 {

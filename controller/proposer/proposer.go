@@ -100,7 +100,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 	hasTime := cmd.TimeMicros != 0
 	backoff := retry.Backoff{Min: MinBackoff, Max: MaxBackoff}
 	for {
-		if !hasTime { // set for each attempt, see closedTime
+		// Each attempt gets a fresh timestamp; closedTime explains why.
+		if !hasTime {
 			cmd.TimeMicros = p.Now().UnixMicro()
 		}
 		res, err := p.proposeOnce(ctx, cmd)
@@ -147,13 +148,15 @@ func (p *Proposer) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 		return nil, raft.ErrNotLeader
 	}
 	if !p.Node.IsLeader() && cmd.GetPutInstance() == nil && p.hasUnregisteredVoter() {
-		// The registration may be committed but not applied here yet. Without it the voter would
-		// count as a controller of the previous release.
+		// The voter's registration may be committed but not yet applied on this follower. Catch up
+		// first, because an unregistered voter is assumed to run the previous release, which would
+		// block newer commands.
 		if err := p.CatchUp(ctx); err != nil {
 			return nil, err
 		}
 	}
-	// Check here too, because an older leader may not.
+	// Check the command's version before forwarding it, because a leader on an older release may
+	// not check it.
 	if res := p.stampVersion(cmd); res != nil {
 		return res, nil
 	}
@@ -275,7 +278,8 @@ func (p *Proposer) LeaderClient() (pb.ControllerClient, error) {
 	return p.Peers.Client(in.GrpcAddr)
 }
 
-// BatchOf combines commands into one atomic command. An empty key is generated.
+// BatchOf combines commands into one atomic command. If key is empty, it generates an idempotency
+// key.
 func BatchOf(cmds []*pb.Command, user, key string) *pb.Command {
 	return &pb.Command{Key: cmp.Or(key, NewKey()), User: user, Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
 }

@@ -23,7 +23,7 @@ func (p *Proposer) State() *state.State {
 // startup, and can therefore serve reads.
 func (p *Proposer) Synced() bool {
 	if p.Node != nil && p.Node.Halted() != nil && len(p.Node.Voters()) > 1 {
-		return false // other controllers have a newer state
+		return false // this node has stopped applying the log, so its state may be stale
 	}
 	if p.CaughtUp.Load() {
 		return true

@@ -51,8 +51,9 @@ func mayExtendChain(st *state.State, cmd *pb.Command) bool {
 	return false
 }
 
-// supportsDefinitions reports whether every node can verify commits that contain definitions. Once
-// the chain has definitions, an old node that joins must not be able to turn the recording off.
+// supportsDefinitions reports whether catalog definitions may be recorded in the commit hash chain,
+// which requires that every node can verify such commits. The result stays true once the chain
+// contains definitions, so that an old node that joins later cannot turn the recording off.
 func supportsDefinitions(st *state.State) bool {
 	if st.CommitLog().RecordsDefinitions() {
 		return true
@@ -65,8 +66,9 @@ func supportsDefinitions(st *state.State) bool {
 	return true
 }
 
-// VersionRegistered reports whether the cluster state has this controller's command version. Until
-// it has, the other controllers reject the commands that they cannot assume this one to know.
+// VersionRegistered reports whether the cluster state records which command version this controller
+// supports. Until it does, the other controllers reject any command that this controller might not
+// understand.
 func (p *Proposer) VersionRegistered() bool {
 	return p.State().Instance(p.ID).GetCommandVersion() == cmdversion.Newest
 }

@@ -30,8 +30,8 @@ func TestCommandLevel(t *testing.T) {
 	f(cmdversion.Newest, "a")
 }
 
-// TestDefinitionsWaitForUpgrade checks that an old broker, which could not verify the new commit
-// hashes, keeps them disabled.
+// TestDefinitionsWaitForUpgrade checks that catalog definitions are not recorded in the hash chain
+// while the cluster has an old broker, which could not verify the resulting commit hashes.
 func TestDefinitionsWaitForUpgrade(t *testing.T) {
 	for _, version := range []uint32{cmdversion.WithDefinitions - 1, cmdversion.WithDefinitions} {
 		st, _ := state.New().Apply(1, &pb.Command{Version: 1, Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{

@@ -10,7 +10,7 @@ import (
 )
 
 // BrokersOfQuery returns the live brokers that serve all tables of a query. If there are none, it
-// returns all live brokers, which can explain the error.
+// returns all live brokers, so that one of them can reject the query with a useful error.
 func (c *Client) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance {
 	live := c.LiveBrokers(ctx)
 	tables := c.TablesOfQuery(text)

@@ -55,7 +55,7 @@ func newHTTPClient(dial certs.Dialer) *http.Client {
 	}
 }
 
-// passedHeaders go from the caller to the broker.
+// passedHeaders are the request headers that are forwarded to the broker.
 var passedHeaders = []string{"Content-Type", "Accept", "User-Agent", api.ReadsOnlyHeader}
 
 // ForwardQuery sends a query to the broker at addr with the credentials of r. The caller closes the
@@ -99,7 +99,7 @@ func (c *Client) CallServer(ctx context.Context, method, id, path string, body [
 	if res.StatusCode != http.StatusOK {
 		defer res.Body.Close()
 		const most = 1 << 10
-		text, _ := io.ReadAll(io.LimitReader(res.Body, most)) // the status is the error
+		text, _ := io.ReadAll(io.LimitReader(res.Body, most)) // best effort: the body only adds detail to the error
 		return nil, api.Errorf(http.StatusBadGateway, "server %s: %s: %s", id, res.Status, strings.TrimSpace(string(text)))
 	}
 	return res, nil

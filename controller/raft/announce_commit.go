@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// The library piggybacks the commit index on the next entry, or sends it after CommitTimeout. In an
-// idle cluster, that would delay every request that waits for an entry on a follower.
+// hashicorp/raft sends the commit index to followers with the next log entry, or else after
+// CommitTimeout. In an idle cluster, a request that waits for an entry on a follower would
+// therefore be delayed by that timeout. AnnounceCommit avoids the delay.
 
 // announceDelay is how long to wait for another entry to carry the commit index.
 const announceDelay = time.Millisecond

@@ -23,9 +23,9 @@ const catchUpFile = "refill"
 
 // catchUp is the state of a node that may not vote yet, because it is joining or lost its log.
 type catchUp struct {
-	until atomic.Uint64 // the index to be reached again
+	until atomic.Uint64 // log index that the node must apply before it may vote
 	on    atomic.Bool
-	free  atomic.Bool // set by Bootstrap: there is nothing to wait for
+	free  atomic.Bool // set by Bootstrap, because a new cluster has no log to catch up with
 	dir   string
 }
 
@@ -53,7 +53,7 @@ func (r *catchUp) load() error {
 	return nil
 }
 
-// begin is like guard, but survives a restart.
+// begin disables voting like guard, and persists that in catchUpFile so that it survives a restart.
 func (r *catchUp) begin() error {
 	r.guard()
 	return r.save(notAdmitted)
@@ -104,7 +104,8 @@ func beginCatchUp(dir string, good uint64, stable raft.StableStore, closeLog fun
 	return vote.save(dir)
 }
 
-// moveAside moves the log, the mark file and the snapshots from dir to aside.
+// moveAside moves the log, the file that records its last index, and the snapshots from dir to the
+// directory aside.
 func moveAside(dir, aside string) error {
 	if err := os.MkdirAll(aside, 0o700); err != nil {
 		return err

@@ -324,7 +324,8 @@ func testCatchUpAfterCorruption(t *testing.T) {
 	}
 	leader.Close()
 	delete(nodes, leader.id)
-	set(t, waitLeader(t, nodes), "without the old leader") // its vote is needed
+	// Electing a new leader now requires the repaired node's vote.
+	set(t, waitLeader(t, nodes), "without the old leader")
 }
 
 func waitLeader(t *testing.T, nodes map[string]*Node) (leader *Node) {

@@ -19,13 +19,13 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG)
 }
 
-// diskGuard stands between the library and the node's stores, and lets the node outlast a disk that
-// cannot be written. The library tolerates a failed append or vote: a leader steps down, and a
-// follower falls behind. It panics if it cannot store the current term, so diskGuard keeps that
-// term in memory instead.
+// diskGuard wraps the stores that hashicorp/raft uses, so that the node survives a temporarily
+// unwritable disk. The library tolerates a failed append or vote: a leader steps down, and a
+// follower falls behind. However, it panics if it cannot store the current term, so diskGuard keeps
+// that term in memory instead.
 //
-// INVARIANT: no vote or log entry is stored while a term is unsaved. The node thus makes no promise
-// in a term that a restart would forget.
+// INVARIANT: no vote or log entry is stored while a term is unsaved. The node therefore never votes
+// or acknowledges entries in a term that it would lose on restart.
 type diskGuard struct {
 	raft.LogStore
 	raft.StableStore
@@ -122,7 +122,7 @@ func (d *diskGuard) err() error {
 	return nil
 }
 
-// guardDisk returns the stores that the library is to use.
+// guardDisk wraps the node's stores in a diskGuard for use by hashicorp/raft.
 func (n *Node) guardDisk(st *stores, check func() error) *diskGuard {
 	return &diskGuard{LogStore: st.logs, StableStore: st.stable, check: check, onChange: func(err error) {
 		if err == nil {
@@ -139,8 +139,8 @@ func (n *Node) guardDisk(st *stores, check func() error) *diskGuard {
 // DiskError returns why the node cannot write its log, or nil if it can.
 func (n *Node) DiskError() error { return n.disk.err() }
 
-// RetryDisk tests a disk that has failed. The caller must call it periodically, because the library
-// does not write in an idle cluster.
+// RetryDisk attempts a write to check whether a failed disk has recovered. The caller must call it
+// periodically, because Raft itself writes nothing in an idle cluster.
 func (n *Node) RetryDisk() {
 	d := n.disk
 	if d.err() == nil {

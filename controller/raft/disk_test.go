@@ -65,7 +65,8 @@ func TestFullDiskRejectsWritesUntilSpaceReturns(t *testing.T) {
 		if _, err := n.Apply(t.Context(), nil); err == nil {
 			t.Fatal("a write succeeded")
 		}
-		time.Sleep(10 * electionTimeout) // each election begins a term
+		// Let several elections fail. Each starts a new term, which the node cannot store.
+		time.Sleep(10 * electionTimeout)
 		if !isDiskFull(n.Halted()) || n.IsLeader() {
 			t.Fatalf("halted: %v, leader: %t", n.Halted(), n.IsLeader())
 		}

@@ -32,7 +32,7 @@ type fsm struct {
 	mu      sync.Mutex
 	st      *state.State
 	ring    ring
-	changed chan struct{} // closed and replaced at every step
+	changed chan struct{} // closed and replaced whenever st changes
 	closed  bool
 	stopped error // why the fsm is halted
 
@@ -168,7 +168,8 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	f.snapshotIndex.Store(st.Index)
 	f.step(st, func(r *ring) { r.reset(st.Index) })
-	debug.FreeOSMemory() // decoding allocates several times the size of the state
+	// Decoding a snapshot leaves garbage several times the size of the state.
+	debug.FreeOSMemory()
 	return nil
 }
 

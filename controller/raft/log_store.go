@@ -20,8 +20,9 @@ import (
 // ErrDamaged indicates a corrupt log entry, a corrupt snapshot or a truncated log.
 var ErrDamaged = errors.New("damaged")
 
-// sumMagic prefixes the checksum in an entry's Extensions. The total length is 10, which no single
-// bit flip turns into 0, the length in legacy entries without a checksum.
+// sumMagic prefixes the checksum in a log entry's Extensions field. With the checksum, the field is
+// 10 bytes long. No single bit flip turns that length into 0, so a corrupt entry cannot pass for a
+// legacy entry without a checksum.
 var sumMagic = []byte("crc32c")
 
 // logStore adds per-entry checksums and optional encryption to the on-disk log. Both are local to
@@ -94,7 +95,7 @@ func (s *logStore) Close() error { return s.mark.Close() }
 // IsMonotonic implements raft.MonotonicLogStore.
 func (s *logStore) IsMonotonic() bool { return true }
 
-// marked returns the index in the mark file, or 0 if it is unreadable.
+// marked returns the last log index as recorded in the mark file, or 0 if that file is unreadable.
 func (s *logStore) marked() uint64 {
 	var b [12]byte
 	if _, err := s.mark.ReadAt(b[:], 0); err != nil || crc32c.Sum(b[:8]) != binary.LittleEndian.Uint32(b[8:]) {
@@ -103,7 +104,7 @@ func (s *logStore) marked() uint64 {
 	return binary.LittleEndian.Uint64(b[:8])
 }
 
-// markedIn reads the mark file of dir without opening the log.
+// markedIn returns the last log index recorded in the mark file in dir, without opening the log.
 func markedIn(dir string) uint64 {
 	s, err := newLogStore(nil, dir, nil)
 	if err != nil {
@@ -132,10 +133,13 @@ func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	return err
 }
 
-// read is GetLog without hiding corruption and key errors.
+// read is like GetLog, but returns corruption and decryption errors instead of reporting the entry
+// as not found.
 func (s *logStore) read(index uint64, out *raft.Log) (err error) {
 	defer func() {
-		if p := recover(); p != nil { // the library trusts the lengths in the file
+		// The WAL library does not validate the lengths in its files, so corruption can make it
+		// panic.
+		if p := recover(); p != nil {
 			err = fmt.Errorf("entry %d of the log is %w: %v", index, ErrDamaged, p)
 		}
 	}()
@@ -177,7 +181,7 @@ func (s *logStore) checkEntry(index uint64, l *raft.Log) error {
 	return nil
 }
 
-// entrySum returns the extensions that an entry is stored with.
+// entrySum returns the checksum of a log entry, encoded for its Extensions field.
 func entrySum(l *raft.Log) []byte {
 	var head [17]byte
 	binary.LittleEndian.PutUint64(head[:8], l.Index)
@@ -218,7 +222,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		s.summed.add(l.Term, l.Index)
 	}
-	// The mark may lag. An error would make the library append the stored entries again, forever.
+	// Ignore a failure to update the mark file, which is allowed to lag behind the log. Returning
+	// the error would make Raft retry forever to append entries that are already stored.
 	_ = s.setMark(logs[len(logs)-1].Index)
 	return nil
 }
@@ -235,7 +240,8 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	if err != nil {
 		return err
 	}
-	if to >= last { // lower the mark first, so that it is never ahead
+	// Lower the index in the mark file before truncating, so that it is never ahead of the log.
+	if to >= last {
 		end := from - 1
 		if from <= first {
 			end = 0

@@ -17,7 +17,7 @@ func newSlog(log *slog.Logger) *slog.Logger {
 	return log
 }
 
-// newLogger returns a logger for the raft library that writes to ours.
+// newLogger adapts a slog logger for hashicorp/raft.
 func newLogger(log *slog.Logger) hclog.Logger {
 	if log == nil {
 		return hclog.NewNullLogger()
@@ -27,7 +27,7 @@ func newLogger(log *slog.Logger) hclog.Logger {
 	})
 }
 
-// logWriter turns lines "[LEVEL] text" into records.
+// logWriter converts lines of the form "[LEVEL] text" to slog records.
 type logWriter struct {
 	log     *slog.Logger
 	outages *peerOutages

@@ -60,8 +60,8 @@ type Config struct {
 	Dir string
 	// Box, if not nil, encrypts commands and snapshots at rest.
 	Box *crypt.LogCipher
-	// Listener accepts the other nodes; the node owns it. Advertise is what
-	// they dial, empty means the listener's address.
+	// Listener accepts connections from the other nodes; the Node takes ownership of it. Advertise
+	// is the address that the other nodes dial, and defaults to the listener's address.
 	Listener  net.Listener
 	Advertise string
 	// Peers maps the IDs of a new cluster's voters to their addresses. If it is empty, this node is
@@ -77,8 +77,7 @@ type Config struct {
 	// Dial connects to another node; nil means TCP. Tests use it to inject partitions.
 	Dial   func(addr string, timeout time.Duration) (net.Conn, error)
 	Logger *slog.Logger
-	// SnapshotEvery overrides after how many log entries a snapshot is taken;
-	// zero means 8192.
+	// SnapshotEvery is the number of log entries between snapshots; zero means 8192.
 	SnapshotEvery uint64
 	// CheckDisk, if not nil, returns an error while Dir is too full to write to. It must not block.
 	CheckDisk func() error
@@ -217,7 +216,7 @@ func raftConfig(cfg Config, logger hclog.Logger, lead chan bool) *raft.Config {
 	return conf
 }
 
-// voters returns the first configuration of a cluster.
+// voters returns the initial Raft configuration of a new cluster.
 func voters(peers map[string]string, id, advertise string) raft.Configuration {
 	var out raft.Configuration
 	for id, addr := range peers {
@@ -324,11 +323,10 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 // State returns the latest applied state.
 func (n *Node) State() *state.State { return n.fsm.state() }
 
-// IsLeader reports whether this node believes that it leads.
+// IsLeader reports whether this node believes that it is the leader.
 func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
 
-// Leader returns the id of the leader, "" if there is none that this node
-// knows.
+// Leader returns the ID of the leader, or "" if this node knows of no leader.
 func (n *Node) Leader() string {
 	_, id := n.raft.LeaderWithID()
 	return string(id)

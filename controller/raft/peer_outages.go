@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// outageGrace is how long a peer may be unreachable before the log warns about it, and the
-	// interval between warnings. A restart is shorter.
+	// outageGrace is how long a peer may be unreachable before a warning is logged, and the
+	// interval between warnings. It is long enough that a normal restart causes no warning.
 	outageGrace = time.Minute
-	// outageGap is the time without a failure that ends an outage. It exceeds the library's longest
-	// backoff.
+	// outageGap is how long a peer must go without failures for its outage to be considered over.
+	// It exceeds the longest retry backoff in hashicorp/raft.
 	outageGap = 15 * time.Second
 )
 

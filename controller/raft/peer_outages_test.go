@@ -25,7 +25,8 @@ func TestOnlyLongOutagesAreWarnings(t *testing.T) {
 	}
 }
 
-// A leader that hands over its leadership can hear of the new term from any follower first.
+// During a leadership transfer, the old leader may learn of the new term from any follower. That is
+// routine and must not be logged as an error.
 func TestNewerTermIsNoError(t *testing.T) {
 	line := []byte(`peer has newer term, stopping replication: peer="{Voter a a:1}"`)
 	if level := new(peerOutages).level(line, slog.LevelError, time.Now()); level != slog.LevelInfo {

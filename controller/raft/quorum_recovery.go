@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 )
 
-// Survivor is the content of the directory of a stopped node.
+// Survivor is the state read from the data directory of a stopped controller, for recovery from a
+// loss of quorum.
 type Survivor struct {
 	// State is nil if the directory holds none.
 	State *state.State
@@ -63,8 +64,8 @@ func ReadSurvivor(dir string, box *crypt.LogCipher, log *slog.Logger) (survivor 
 	return survivor, nil
 }
 
-// Replace is Seed for a directory that may hold a log. It moves the log and the snapshots to the
-// directory aside, which is "" if there were none.
+// Replace is like Seed, but dir may already contain a Raft log. It moves the existing log and
+// snapshots to a new directory and returns its path as aside, or "" if there was nothing to move.
 func Replace(dir string, st *state.State, box *crypt.LogCipher) (aside string, err error) {
 	hadState := HasState(dir)
 	// The new state is written first, so that a crash never leaves the directory without a state.

@@ -42,7 +42,7 @@ func open(t testing.TB, cfg Config) *Node {
 	return n
 }
 
-// lead waits until the node leads and has applied what is committed.
+// lead waits until the node is the leader and has applied all committed entries.
 func lead(t testing.TB, n *Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
@@ -187,7 +187,8 @@ func TestRing(t *testing.T) {
 	f(3, 0, true)
 }
 
-// TestWatchTooOld asks for an index that the ring no longer has.
+// TestWatchTooOld starts a watch at an index that has been evicted from the buffer of recent
+// changes.
 func TestWatchTooOld(t *testing.T) { testutil.VirtualTime(t, testWatchTooOld) }
 
 func testWatchTooOld(t *testing.T) {
@@ -209,7 +210,8 @@ func testWatchTooOld(t *testing.T) {
 	}
 }
 
-// TestBrokerGetsTableWithIndex checks that a broker receives a new table no later than its index.
+// TestBrokerGetsTableWithIndex checks that a broker's watch does not report the log index of a
+// table's creation before it has delivered the table.
 func TestBrokerGetsTableWithIndex(t *testing.T) {
 	testutil.VirtualTime(t, testBrokersHearOfTablesInTime)
 }
@@ -279,7 +281,9 @@ func TestHandshake(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		own := cluster // a server may still read it after its client has returned
+		// Copy the variable, because the server goroutine may read it after the test has moved on
+		// and changed it.
+		own := cluster
 		s := newStreamLayer(l, "", secret, func() string { return own })
 		got := make(chan error, 1)
 		go func() {

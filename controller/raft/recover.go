@@ -163,7 +163,7 @@ func (g *goodState) replay(logs *logStore, rec *Recovery) error {
 	return cause
 }
 
-// describe names a command and its time.
+// describe returns the name and timestamp of a command.
 func describe(raw []byte) (string, time.Time) {
 	cmd := &pb.Command{}
 	if proto.Unmarshal(raw, cmd) != nil {

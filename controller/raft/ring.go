@@ -9,11 +9,12 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Bounds of the changes that are kept for watchers.
+// Limits on the recent changes that are buffered for watchers.
 const (
 	ringEntries = 8192
 	ringChanges = 1 << 16
-	// ringUnit is how many bytes of written rows count as one more change.
+	// ringUnit converts inline row data to a number of changes for the buffer's size limit: every
+	// ringUnit bytes count as one change.
 	ringUnit = 256
 )
 

@@ -86,7 +86,9 @@ func bootstrapFromSeed(dir, id, advertise string, box *crypt.LogCipher, log *slo
 	if err := os.Remove(path); err != nil {
 		return err
 	}
-	return syncDir(dir) // a seed file that reappeared after a crash would reset the cluster
+	// Make the removal durable. If the seed file reappeared after a crash, it would reset the
+	// cluster.
+	return syncDir(dir)
 }
 
 // IsCompacted reports whether Commands failed because entries are no longer in the log.

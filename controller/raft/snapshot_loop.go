@@ -35,7 +35,9 @@ func (o *snapshotLoopDetector) InstallSnapshot(id raft.ServerID, to raft.ServerA
 	if end, told := o.ends.LoadAndDelete(id); told && end.(uint64) >= req.LastLogIndex {
 		select {
 		case o.past <- end.(uint64):
-		default: // detected again at the next snapshot
+		default:
+			// Dropping the index is safe: the loop is detected again when the next snapshot is
+			// sent.
 		}
 	}
 	return o.guardedTransport.InstallSnapshot(id, to, req, res, data)
@@ -59,7 +61,8 @@ func (n *Node) snapshotPast(index uint64) error {
 	if kept, err := n.snaps.List(); err != nil || len(kept) > 0 && kept[0].Index > index {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout) // Close waits for this
+	// Use a timeout, because Close waits for this goroutine.
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	for n.raft.AppliedIndex() <= index {
 		if err := n.Barrier(ctx); err != nil {

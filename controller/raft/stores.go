@@ -19,7 +19,7 @@ import (
 // logDir holds the log below the raft directory.
 const logDir = "log"
 
-// stores are where a node keeps its log, its vote, and its snapshots.
+// stores holds a node's log store, stable store (term and vote) and snapshot store.
 type stores struct {
 	logs    raft.LogStore
 	stable  raft.StableStore

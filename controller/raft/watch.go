@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// eventChanges is how many changes one event has at most, unless a single
-	// command made more.
+	// eventChanges is the maximum number of changes in one watch event. It is exceeded only if a
+	// single command made more changes.
 	eventChanges = 512
 	// batchDelay is how long a watcher batches changes when there are more than fewWatchers, so
 	// that not every command wakes every watcher.
@@ -35,7 +35,7 @@ type watcher struct {
 	send func(*pb.WatchEvent) error
 	at   uint64    // last processed index
 	sent uint64    // last index sent
-	last time.Time // of the latest event
+	last time.Time // time of the latest event
 }
 
 // Watch calls send with the changes after index from that match the given interest, until ctx ends
@@ -121,7 +121,8 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 // broker could see a table's creation index and conclude that the table does not exist.
 func (w *watcher) sendToBroker(st *state.State, changes []*pb.Change) (err error) {
 	ok := w.of.Broker.SyncTables(st, time.Now(), lingerTime(st), func(c *pb.Change) bool {
-		// Never split at a table entity: both tables of a hybrid table must arrive together.
+		// Never end an event at a table definition, because the two tables of a hybrid table must
+		// arrive in the same event.
 		if changes = append(changes, c); len(changes) >= eventChanges && c.GetTable() == nil {
 			err = w.sendEvent(changes)
 			changes = nil
@@ -159,8 +160,9 @@ func (w *watcher) sendEvent(changes []*pb.Change) error {
 	})
 }
 
-// watchCatchUp is how long a watcher that is ahead of this node waits before it is rejected. The
-// watcher gets no changes meanwhile, so it must try another controller before its queries time out.
+// watchCatchUp is how long this node may take to catch up with a watcher that has already seen a
+// later index, before it rejects the watch. The watcher receives no changes in the meantime, so the
+// limit must let it switch to another controller before its queries time out.
 const watchCatchUp = time.Second
 
 // watchFrom returns the index at which to start. If the watcher is ahead, a follower waits to catch

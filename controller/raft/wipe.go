@@ -39,7 +39,8 @@ func (n *Node) Wipe(index uint64) error {
 	if n.raft.AppliedIndex() < index {
 		return ErrNotYet
 	}
-	// Take enough snapshots to evict all retained ones. The second also serves as a spare.
+	// Take enough snapshots to evict all older ones, which may contain the erased data. The extra
+	// snapshot also serves as a fallback if the newest is corrupt.
 	for range retainSnapshots {
 		if err := n.Snapshot(); err != nil {
 			return err

@@ -52,10 +52,12 @@ type Archive struct {
 const (
 	// Period is the pause between two rounds of archiving.
 	Period = 2 * time.Second
-	// relistPeriod is how often the leader lists the packs again, to find those that other processes
-	// wrote when they shut down. A leader that has changed no pack since the last listing skips it.
+	// relistPeriod is how often the leader lists the packs (archive files of write blocks) in the
+	// deep store again, to find packs that other processes wrote at shutdown. The leader skips the
+	// listing if it has changed no pack since the previous one.
 	relistPeriod = 10 * time.Minute
-	// packDeletesPerRound keeps garbage collection from delaying the next round.
+	// packDeletesPerRound limits how many unused block archive files one archiving round deletes,
+	// so that garbage collection does not delay the next round.
 	packDeletesPerRound = 256
 	// finalArchiveTimeout bounds the last round, which a controller runs when it shuts down.
 	finalArchiveTimeout = 10 * time.Second
@@ -63,20 +65,23 @@ const (
 	finalArchiveBackoff = 250 * time.Millisecond
 )
 
-// archiver copies the cluster state, and the committed blocks that it refers to, to the deep store.
-// It belongs to one goroutine.
+// archiver copies the cluster state to the deep store, together with the committed blocks of SQL
+// writes that the state refers to. Blocks are bundled into files called packs. An archiver is not
+// safe for concurrent use.
 //
 // INVARIANT: a state is archived only after all of its blocks, and a pack is deleted only after a
-// state that does not need it. The latest archived state can therefore always be restored.
+// state that no longer needs it has been archived. The latest archived state can therefore always
+// be restored.
 type archiver struct {
 	arc    *Archive
 	states *archive.Writer
 	blocks *blockarchive.Writer // nil if the packs have to be listed first
 	listed time.Time
-	// uploaded is the index of the last state whose blocks are all in packs, 0 after a listing.
+	// uploaded is the log index of the latest state whose blocks are all in the deep store. It is
+	// reset to 0 whenever the packs are listed again.
 	uploaded uint64
 	fetcher  blockFetcher
-	archived chan *state.State // to the head signer; nil without one
+	archived chan *state.State // passes archived states to the headSigner; nil if signing is off
 }
 
 func (arc *Archive) newArchiver() *archiver {
@@ -133,7 +138,8 @@ func (a *archiver) runRound(ctx context.Context) error {
 	arc.recovery.advance(st.Index, started)
 	select {
 	case a.archived <- st:
-	default: // the signer takes the state of a later round
+	default:
+		// The signer is busy. It will sign the state of a later round instead.
 	}
 
 	if wiping {
@@ -183,7 +189,8 @@ func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
 	return st, nil
 }
 
-// deleteUnused deletes up to limit packs that the archived state does not need.
+// deleteUnused deletes up to limit packs (archive files of write blocks) that the archived state
+// does not need.
 func (a *archiver) deleteUnused(ctx context.Context, limit int) error {
 	if a.blocks.Unused() == 0 {
 		return nil
@@ -195,15 +202,16 @@ func (a *archiver) deleteUnused(ctx context.Context, limit int) error {
 	return a.blocks.DeleteUnused(ctx, limit)
 }
 
-// ArchiveOnClose archives the commits of the last seconds. Followers do so too: when all
-// controllers are stopped, the leader can lose its quorum before its next round.
+// ArchiveOnClose archives the most recent commits at shutdown. Followers do so too, because when
+// all controllers are stopped, the leader can lose its quorum before its next archiving round.
 func (arc *Archive) ArchiveOnClose() {
 	if arc.DeepStore == nil || arc.Cluster.State().ClusterID == "" || !arc.Cluster.CaughtUp.Load() || arc.Cluster.Node.Halted() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finalArchiveTimeout)
 	defer cancel()
-	// This controller takes no requests any more, so it must not lead while it waits for the deep store.
+	// This controller no longer accepts requests, so hand over leadership if the deep store is slow
+	// to respond.
 	stepAside := time.AfterFunc(finalArchiveBackoff, func() {
 		if arc.Cluster.Node.IsLeader() {
 			_ = arc.Cluster.Node.TransferLeadership() // the others elect a leader once this controller has closed

@@ -77,8 +77,8 @@ func (mgr *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnl
 	return m, err
 }
 
-// AwaitState polls until wanted is true or limit has passed. It returns the last state and whether
-// wanted was true.
+// AwaitState polls the cluster state until the predicate wanted holds or the timeout limit expires.
+// It returns the last state and whether the predicate held.
 func (mgr *Backups) AwaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -18,9 +18,11 @@ import (
 )
 
 const (
-	// signPeriod is the minimum time between two signatures of a running leader.
+	// signPeriod is the minimum interval at which a running leader signs the head of the commit
+	// hash chain.
 	signPeriod = 10 * time.Second
-	// maxPrefixes bounds the size of the first signed head of a long chain.
+	// maxPrefixes limits the number of commit hash prefixes in one signed head. It matters when a
+	// long chain is signed for the first time.
 	maxPrefixes = 1 << 20
 )
 
@@ -129,7 +131,8 @@ func (s *headSigner) readLatest(ctx context.Context, cluster string) (*attestati
 	return head, nil
 }
 
-// ReadCommitRecords returns the packed records of a run of st, wherever they are stored.
+// ReadCommitRecords returns the compressed records of a run of archived commits, reading them from
+// st or from the deep store.
 func ReadCommitRecords(ctx context.Context, deep objstore.Store, st *state.State, r *pb.CommitRun) ([]byte, error) {
 	if r.Object == "" {
 		_, records := st.CommitLog().CommitRecords(r.First)

@@ -57,7 +57,8 @@ func (p Point) After(q Point) bool {
 // QuorumRecovery is the result of RecoverQuorum.
 type QuorumRecovery struct {
 	OldCluster, NewCluster string
-	// Survivor and Archive are the two sources. The archive was used if it is After the survivor.
+	// Survivor and Archive are the positions of the state in the data directory and in the deep
+	// store. The archive was used if Archive.After(Survivor).
 	Survivor, Archive Point
 	// Servers are the IDs of the servers that can rejoin with their data.
 	Servers []string
@@ -67,9 +68,10 @@ type QuorumRecovery struct {
 	Aside string
 }
 
-// RecoverQuorum prepares a data directory as the only controller of a cluster that replaces one
-// that has lost its quorum. It uses the newer of the state in the directory and the state in the
-// deep store. The new cluster has a new ID, which fences every process that has seen a later state.
+// RecoverQuorum replaces a cluster that has lost its quorum. It initializes a data directory as the
+// only controller of a new cluster, using the state in that directory or the state in the deep
+// store, whichever is newer. The new cluster has a new ID, which fences off any process that has
+// seen a later state of the old cluster.
 func RecoverQuorum(ctx context.Context, cfg QuorumRecoveryConfig) (*QuorumRecovery, error) {
 	id := make([]byte, 12)
 	rand.Read(id) // crypto/rand.Read never fails

@@ -19,7 +19,7 @@ const recoveryPointObjective = 10 * time.Second
 // is safe for concurrent use.
 type recoveryPoint struct {
 	mu      sync.Mutex
-	index   uint64    // of the latest archived state
+	index   uint64    // log index of the latest archived state
 	time    time.Time // every earlier commit is in the deep store; zero if unknown
 	leading time.Time // when this controller became the leader
 	problem string    // why the recovery point is not advancing, "" if it is

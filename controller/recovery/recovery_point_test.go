@@ -11,7 +11,7 @@ func TestStallIsReportedAfterObjective(t *testing.T) {
 	arc, log, start := &Archive{}, slog.New(slog.DiscardHandler), time.Unix(60, 0)
 	arc.recovery.reset(start)
 	arc.recovery.advance(5, start)
-	arc.recovery.advance(3, start.Add(-time.Minute)) // ignored
+	arc.recovery.advance(3, start.Add(-time.Minute)) // ignored: the recovery point never moves backwards
 	arc.recovery.report(log, start.Add(recoveryPointObjective), errors.New("down"))
 	if got, want := arc.Problem(), ""; got != want {
 		t.Errorf("got %v, want %v", got, want)

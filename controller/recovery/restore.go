@@ -86,7 +86,9 @@ func listKeys(ctx context.Context, deep objstore.Store) (map[string]bool, error)
 
 // applyOffline applies a command without a Raft log.
 func applyOffline(st *state.State, cmd *pb.Command) (*state.State, error) {
-	cmdversion.Set(cmd, cmdversion.WithPrivileges) // later versions reject removing the last administrator's password
+	// Use the semantics of an older command version, because newer versions reject removing the
+	// last administrator's password.
+	cmdversion.Set(cmd, cmdversion.WithPrivileges)
 	next, res := st.Apply(st.Index+1, cmd)
 	return next, res.Err()
 }

@@ -50,8 +50,9 @@ func (f *Restored) MissingRows() (rows uint64) {
 	return rows
 }
 
-// inspectTable compares a table with the deep store, of which stored has the keys. It also returns
-// the names of the segments whose files are gone, whether or not queries see them.
+// inspectTable determines which of a table's data the deep store still has. stored is the set of
+// all object keys in the deep store. inspectTable also returns the names of the segments whose
+// files are missing, including segments that are not visible to queries.
 func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objstore.Store, stored map[string]bool) (RestoredTable, []string, error) {
 	t := RestoredTable{Name: tab.Name + "_" + tab.Type}
 	for _, v := range clusterstate.TableSecrets(tab) {
@@ -123,7 +124,8 @@ func dropMissing(st *state.State, tab *pb.Table, names []string) (*state.State, 
 	for _, name := range names {
 		seg := st.Segment(name)
 		if seg == nil {
-			continue // its load was aborted for another segment
+			// The segment was dropped when another missing segment caused their load to be aborted.
+			continue
 		}
 		cmd := &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: seg.Load, Reason: reason}}}
 		if !seg.Staged {

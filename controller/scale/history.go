@@ -25,7 +25,7 @@ type groupHistory struct {
 	began time.Time
 	disks []point // oldest first
 	asked []point
-	had   []point // instances that were alive
+	had   []point // number of live instances over time
 }
 
 // point is a timestamped sample.
@@ -69,8 +69,8 @@ func (h *History) Growth(g Group, now time.Time) float64 {
 	return (mean - first.value) * float64(len(g.Instances)) / now.Sub(first.at).Seconds()
 }
 
-// Hold applies the stabilization window: it delays a scale-down in a until the lower number has
-// sufficed for p.Hold.
+// Hold applies the scale-down stabilization window to the advice a. It recommends fewer replicas
+// only after the lower count has been sufficient for p.Hold.
 func (h *History) Hold(g Group, a *Advice, p Policy, now time.Time) {
 	past := h.of(g, now)
 	past.asked = append(since(past.asked, now.Add(-p.Hold)), point{now, float64(a.Desired)})

@@ -149,8 +149,8 @@ func roleOf(name string) string {
 	return ""
 }
 
-// PolicyOf returns the policy of a group among the cluster settings: that of its
-// tenant, else that of its role, else the default.
+// PolicyOf returns a group's autoscaling policy from the cluster settings. A policy for the group's
+// tenant takes precedence over one for its role, and the fallback is DefaultPolicy.
 func PolicyOf(settings map[string]string, role, tenant string) Policy {
 	for _, name := range []string{role + "." + tenant, role} {
 		for key, value := range settings {

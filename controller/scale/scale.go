@@ -33,20 +33,22 @@ const (
 const (
 	// tolerance is the relative deviation from the CPU target that is ignored, to avoid flapping.
 	tolerance = 0.1
-	// step is the fraction by which a group grows on queueing or ingestion lag.
+	// step is the fraction by which an instance group is scaled up when queries queue or ingestion
+	// lags.
 	step = 0.25
 	// diskLimit is the maximum disk utilization. Builds and downloads need the rest.
 	diskLimit = 0.85
-	// maxOtherShare caps how much of a disk's capacity is written off to other files. Without a cap,
-	// a disk that another process fills would leave no room, and any amount of data would need any
-	// number of servers. The disk usage alarm reports such a disk instead.
+	// maxOtherShare caps the fraction of a disk that is treated as unavailable because files other
+	// than segments occupy it. Without a cap, a disk filled by another process would appear to have
+	// no capacity, and the recommended number of servers would be unbounded. The disk usage alarm
+	// reports such a disk instead.
 	maxOtherShare = 0.5
 )
 
 // Instance holds the metrics of a live instance.
 type Instance struct {
-	// CPU is the busy share of its cores over the last minute, from 0 to 1, and
-	// Queue how many queries waited for each core; negative when unknown.
+	// CPU is the utilization of the instance's cores over the last minute, from 0 to 1. Queue is
+	// the number of queued queries per core. Both are negative if unknown.
 	CPU, Queue float64
 	// DiskUsed and DiskTotal are bytes; a total of 0 means unknown.
 	DiskUsed, DiskTotal uint64
@@ -69,14 +71,14 @@ type Group struct {
 	Growth float64
 }
 
-// Reason is the number of replicas that one signal asks for.
+// Reason is the replica count that one autoscaling signal, such as CPU utilization, calls for.
 type Reason struct {
 	Signal   string `json:"signal"`
 	Replicas int    `json:"replicas"`
 	Text     string `json:"text"`
 }
 
-// Advice is how many replicas a group should have.
+// Advice is the recommended number of replicas for an instance group.
 type Advice struct {
 	Role    string `json:"role"`
 	Tenant  string `json:"tenant"`
@@ -164,8 +166,8 @@ func (a *Advice) addLagSignal(g Group, p Policy) {
 
 func (a *Advice) more() int { return a.Current + max(1, int(math.Round(step*float64(a.Current)))) }
 
-// addDiskSignal asks for enough servers to hold the segments that exist and those expected within the
-// policy's horizon.
+// addDiskSignal requests enough servers to store the existing segments plus the growth projected
+// over Policy.Disk.
 func (a *Advice) addDiskSignal(g Group, p Policy) {
 	var stored, capacity float64
 	for _, i := range g.Instances {
@@ -188,7 +190,8 @@ func (a *Advice) addDiskSignal(g Group, p Policy) {
 
 func (i Instance) segmentBytes() float64 { return float64(i.DiskUsed - i.DiskOther) }
 
-// decide takes the largest number that was asked for, within the policy's maximum.
+// decide recommends the highest replica count that any signal requested, capped at the policy's
+// maximum.
 func (a *Advice) decide(p Policy) {
 	slices.SortStableFunc(a.Reasons, func(x, y Reason) int { return y.Replicas - x.Replicas })
 	if len(a.Reasons) == 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// Schedule asks for a number of replicas around known peaks.
+// Schedule requests a minimum number of replicas during recurring load peaks.
 type Schedule struct {
 	Name         string
 	Role, Tenant string // an empty Tenant matches all
@@ -73,7 +73,7 @@ func Schedules(settings map[string]string) (out []Schedule) {
 // Active reports whether now is within a peak or its lead time.
 func (s *Schedule) Active(now time.Time) bool { return !s.peak(now).After(now.Add(s.Lead)) }
 
-// peak is the beginning of the peak that has not ended yet, or of the next one.
+// peak returns the start of the current peak or, if none is in progress, of the next one.
 func (s *Schedule) peak(now time.Time) time.Time { return s.begins.Next(now.Add(-s.For)) }
 
 func (s *Schedule) until(now time.Time) time.Time { return s.peak(now).Add(s.For) }

@@ -50,7 +50,8 @@ func init() {
 	for _, name := range audit.Settings() {
 		validators[name] = func(v string) error { return audit.Check(name, v) }
 	}
-	// Package gc registers the retention task after this package is initialized.
+	// Add the retention task explicitly. It is not in tasks.Names yet, because package gc registers
+	// it after this package is initialized.
 	for _, kind := range append(tasks.Names(), schema.TaskRetention) {
 		validators[TaskSwitch(kind)] = checkSwitch
 	}
@@ -73,7 +74,8 @@ func Names() []string {
 	return names
 }
 
-// prefixedSettings holds the checks of the settings whose names end in a name that the user chooses.
+// prefixedSettings holds the validators for settings whose names consist of a fixed prefix and a
+// user-chosen suffix.
 var prefixedSettings = map[string]func(name, value string) error{
 	resource.BlockPrefix: checkRule,
 	resource.LanePrefix:  checkRule,
@@ -94,7 +96,8 @@ func checkRule(name, value string) error {
 // Validator returns the validator of a cluster setting, or nil for an unknown name.
 func Validator(name string) func(value string) error {
 	for prefix, check := range prefixedSettings {
-		// The other checks reject an empty name themselves.
+		// audit.SendPrefix without a receiver name is not a setting. The validators of the other
+		// prefixes reject an empty suffix themselves.
 		if strings.HasPrefix(name, prefix) && name != audit.SendPrefix {
 			return func(value string) error { return check(name, value) }
 		}

@@ -42,8 +42,8 @@ func (s *State) Apply(index uint64, cmd *pb.Command) (*State, *Result) {
 	return s.apply(index, cmd, (*tx).checkForeignKeys)
 }
 
-// ApplyPart is Apply for one command of an incomplete batch. It skips the check of foreign key
-// definitions, which applies only to the whole batch.
+// ApplyPart is like Apply, for one command of a batch that is still being assembled. It skips the
+// validation of foreign key definitions, which need to be consistent only after the whole batch.
 func (s *State) ApplyPart(index uint64, cmd *pb.Command) (*State, *Result) {
 	return s.apply(index, cmd, func(*tx) error { return nil })
 }
@@ -175,7 +175,7 @@ func (t *tx) run(cmd *pb.Command) (proto.Message, error) {
 	return t.runLoad(cmd)
 }
 
-// runLoad runs the commands about loads.
+// runLoad dispatches the commands for batch loads.
 func (t *tx) runLoad(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_BeginLoad:
@@ -194,7 +194,7 @@ func (t *tx) runLoad(cmd *pb.Command) (proto.Message, error) {
 	return t.runJob(cmd)
 }
 
-// runJob runs the commands about jobs.
+// runJob dispatches the commands for jobs.
 func (t *tx) runJob(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_BeginJob:
@@ -207,7 +207,7 @@ func (t *tx) runJob(cmd *pb.Command) (proto.Message, error) {
 	return t.runTask(cmd)
 }
 
-// runTask runs the commands about tasks.
+// runTask dispatches the commands for background tasks.
 func (t *tx) runTask(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_BeginSwap:
@@ -257,7 +257,7 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	return t.runManifest(cmd)
 }
 
-// runManifest runs the commands about backups, clones and branches.
+// runManifest dispatches the commands for backups, clones and branches.
 func (t *tx) runManifest(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_SealTable:
@@ -276,7 +276,8 @@ func (t *tx) runManifest(cmd *pb.Command) (proto.Message, error) {
 	return nil, api.Errorf(http.StatusUnprocessableEntity, "unknown command type")
 }
 
-// joinParts applies a multipart command. If it is rejected, the rollback also keeps the parts.
+// joinParts reassembles and applies a command that was split across several log entries. If the
+// command is rejected, its parts remain in the state, because their removal is rolled back too.
 func (t *tx) joinParts(c *pb.JoinParts) (proto.Message, error) {
 	whole, err := t.parts.Join(t.entry(), c)
 	if whole == nil {
@@ -341,7 +342,8 @@ func fenced(format string, args ...any) error {
 	return api.Errorf(http.StatusPreconditionFailed, format, args...)
 }
 
-// clone copies a message of the state before it is changed.
+// clone copies a protobuf message. Messages are shared between states, so a command must clone one
+// before modifying it.
 func clone[M proto.Message](m M) M { return proto.Clone(m).(M) }
 
 // observeVersion tracks the highest command version, which becomes the snapshot version.

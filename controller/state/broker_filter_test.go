@@ -152,7 +152,8 @@ func checkTenancy(t *testing.T, st *State, self *pb.Instance, v *brokerView) {
 	}
 }
 
-// An unassigned table lingers, so that clients can find the new brokers.
+// A broker keeps serving a table for a while after the table moves to another tenant, so that
+// clients have time to find the new brokers.
 func TestTablesLinger(t *testing.T) {
 	m := newMachine(t)
 	m.must(&pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Columns: []string{"a"}, Schema: &pb.Schema{Name: "t", Json: []byte("a")},

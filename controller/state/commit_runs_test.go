@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// archive returns the command that puts the oldest n commits into a run.
+// archive returns the command that archives the oldest n commits.
 func (h *history) archive(n int, object string) *pb.Command {
 	h.t.Helper()
 	before, list := h.st.commits.OldCommits(n, 1)

@@ -20,7 +20,8 @@ func (t *tx) record(c *pb.TableCommit) {
 		if old.TableId != c.TableId || schema.BucketOfSeq(old.FirstSeq) != schema.BucketOfSeq(c.FirstSeq) {
 			continue
 		}
-		// Merge writes that DDL separated within one transaction into one row range.
+		// If DDL split a transaction's writes to a table into several commands, merge them into one
+		// row range.
 		old.EndSeq, old.SchemaVersion, old.Blocks = c.EndSeq, c.SchemaVersion, append(old.Blocks, c.Blocks...)
 		if c.Rollback != 0 {
 			old.Rollback, old.FirstSeq, old.Blocks = c.Rollback, c.FirstSeq, c.Blocks
@@ -89,7 +90,8 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	}
 	if t.newCommit == nil {
 		t.newCommit = &pb.Commit{}
-	} else if t.newCommit.Token != "" { // an earlier part of this transaction was checked
+	} else if t.newCommit.Token != "" {
+		// An earlier command of the same transaction has already passed these checks.
 		return false, nil
 	}
 	if old, ok := t.commits.ByToken(info.Token); ok && !fromStream(c) {

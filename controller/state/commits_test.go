@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
-// history is a state with two temporal tables that take rows.
+// history is a test fixture with two writable temporal tables.
 type history struct {
 	*machine
 	a, b uint32
@@ -141,8 +141,8 @@ func TestCommitOfDefinition(t *testing.T) {
 	}
 }
 
-// TestTokenOfMixedCommit checks that a token is compared by the transaction's changes to temporal
-// tables.
+// TestTokenOfMixedCommit covers a transaction that writes both temporal and other tables. When its
+// idempotency token is reused, only the changes to temporal tables are compared.
 func TestTokenOfMixedCommit(t *testing.T) {
 	h := newHistory(t)
 	cmd := createTable("plain", "k")
@@ -191,7 +191,8 @@ func TestHistoryStays(t *testing.T) {
 	}
 }
 
-// TestCommitKeys checks that key hashes clear a read only if they cover every later change.
+// TestCommitKeys checks that key hashes can prove a read conflict-free only if hashes exist for
+// every commit since the read.
 func TestCommitKeys(t *testing.T) {
 	h := newHistory(t)
 	version := uint32(cmdversion.WithCommitKeys)
@@ -246,7 +247,8 @@ func TestCommitKeys(t *testing.T) {
 	read(100, http.StatusConflict, 2)
 	version++
 
-	// Feeders conflict with SQL and with truncations, but not with each other's rows.
+	// Commits of stream records conflict with SQL writes and truncations, but not with other
+	// commits of stream records.
 	partition := uint32(0)
 	feed := func(base, rollback uint64, want int, hashes ...uint32) {
 		t.Helper()

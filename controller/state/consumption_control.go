@@ -53,8 +53,8 @@ func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 	return nil, nil
 }
 
-// consumingSegments returns the segments of a table that consume, of some
-// partitions or of all.
+// consumingSegments returns a table's consuming segments, optionally restricted to the given
+// partitions.
 func (s *State) consumingSegments(tableID uint32, partitions []uint32) []*pb.Segment {
 	var out []*pb.Segment
 	for seg := range s.TableSegments(tableID) {
@@ -68,7 +68,8 @@ func (s *State) consumingSegments(tableID uint32, partitions []uint32) []*pb.Seg
 // commitSegments requests that consuming segments be sealed (Pinot's force commit).
 func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
 	tab := t.Table(c.TableId)
-	if tab == nil || t.Partition(tab.Id, clusterstate.WritePartition) == nil { // a table with a write partition needs no stream
+	// A table that SQL writes to has consuming segments even if it has no stream.
+	if tab == nil || t.Partition(tab.Id, clusterstate.WritePartition) == nil {
 		var err error
 		if tab, err = t.streamed(c.TableId); err != nil {
 			return nil, err

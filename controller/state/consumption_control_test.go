@@ -106,7 +106,8 @@ func TestSkip(t *testing.T) {
 	wish("")
 }
 
-// A rewind replaces segments atomically, and the ledger is consistent before and after.
+// Rewinding a stream replaces segments atomically, and ledger.Check finds no inconsistency before
+// or after.
 func TestReread(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
@@ -184,7 +185,8 @@ func TestRereadOfAGap(t *testing.T) {
 	}
 }
 
-// A reread fails if an original segment was removed concurrently.
+// Re-ingesting a range of the stream fails if one of the segments to be replaced was removed
+// concurrently.
 func TestRereadOfRemovedSegment(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()

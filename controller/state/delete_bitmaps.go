@@ -22,9 +22,9 @@ const (
 	// maxDeadBytes limits a commit's bitmaps per table, because they are stored in the log and the
 	// state.
 	maxDeadBytes = 16 << 20
-	// A segment's bitmaps are merged when they are older than deadSetRetention or number
-	// maxDeadSets, because every delete resends all of them to servers. Merging invalidates older
-	// snapshots.
+	// A segment's delete bitmaps are merged when they are older than deadSetRetention or their
+	// number reaches maxDeadSets, because every delete resends all of them to the servers. Merging
+	// invalidates older snapshots.
 	deadSetRetention = 24 * time.Hour
 	maxDeadSets      = 1000
 )
@@ -52,8 +52,8 @@ func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
 	return nil
 }
 
-// chosenSegment returns the segment in which a transaction chose rows, or a conflict if that segment
-// has been replaced.
+// chosenSegment returns the segment that holds rows that a transaction has read or deleted. It
+// returns a conflict if the segment has since been replaced.
 func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error) {
 	seg := s.Segment(d.Segment)
 	if seg == nil || seg.TableId != tab.Id || !clusterstate.Visible(seg) {
@@ -62,8 +62,9 @@ func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error
 	return seg, nil
 }
 
-// recordsLateRows reports whether w only deletes rows that came from a stream. SQL never does that.
-// Servers do, for rows of an upsert or dedup table that lost to a row of a deleted segment.
+// recordsLateRows reports whether w consists only of deletes in a table that is fed solely by a
+// stream. Such writes come from servers, never from SQL. In an upsert or dedup table, a server
+// marks a row as deleted if the row that superseded it is in a segment that gets deleted.
 func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
 	return t.cmd.Version >= cmdversion.WithLateRows && len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
 		tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) && t.OtherHalf(tab) == nil
@@ -72,7 +73,7 @@ func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
 // blockDeletes holds rows that one transaction both inserted and deleted.
 type blockDeletes struct {
 	rows     *pb.DeadRows
-	firstSeq uint64 // of the block, once assigned
+	firstSeq uint64 // sequence number of the block's first row, once assigned
 }
 
 // splitDeletes separates deletes in existing segments from deletes in the blocks of w.
@@ -102,16 +103,16 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 			rows, err := clusterstate.ParseDead(d.Rows)
 			seg := segmentAt(t.PartitionSegments(tab.Id, schema.Bucket(b.Bucket).Partition()), b.FirstSeq)
 			if err != nil || seg == nil {
-				break // markDeleted rejects it
+				break // leave the entry unresolved; markDeleted rejects it
 			}
-			raw, _ := roaring.AddOffset64(rows, int64(b.FirstSeq-seg.FirstSeq)).ToBytes() // writes to memory
+			raw, _ := roaring.AddOffset64(rows, int64(b.FirstSeq-seg.FirstSeq)).ToBytes() // cannot fail: serializes to memory
 			out[i] = &pb.DeadRows{Segment: seg.Name, Rows: raw, Version: t.Index}
 		}
 	}
 	return out
 }
 
-// segmentAt returns the segment that has a written row, or will have it.
+// segmentAt returns the segment that holds, or will hold, the row with the given sequence number.
 func segmentAt(bucket iter.Seq[*pb.Segment], seq uint64) (found *pb.Segment) {
 	for seg := range bucket {
 		if seg.Load == 0 && clusterstate.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
@@ -145,7 +146,9 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	case rows.IsEmpty():
 		return rows, nil
 	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < clusterstate.SeqCount(seg):
-	case schema.IsWritePartition(seg.Partition): // the transaction read a replica that was still consuming
+	case schema.IsWritePartition(seg.Partition):
+		// The transaction read the row from a replica that did not yet know where the segment
+		// ended.
 		return nil, apierr.Conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
 	default:
 		return nil, apierr.Invalid("segment %s has no row %d", seg.Name, rows.Maximum())
@@ -214,7 +217,7 @@ func (t *tx) addDead(seg *pb.Segment, rows *roaring.Bitmap) {
 // deadSet encodes rows with the index and time of at.
 func deadSet(rows *roaring.Bitmap, at *pb.DeadSet) *pb.DeadSet {
 	rows.RunOptimize()
-	raw, _ := rows.ToBytes() // writes to memory
+	raw, _ := rows.ToBytes() // cannot fail: serializes to memory
 	return &pb.DeadSet{Index: at.Index, TimeMicros: at.TimeMicros, Written: at.Written, United: at.United, Count: rows.GetCardinality(), Rows: raw}
 }
 
@@ -227,15 +230,16 @@ func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
 	return out
 }
 
-// carryDeletes removes deletes past the end of a sealed segment. In the write partition they move
-// to the next segment, along with their rows.
+// carryDeletes removes the deletes that refer to rows past the end of a newly sealed segment. In a
+// partition that SQL writes to, those rows belong to the next segment, so the deletes are
+// transferred to it.
 func (t *tx) carryDeletes(ended, next *pb.Segment) {
 	if len(ended.Dead) == 0 || next == nil {
 		return
 	}
-	first := ended.Rows // the row that next begins with
+	first := ended.Rows // position of next's first row, relative to the start of ended
 	if schema.IsWritePartition(ended.Partition) {
-		first = next.FirstSeq - ended.FirstSeq // accounts for lost rows
+		first = next.FirstSeq - ended.FirstSeq // exceeds ended.Rows if rows were lost
 	}
 	var stay, pass []*pb.DeadSet
 	moved := false
@@ -251,7 +255,8 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 		if !rows.IsEmpty() {
 			stay = append(stay, deadSet(rows, s))
 		}
-		// The next segment of a stream may give the same numbers to other rows, for example after a gap.
+		// Transfer the deletes only for SQL writes. In a stream partition, the next segment may
+		// have different rows at these positions, for example after an offset gap.
 		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && schema.IsWritePartition(ended.Partition) {
 			pass = append(pass, deadSet(behind, s))
 		}

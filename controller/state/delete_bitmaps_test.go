@@ -126,7 +126,8 @@ func TestHistory(t *testing.T) {
 		t.Fatalf("%v", two)
 	}
 	from(first)
-	// Retention may have chosen the segment before it was retired.
+	// A retention pass may have selected the segment before it was retired. Its late delete must
+	// not drop the segment.
 	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Keep: true, Reason: ReasonRetention}}})
 	from(first)
 	m.must(drop) // the second delete drops the retired segment

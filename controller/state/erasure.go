@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
-// notePurged records the index of a purge in the partitions of the replaced segments.
+// notePurged records the log index of a purge in each partition whose segments the purge replaced.
 func (t *tx) notePurged(replaced []*pb.Segment) {
 	if t.cmd.Version < cmdversion.WithErasure {
 		return
@@ -20,9 +20,10 @@ func (t *tx) notePurged(replaced []*pb.Segment) {
 	}
 }
 
-// fenceBlocks advances Partition.StagedFromMicros so that servers can delete blocks staged before a
-// purge. Servers cannot distinguish obsolete blocks from those of open transactions, so such
-// transactions fail from now on. The fence never passes a committed block that is still needed.
+// fenceBlocks advances Partition.StagedFromMicros, the earliest staging time at which a block can
+// still be committed. That lets servers delete the blocks staged before a purge. Servers cannot
+// distinguish obsolete blocks from those of open transactions, so such transactions fail from now
+// on. The cutoff never passes a committed block that is still needed.
 func (t *tx) fenceBlocks() {
 	for job := range t.Jobs() {
 		p := t.Partition(job.TableId, clusterstate.WritePartition)

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
-// After a wipe, blocks staged before the purge cannot be committed. The fence does not pass
-// committed blocks that are still needed.
+// After a wipe, blocks that were staged before the purge cannot be committed. The cutoff time does
+// not advance past committed blocks that are still needed.
 func TestFenceOfBlocks(t *testing.T) {
 	m, tab := writable(t)
 	begin := func(kind string, table uint32) *pb.Command {

@@ -90,8 +90,8 @@ func (t *tx) markReferenced() {
 	}
 }
 
-// checkReferrersKnown rejects deletes by a writer whose catalog predates a foreign key to the
-// table, and that therefore did not enforce it.
+// checkReferrersKnown rejects deletes from a table if the writer's catalog is older than a foreign
+// key that references the table. Such a writer cannot have enforced the foreign key.
 func checkReferrersKnown(tab *pb.Table, w *pb.TableWrites) error {
 	if (w.Truncate || len(w.Dead) > 0) && w.KnownIndex < tab.ReferredIndex {
 		return apierr.Conflict("table %q: a foreign key that references it was added concurrently", tab.Name)

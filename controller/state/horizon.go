@@ -15,7 +15,8 @@ import (
 // queries are rejected. A task can then remove the unreachable rows at any time; its segment swap
 // is the second commit and records their digest. Each bucket has its own swap.
 
-// moveHorizon advances a temporal table's horizon in commits and in valid time.
+// moveHorizon advances a temporal table's retention horizon, which has two parts: a commit number
+// and a valid time.
 func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	switch {
 	case !tab.Temporal:
@@ -45,7 +46,8 @@ func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
 	return kind == schema.TaskForget || kind == schema.TaskErase, kind == schema.TaskErase
 }
 
-// recordRemoval records a commit for a swap that removes rows from one bucket of a temporal table.
+// recordRemoval adds a commit to the hash chain when a task replaces the segments of a temporal
+// table's bucket with segments that omit expired or erased rows.
 func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	tab := t.Table(l.TableId)
 	if !tab.GetTemporal() {

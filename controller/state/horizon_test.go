@@ -46,8 +46,8 @@ func TestNextHorizon(t *testing.T) {
 	}
 	objects = append(objects, object(1, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 3}}), object(2, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 4, Table: 8}}))
 	a := next(nil, &pb.Horizon{Commit: 5, HasValid: true, Valid: 100})
-	known(a, 3, math.MinInt64) // the tag
-	known(a, 4, -1)            // another table's tag
+	known(a, 3, math.MinInt64) // a tag pins commit 3
+	known(a, 4, -1)            // the tag on commit 4 belongs to another table
 	known(a, 5, 100)
 	if h := next(a, &pb.Horizon{Commit: 2}); h != nil {
 		t.Errorf("the horizon goes back to %v", h)
@@ -121,7 +121,8 @@ func TestPastCommit(t *testing.T) {
 	}
 }
 
-// TestEraseKnowsHolds checks that an erasure fails if it missed a legal hold, regardless of clocks.
+// TestEraseKnowsHolds checks that an erasure fails if a legal hold exists that the erasure was not
+// checked against, regardless of clock skew.
 func TestEraseKnowsHolds(t *testing.T) {
 	h := newHistory(t)
 	h.commit(1, nil, h.writes(h.a, 3, "x"))

@@ -59,8 +59,8 @@ func (s *State) OtherHalf(tab *pb.Table) *pb.Table {
 	return s.TableOfType(tab.GetName(), tableTypes[0])
 }
 
-// joinHalf makes tab and other a hybrid table. It copies the column metadata and sets a boundary
-// that keeps existing OFFLINE rows visible.
+// joinHalf combines the tables tab and other into a hybrid table. It copies the column metadata and
+// sets a time boundary that keeps the existing OFFLINE rows visible.
 func (t *tx) joinHalf(tab, other *pb.Table) {
 	tab.SchemaVersion, tab.SchemaHistory = other.SchemaVersion, other.SchemaHistory
 	tab.ColumnIds, tab.NextColumnId = other.ColumnIds, other.NextColumnId

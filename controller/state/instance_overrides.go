@@ -54,7 +54,8 @@ func (t *tx) tuneInstance(c *pb.TuneInstance) error {
 	return nil
 }
 
-// divideInstances replaces a table's instance partitions for the given classes.
+// divideInstances replaces a table's instance partitions (its assignment of servers to replica
+// groups) for the given placement classes.
 func (t *tx) divideInstances(c *pb.DivideInstances) (proto.Message, error) {
 	old := t.Table(c.TableId)
 	if old == nil {

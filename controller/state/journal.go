@@ -95,7 +95,9 @@ func (s *State) WithSecrets(f func(string) string) *State {
 		out.tables.Set(k, tab)
 	}
 	for k, v := range sortedmap.All(s.versions, "") {
-		if shown := redactVersion(v); shown != v { // a rollback uses the current secrets
+		// Old table versions need no secrets, because rolling back to one uses the table's current
+		// secrets.
+		if shown := redactVersion(v); shown != v {
 			out.versions.Set(k, shown)
 		}
 	}
@@ -114,7 +116,8 @@ func (s *State) ForNewCluster(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
 	t.succeed(clusterID)
 	t.instances = sortedmap.Map[*pb.Instance]{}
-	t.settings.Delete(clusterstate.SettingRecoveredFrom) // no server may join with its data
+	// Without this setting, servers of an earlier cluster cannot join with their existing data.
+	t.settings.Delete(clusterstate.SettingRecoveredFrom)
 	for seg := range s.Segments() {
 		if len(seg.Replicas) == 0 && len(seg.Serving) == 0 && seg.ShownRows == 0 {
 			continue

@@ -37,7 +37,7 @@ func (s *State) LoadSegments(l *pb.Load) iter.Seq[*pb.Segment] {
 }
 
 // beginLoad opens a load. It is idempotent: it returns an existing load with the same key if that
-// load is open or intact.
+// load is still open, or is committed and none of its rows have been replaced.
 func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
@@ -163,7 +163,8 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	return seg, nil
 }
 
-// checkRange rejects rows outside the replaced range, which a repeated load would duplicate.
+// checkRange rejects a segment with rows outside the time range that its load replaces. Repeating
+// the load would duplicate such rows.
 func checkRange(l *pb.Load, seg *pb.Segment) error {
 	switch {
 	case l.Mode != pb.LoadMode_LOAD_REPLACE_RANGE || seg.Rows == 0:
@@ -211,7 +212,8 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	}
 	t.closeGaps(l)
 	for _, seg := range replaced {
-		if l.Mode != pb.LoadMode_LOAD_SWAP { // a swap preserves the rows
+		// A task's swap only rewrites rows, so the loads that added those rows are not superseded.
+		if l.Mode != pb.LoadMode_LOAD_SWAP {
 			t.supersede(seg)
 		}
 		t.retire(seg)
@@ -261,7 +263,8 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 	return out, nil
 }
 
-// supersede marks the loads that contributed rows to seg as no longer intact.
+// supersede marks the loads that contributed rows to seg as superseded, so that repeating such a
+// load is no longer a no-op.
 func (t *tx) supersede(seg *pb.Segment) {
 	for _, id := range originsOf(seg) {
 		if l := t.Load(id); l != nil && !l.Superseded {
@@ -312,7 +315,7 @@ func (t *tx) tidyLoads(c *pb.TidyLoads) (proto.Message, error) {
 	for _, id := range c.Loads {
 		if l := t.Load(id); l != nil && l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied {
 			if l.Mode == pb.LoadMode_LOAD_SWAP && !jobstate.JobOpen(t.JobByNumber(l.Job)) {
-				t.work.DropLoad(l) // the job records the outcome
+				t.work.DropLoad(l) // the finished job already records the attempt's outcome
 				continue
 			}
 			l = clone(l)

@@ -62,7 +62,7 @@ func (m *machine) load(cmd *pb.Command) *pb.Load {
 	return l
 }
 
-// visible returns the names of what queries see.
+// visible returns the names of the segments that are visible to queries.
 func (m *machine) visible(table uint32) string {
 	var names []string
 	for seg := range m.st.TableSegments(table) {
@@ -134,7 +134,7 @@ func TestReplaceAll(t *testing.T) {
 		l := m.load(begin(tab, name, pb.LoadMode_LOAD_REPLACE_ALL))
 		m.must(stage(l.Id, name, 1))
 		open := m.load(begin(tab, fmt.Sprint("open", i), pb.LoadMode_LOAD_APPEND))
-		m.must(stage(open.Id, fmt.Sprint("staged", i), 1)) // staged ones stay
+		m.must(stage(open.Id, fmt.Sprint("staged", i), 1)) // segments staged by another load must not be replaced
 		want := uint64(min(i, 1))
 		if l = m.load(commitOf(l.Id, 1)); l.Replaced != want {
 			t.Errorf("%s replaced %d segments, want %d", name, l.Replaced, want)
@@ -253,7 +253,7 @@ func TestLoadsInSnapshots(t *testing.T) {
 	}
 }
 
-// randomLoad makes a command about a load, valid or not.
+// randomLoad returns a random load command, which may be invalid.
 func randomLoad(rng *rand.Rand, st *State, table string) *pb.Command {
 	loads := slices.Collect(st.Loads())
 	if len(loads) == 0 || rng.IntN(4) == 0 {

@@ -20,9 +20,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Backups, clones and branches use a manifest, which is built in two steps. SealTable fixes the
-// point in time and seals all rows up to it. Once those segments are in the deep store, Manifest
-// builds the manifest from a later state.
+// Backups, clones and branches are based on a manifest, which lists a table's segment files. It is
+// built in two steps. First, a SealTable command fixes the point in time and seals all rows up to
+// it. Once those segments are in the deep store, State.Manifest builds the manifest.
 
 // sealTable ends the write segments and requests that stream segments be sealed, in both tables of a
 // hybrid table.
@@ -101,8 +101,8 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 		if tab.Type != "REALTIME" {
 			return nil, apierr.Conflict("table %q became a hybrid table concurrently: retry the request", tab.Name)
 		}
-		// Tasks move rows between the two tables, so both must be read from the same state. SQL
-		// writes to neither.
+		// Tasks move rows from the REALTIME to the OFFLINE table, so both manifests must be taken
+		// from the current state. That is consistent because a hybrid table accepts no SQL writes.
 		if m.Offline, err = s.halfManifest(offline, s.sealPoint(offline)); err == nil {
 			m.Table.TaskMarks, m.Offline.Table.TaskMarks, m.Offline.Table.Boundary = tab.TaskMarks, offline.TaskMarks, offline.Boundary
 		}
@@ -113,7 +113,7 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	return m, err
 }
 
-// Halves returns the manifest of a table, or those of both halves of a hybrid one.
+// Halves splits a manifest into one manifest per table: two for a hybrid table, and otherwise one.
 func Halves(m *pb.Manifest) []*pb.Manifest {
 	if m.GetOffline() == nil {
 		return []*pb.Manifest{m}
@@ -152,8 +152,8 @@ func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error)
 	return m, nil
 }
 
-// withoutHolds returns h without the pins of key-specific legal holds, which a copy does not
-// inherit.
+// withoutHolds returns the retention horizon h without the exemptions for legal holds on specific
+// keys. A copy of a table does not inherit such holds.
 func withoutHolds(h *pb.Horizon) *pb.Horizon {
 	if h == nil {
 		return nil
@@ -176,8 +176,9 @@ func (s *State) sourceFiles(segs []*pb.Segment) (files []uint64) {
 	return files
 }
 
-// addStreamed adds a stream partition up to its first non-durable segment. Streams are append-only,
-// so a point after the seal is also consistent.
+// addStreamed adds a stream partition's segments to the manifest, up to the first that is not in
+// the deep store. Including segments newer than the SealTable command is consistent, because
+// streams are append-only.
 func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 	p = clone(p)
 	p.Stop, p.Resume = nil, nil
@@ -195,8 +196,8 @@ func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 	}
 }
 
-// addWritten adds a table's segments exactly as of the seal's index. A later point could include an
-// UPDATE's deletes without its inserts.
+// addWritten adds the segments of a table that SQL writes to, exactly as of the log index of the
+// SealTable command. A later point could include an UPDATE's deletes without its inserts.
 func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	if s.History(seal.TableId).GetFromIndex() > seal.Index {
 		return apierr.Conflict("the history of table %q that the manifest refers to has expired: retry the request", m.Table.Name)
@@ -236,7 +237,8 @@ func emptySegmentAt(seg *pb.Segment) *pb.Segment {
 	}
 }
 
-// afterManifest reports whether a gap ends after the offset at which its partition resumes.
+// afterManifest reports whether a gap ends after the stream offset at which a table restored from
+// the manifest resumes.
 func afterManifest(m *pb.Manifest, g *pb.Gap) bool {
 	return slices.ContainsFunc(m.Segments, func(seg *pb.Segment) bool {
 		return seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.Partition == g.Partition &&
@@ -261,7 +263,9 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 		}
 		t.adoptDefinition(tab, m, c)
 		load := t.Index
-		if m.Offline != nil { // the OFFLINE table uses this index as its load ID
+		// This is the REALTIME table of a hybrid table. It cannot use the log index as its load ID,
+		// because the OFFLINE table does.
+		if m.Offline != nil {
 			load = noLoad
 		}
 		if err := t.adoptSegments(t.Table(tab.Id), m, named, load); err != nil {
@@ -348,7 +352,9 @@ func (t *tx) adoptSegment(tab *pb.Table, seg *pb.Segment, number int, load uint6
 	seg.TableId, seg.VisibleIndex = tab.Id, t.Index
 	for _, id := range []*uint64{&seg.Load, &seg.Reread} {
 		if *id != 0 {
-			*id = load // must stay nonzero, but the old ID belongs to the source table
+			// The old ID refers to a load of the source table. Replace it instead of clearing it,
+			// because a zero ID would mean that no load produced the segment.
+			*id = load
 		}
 	}
 	if len(seg.Origins) > 0 {

@@ -26,7 +26,8 @@ func (s *State) Recovered(clusterID string, now time.Time) *State {
 	for _, tab := range slices.Collect(s.Tables()) {
 		for _, seg := range s.writeSegments(tab) {
 			t.endWritten(tab, seg, clusterstate.RecoveryEndReason(s.ClusterID))
-			// Replicas of an ended segment wait for the file of a replica that is listed as serving.
+			// Clear Serving. Otherwise the other replicas would wait for the segment file from a
+			// server that is listed there.
 			ended := clone(t.Segment(seg.Name))
 			ended.Serving = nil
 			t.setSegment(ended)

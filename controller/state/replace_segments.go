@@ -81,7 +81,9 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	for _, seg := range old {
 		t.makeVisible(seg)
 	}
-	t.expireSnapshots(l.TableId) // a segment can record only one visibility interval
+	// Invalidate older snapshots. The restored segments were invisible for a while, which their
+	// metadata cannot represent: it holds only one visibility interval.
+	t.expireSnapshots(l.TableId)
 	t.unsupersede(l.TableId, old)
 	t.clampBoundary(l.TableId, brought)
 	l = clone(l)
@@ -90,8 +92,8 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	return l, nil
 }
 
-// unsupersede marks loads as intact again after their segments are restored, so that repeating them
-// stays idempotent. Segments merged from several loads are not counted.
+// unsupersede clears the superseded mark of the loads whose segments have been restored, so that
+// repeating such a load is a no-op again. Segments merged from several loads are not counted.
 func (t *tx) unsupersede(tableID uint32, back []*pb.Segment) {
 	rows := map[uint64]uint64{} // by load
 	for seg := range t.TableSegments(tableID) {

@@ -24,7 +24,8 @@ import (
 // The rows may differ from the originals, so replacements get new sequence numbers. They are
 // reserved before the rows are known, and the reread fails if a replacement needs more.
 
-// beginReread opens the load and asks the consuming segments to end.
+// beginReread opens the load that re-ingests part of a stream, and requests that the affected
+// consuming segments be sealed.
 func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, error) {
 	l := &pb.Load{
 		Id: t.Index, TableId: tab.Id, Key: fmt.Sprintf("reread.%d", t.Index), Mode: pb.LoadMode_LOAD_REREAD,
@@ -43,7 +44,8 @@ func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, 
 	return l, nil
 }
 
-// rereading returns the open load that reads a partition again, 0 if none does.
+// rereading returns the ID of the open load that is re-ingesting a partition, or 0 if there is
+// none.
 func (s *State) rereading(tableID, partition uint32) uint64 {
 	for l := range s.TableLoads(tableID) {
 		if l.Status == pb.LoadStatus_LOAD_OPEN && rangeOf(l, partition) != nil {
@@ -62,8 +64,9 @@ func rangeOf(l *pb.Load, partition uint32) *pb.RereadRange {
 	return nil
 }
 
-// stageReplacements creates the replacements once the last segment of the range has ended. It
-// returns how many sequence numbers they reserve after that segment.
+// stageReplacements creates the empty staged segments that a re-ingestion fills, once the last
+// segment of the range has ended. It returns how many row sequence numbers they reserve after that
+// segment.
 func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 	l := t.Load(ended.Reread)
 	r := rangeOf(l, ended.Partition)
@@ -93,8 +96,10 @@ func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64
 	return numbers
 }
 
-// reservedSeqs returns how many sequence numbers the replacement of seg may use: one per record,
-// unless seg has more rows than records. Then rejected and skipped records count at its average.
+// reservedSeqs returns how many row sequence numbers to reserve for re-ingesting seg. That is
+// normally one per stream record. If unnesting gave seg more rows than records, it is seg's row
+// count plus an estimate for the previously rejected and skipped records, based on seg's average
+// rows per record.
 func (t *tx) reservedSeqs(seg *pb.Segment) uint64 {
 	_, _, skipped := t.RereadEnd(seg)
 	rows := clusterstate.SeqCount(seg)
@@ -132,8 +137,8 @@ func (s *State) gapAfter(seg *pb.Segment) *pb.Gap {
 	return nil
 }
 
-// RereadEnd returns the end offset of seg's replacement. It includes the following gap if that is
-// known to be small, and more is then the number of records in the gap.
+// RereadEnd returns the offset at which re-ingesting seg ends. If seg is followed by a gap that is
+// known to be small, the range includes the gap, and more is the number of records in it.
 func (s *State) RereadEnd(seg *pb.Segment) (end []byte, text string, more uint64) {
 	if g := s.gapAfter(seg); g != nil && g.Missing >= 0 && g.Missing <= maxRereadGap {
 		return g.ToOffset, g.ToText, uint64(g.Missing)

@@ -41,8 +41,9 @@ func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	return nil, nil
 }
 
-// openReady opens the first segment of every partition of a table that has
-// none and waits for no parent. A partition without placement goes to fallback.
+// openReady opens the first segment of each new partition of a table, unless the partition must
+// wait for its parent shards to be fully consumed. A partition without assigned servers is placed
+// on the servers in fallback.
 func (t *tx) openReady(tab *pb.Table, placements []*pb.Placement, fallback []string) {
 	for _, p := range slices.Collect(t.TablePartitions(tab.Id)) {
 		if p.Opened || p.Done || !t.parentsDone(p) {
@@ -71,8 +72,8 @@ func (s *State) parentsDone(p *pb.Partition) bool {
 	return true
 }
 
-// Waiting returns the partitions of a table that have no segment yet, whether
-// or not they still wait for a parent.
+// Waiting returns the partitions of a table that have no segment yet, including those whose parent
+// shards are still being consumed.
 func (s *State) Waiting(tableID uint32) []*pb.Partition {
 	var out []*pb.Partition
 	for p := range s.TablePartitions(tableID) {
@@ -182,8 +183,8 @@ func (s *State) following(seg *pb.Segment) *pb.Segment {
 	return nil
 }
 
-// openNext opens the successor of an ended segment, skipping taken sequence numbers that a reread
-// has reserved.
+// openNext opens the successor of an ended segment. taken is the number of row sequence numbers to
+// skip because a re-ingestion has reserved them.
 func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndSegmentRequest) *pb.Segment {
 	next := &pb.Segment{
 		TableId: ended.TableId, Partition: ended.Partition, Sequence: ended.Sequence + 1, Replicas: ended.Replicas,
@@ -222,8 +223,8 @@ func (t *tx) putGap(g *pb.Gap) {
 	t.changed(&pb.Change{Entity: &pb.Change_Gap{Gap: g}})
 }
 
-// finishPartition marks a partition as read to its end and opens those that
-// waited for it.
+// finishPartition marks a partition as fully consumed, and opens the child partitions that were
+// waiting for it.
 func (t *tx) finishPartition(tab *pb.Table, ended *pb.Segment, taken uint64, placements []*pb.Placement) {
 	if p := t.Partition(ended.TableId, ended.Partition); p != nil {
 		p = clone(p)
@@ -285,7 +286,9 @@ func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Se
 func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) {
 	seg := t.Segment(r.GetSegment())
 	switch {
-	case seg == nil && t.FileShared(r.GetUri()): // "not found" would make the caller delete a shared file
+	// The segment is gone, but a clone or backup uses its file. Report success, because "not found"
+	// would make the caller delete the file.
+	case seg == nil && t.FileShared(r.GetUri()):
 		return &pb.SegmentResponse{}, nil
 	case seg == nil:
 		return nil, apierr.NotFound("segment %q does not exist", r.GetSegment())
@@ -304,7 +307,8 @@ func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) 
 	return &pb.SegmentResponse{Segment: seg}, nil
 }
 
-// assignSegments moves segments whose replicas are still the expected ones.
+// assignSegments sets the replicas of segments. Each assignment is a compare-and-swap that applies
+// only if the segment still has the expected replicas.
 func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 	for _, a := range c.Assignments {
 		seg := t.Segment(a.Segment)
@@ -333,7 +337,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			continue
 		}
 		if c.Reason == ReasonRetention && seg.RetiredMicros != 0 && t.cmd.Version >= cmdversion.WithIdempotentExpiry {
-			continue // A concurrent retention pass or a merge was first, and snapshots still read the segment.
+			continue // Another retention pass or a merge has already retired the segment. Do not drop it, because snapshots may still read it.
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.Status == pb.SegmentStatus_SEGMENT_ENDED && !c.Lost && seg.RetiredMicros == 0 {
 			return nil, apierr.Conflict("segment %s is not committed yet and cannot be deleted", name)
@@ -351,7 +355,8 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(seg.Records), Reason: c.Reason,
 			})
 		}
-		if seg.RetiredMicros == 0 { // already handled for a retired segment
+		// The loads of a retired segment were already updated when it was retired.
+		if seg.RetiredMicros == 0 {
 			t.supersede(seg)
 		}
 		gone = append(gone, seg)

@@ -14,7 +14,9 @@ import (
 // transaction's writes follow in the same log entry, so the transaction is equivalent to one that
 // ran entirely at that entry. Comparing whole tables also detects phantoms.
 func (t *tx) validateReads(c *pb.ValidateReads) error {
-	// A leader of the previous release logs a batch with this command, and then rejects the batch.
+	// A leader on the previous release appends a batch with this command to the log, but rejects
+	// the batch when it applies it. Upgraded controllers must reject it too, or their states would
+	// diverge.
 	if t.cmd.Version < cmdversion.WithLocks {
 		return api.Errorf(http.StatusUnprocessableEntity, "the transaction cannot commit until all controllers have been upgraded")
 	}

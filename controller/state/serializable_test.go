@@ -20,8 +20,9 @@ func TestValidateReadsRejectsStreamTables(t *testing.T) {
 	m.rejected(api.ErrConflict, "dropped", validate(2))
 }
 
-// TestEntriesOfOlderLeader applies what an upgraded broker sent through a leader of the previous
-// release. The outcome must be that leader's, or the controllers diverge.
+// TestEntriesOfOlderLeader applies commands that an upgraded broker proposed through a leader on
+// the previous release. The outcome must be the same as on that leader, or the controllers' states
+// would diverge.
 func TestEntriesOfOlderLeader(t *testing.T) {
 	h := newHistory(t)
 	write := h.command(1, nil, h.writes(h.a, 1, "x"))

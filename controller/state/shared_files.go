@@ -17,8 +17,8 @@ import (
 // written, and may also be referenced by clones and backups. It is deleted with the last reference.
 // An unreferenced file cannot gain a reference, so deletion does not race with cloning.
 
-// fileID hashes the last three path elements, which survive a move of the deep store. A collision
-// only delays deletion.
+// fileID identifies a deep store file by a hash of its last three path elements, which do not
+// change if the deep store is moved. A collision only delays the file's deletion.
 func fileID(uri string) uint64 {
 	parts := strings.Split(uri, "/")
 	return xxhash.Sum64String(strings.Join(parts[max(len(parts)-3, 0):], "/"))

@@ -24,7 +24,7 @@ func adoption(name string, m *pb.Manifest) *pb.Command {
 		bareTable(name), {Body: &pb.Command_AdoptManifest{AdoptManifest: &pb.AdoptManifest{Table: name, Manifest: m}}}}}}}
 }
 
-// loadFile gives a table one more segment.
+// loadFile loads one more segment into a table.
 func (m *machine) loadFile(tab *pb.Table) {
 	m.must(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: tab.Id, Key: fmt.Sprint(m.index), Mode: pb.LoadMode_LOAD_APPEND,
 		Files: []uint64{m.index, 1}}}})
@@ -122,7 +122,7 @@ func TestStaleManifest(t *testing.T) {
 	m.rejected(api.ErrConflict, "was deleted concurrently", &pb.Command{Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: "b", Uri: "u"}, Files: manifest.Segments}}})
 }
 
-// A clone of a clone knows the files that its rows came from, and would not load them again.
+// A clone of a clone inherits the record of loaded input files, so it does not load them again.
 func TestCloneKnowsLoadedFiles(t *testing.T) {
 	m := newMachine(t)
 	m.must(bareTable("t"))
@@ -135,7 +135,8 @@ func TestCloneKnowsLoadedFiles(t *testing.T) {
 	}
 }
 
-// A multipart command takes effect only when joined, survives a snapshot, and leaves no parts.
+// A multipart command takes effect only when its parts are joined. The parts survive a snapshot and
+// are removed by the join.
 func TestCommandInParts(t *testing.T) {
 	m := newMachine(t)
 	raw, err := proto.Marshal(bareTable("t"))

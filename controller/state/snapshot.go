@@ -20,13 +20,14 @@ func (s *State) ServerEntities(yield func(*pb.Change) bool) bool {
 	return s.clusterEntities(yield) && s.tableEntities(yield)
 }
 
-// BrokerEntities is like ServerEntities, for what every broker watches.
+// BrokerEntities is like ServerEntities, but yields the entities that every broker watches.
 func (s *State) BrokerEntities(yield func(*pb.Change) bool) bool {
 	return s.clusterEntities(yield) && entity.Each(s.Jobs(), yield, jobstate.JobChange) &&
 		entity.Each(s.Objects(), yield, sqlcatalog.ObjectChange) && s.commits.Entities(yield)
 }
 
-// TableMetadata is like ServerEntities, for a table's versions, partitions, gaps and history.
+// TableMetadata is like ServerEntities, but yields one table's versions, partitions, gaps and
+// history.
 func (s *State) TableMetadata(tableID uint32, yield func(*pb.Change) bool) bool {
 	key := sortedmap.Key32(tableID)
 	return entity.Each(s.TableVersions(tableID), yield, versionChange) && entity.Each(s.TablePartitions(tableID), yield, entity.Partition) &&

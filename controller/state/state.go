@@ -180,18 +180,19 @@ func (s *State) ChangedSegments(before *State) iter.Seq2[*pb.Segment, *pb.Segmen
 	return s.segments.ChangedSegments(&before.segments)
 }
 
-// ChangedTables returns the sorted IDs of the tables with ChangedSegments.
+// ChangedTables returns the sorted IDs of the tables for which ChangedSegments yields a segment.
 func (s *State) ChangedTables(before *State) (ids []uint32) {
 	return s.segments.ChangedTables(&before.segments)
 }
 
-// Held returns an instance's totals for a table, or for all tables if tableID is 0. They are
-// maintained incrementally, so that placement need not scan segments.
+// Held returns the totals of a table's segments that are assigned to an instance. tableID 0 means
+// all tables. The totals are maintained incrementally, so that placement need not scan segments.
 func (s *State) Held(tableID uint32, instance string) segindex.Held {
 	return s.totals.Held(tableID, instance)
 }
 
-// Holds iterates over a table's totals per instance, in ID order.
+// Holds iterates, in ID order, over the instances that hold segments of a table, with the totals of
+// those segments.
 func (s *State) Holds(tableID uint32) iter.Seq2[string, segindex.Held] {
 	return s.totals.Holds(tableID)
 }
@@ -200,7 +201,7 @@ func (s *State) Holds(tableID uint32) iter.Seq2[string, segindex.Held] {
 // of their replicas.
 func (s *State) Unsettled() iter.Seq[*pb.Segment] { return s.totals.Unsettled(&s.segments) }
 
-// NumUnsettled returns how many Unsettled yields.
+// NumUnsettled returns the number of segments that Unsettled yields.
 func (s *State) NumUnsettled() int { return s.totals.NumUnsettled() }
 
 // CommitLog returns a copy of the commit log of the temporal tables.

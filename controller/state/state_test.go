@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
-// machine applies commands one after the other.
+// machine is a test harness that applies a sequence of commands to a State.
 type machine struct {
 	t     testing.TB
 	st    *State
@@ -142,8 +142,7 @@ func durable(segment, uri string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{InstanceId: "s", Segment: segment, Uri: uri}}}
 }
 
-// table makes a table t with the columns a and b and partition 0, and returns
-// its id.
+// table creates the table "t" with columns "a" and "b" and partition 0, and returns its ID.
 func (m *machine) table() uint32 {
 	m.must(putSchema("t", "a", "b"))
 	m.must(createTable("t", "a", "b"))
@@ -182,7 +181,7 @@ func TestColumnIDs(t *testing.T) {
 	}
 	f("a=1 b=2 c=3", "a", "b", "c")
 	f("a=1 c=3", "a", "c")
-	f("a=1 b=4 c=3", "a", "b", "c") // dropped and added again: another column
+	f("a=1 b=4 c=3", "a", "b", "c") // a column that is dropped and added again gets a new ID
 	tab := m.st.TableByName("t")
 	if tab.SchemaVersion != 4 || len(tab.SchemaHistory) != 3 || tab.NextColumnId != 5 {
 		t.Errorf("table %v", tab)
@@ -439,7 +438,7 @@ func TestAssignAndDelete(t *testing.T) {
 	}
 }
 
-// program makes a long random sequence of commands, valid and not.
+// program generates a long random sequence of valid and invalid commands.
 func program(seed uint64, n int) []*pb.Command {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	probe := &machine{t: &testing.T{}, st: New()}
@@ -579,8 +578,8 @@ func watch(m map[string]string, c *pb.Change) {
 	m[key] = string(raw)
 }
 
-// checkChains expects the segments of every partition to follow each other,
-// and at most one of them, the last, to consume.
+// checkChains checks that the segments of every partition are contiguous, and that only the last
+// one can be consuming.
 func checkChains(t *testing.T, s *State) {
 	t.Helper()
 	var last *pb.Segment

@@ -17,7 +17,7 @@ import (
 // new stream, and the next segment begins there. Segment and row sequence numbers continue, so the
 // ledger covers all generations.
 
-// startGeneration makes next the first segment of a new generation.
+// startGeneration makes next the first segment that a partition reads from a re-created stream.
 func (t *tx) startGeneration(next *pb.Segment, stream string) {
 	next.Generation++
 	next.Stream = stream
@@ -31,7 +31,8 @@ func (t *tx) startGeneration(next *pb.Segment, stream string) {
 }
 
 // changePartition updates the stream identity of a partition that has none yet or is not being
-// consumed. An active partition changes streams through its consumer, which knows the end offset.
+// consumed. For an active partition, the consumer must request the switch, because only the
+// consumer knows the last offset read from the old stream.
 func (t *tx) changePartition(old, in *pb.Partition) {
 	if in.Stream == "" || in.Stream == old.Stream {
 		return

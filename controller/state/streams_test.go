@@ -91,12 +91,13 @@ func TestStreamRecreated(t *testing.T) {
 	if p := m.st.Partition(id, 0); p.Stream != "y" || p.Generation != 1 {
 		t.Errorf("partition %v", p)
 	}
-	// Another replica's late proposal gets the same answer.
+	// A late proposal from another replica gets the same response.
 	m.must(end(first.Name, "090", 90, withNewStream("y", "000")))
 	if m.last(id, 0).Name != next.Name {
 		t.Error("a second proposal made a second generation")
 	}
-	// Twice in a row, with nothing read in between: two gaps that end at offset 0.
+	// Switching streams twice with no records in between records two gaps that both end at offset
+	// 0.
 	m.must(end(next.Name, "000", 0, withNewStream("z", "000")))
 	m.must(end(m.last(id, 0).Name, "030", 30))
 	if n := len(slices.Collect(m.st.Gaps())); n != 2 {

@@ -87,7 +87,8 @@ func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 	return out, nil
 }
 
-// stageSwap validates and stages an attempt's output, which servers then download.
+// stageSwap validates and stages the output segments of a subtask attempt, which servers then
+// download.
 func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	l, err := t.openLoad(c.Load)
 	switch {
@@ -157,9 +158,9 @@ func originsOf(seg *pb.Segment) []uint64 {
 	return []uint64{seg.Load}
 }
 
-// checkRowsPreserved checks that the new segments account for exactly the rows of the old ones, so
-// that a faulty worker cannot lose or duplicate rows. forgets allows removing rows of a temporal
-// table.
+// checkRowsPreserved checks that a task's output segments (made) account for exactly the rows of
+// its inputs (old), so that a faulty worker cannot lose or duplicate rows. If forgets is true, the
+// task may remove rows from a temporal table.
 func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
 	if len(old) == 0 {
 		return nil // nothing is replaced
@@ -187,7 +188,8 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 	return checkRangesPreserved(old, made)
 }
 
-// checkRangesPreserved checks that each new segment of a stream covers a run of old ones.
+// checkRangesPreserved checks that each output segment of a task covers the same stream range as a
+// sequence of consecutive input segments.
 func checkRangesPreserved(old, made []*pb.Segment) error {
 	old, made = slices.SortedFunc(slices.Values(old), segindex.Compare), slices.SortedFunc(slices.Values(made), segindex.Compare)
 	for _, s := range made {

@@ -170,7 +170,8 @@ func TestSwapConflicts(t *testing.T) {
 	})
 }
 
-// A load stays idempotent after its segments are merged, but not after they are replaced.
+// Repeating a load is still a no-op after its segments have been merged, but not after they have
+// been replaced.
 func TestMergedLoadsStayIdempotent(t *testing.T) {
 	m, tab := offline(t)
 	first := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND))

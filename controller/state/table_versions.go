@@ -28,7 +28,7 @@ func (s *State) TableVersions(tableID uint32) iter.Seq[*pb.TableVersion] {
 	return sortedmap.Values(s.versions, sortedmap.Key32(tableID))
 }
 
-// TableVersion returns a definition that a table had, nil if it is not known.
+// TableVersion returns one version of a table's definition, or nil if the history does not have it.
 func (s *State) TableVersion(tableID, version uint32) *pb.TableVersion {
 	v, _ := s.versions.Get(partitionKey(tableID, version))
 	return v

@@ -159,7 +159,8 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 		case t.cmd.Version < cmdversion.WithReplicas:
 			return nil, apierr.Conflict("table %s_%s exists; hybrid tables are not supported until the cluster has been upgraded", old.Name, old.Type)
 		case t.cmd.Version >= cmdversion.WithSealedHybrids && len(slices.Collect(t.TableBlocks(old.Id))) > 0:
-			// The time boundary comes from sealed segments, so queries would omit these rows.
+			// The time boundary is computed from sealed segments only, so queries would omit the
+			// table's unsealed rows.
 			return nil, apierr.Conflict("table %q cannot become a hybrid table while it has unsealed rows: call POST /tables/%s_%s/forceCommit, wait for the seal, and retry", old.Name, old.Name, old.Type)
 		}
 		other = old
@@ -202,7 +203,8 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	if len(list) == 0 {
 		return nil, apierr.NotFound("table %q does not exist", strings.TrimSuffix(c.Name+"_"+c.Type, "_"))
 	}
-	if other := t.OtherHalf(list[0]); other == nil || len(list) == 2 { // otherwise dependents use the remaining table
+	// If one table of a hybrid pair remains, dependent objects keep using that table.
+	if other := t.OtherHalf(list[0]); other == nil || len(list) == 2 {
 		if err := t.objects.CheckUnused(list[0].Id, "table "+list[0].Name); err != nil {
 			return nil, err
 		}

@@ -7,8 +7,8 @@ import (
 )
 
 // CheckUncommitted returns a conflict if the deleted rows or the keys of an open transaction
-// conflict with a committed transaction, so that the open one can no longer commit. It ignores row
-// locks, which may be released in time.
+// conflict with a committed transaction, which means that the open transaction can no longer
+// commit. It ignores row locks, because they may be released before the commit.
 func (s *State) CheckUncommitted(w *pb.TableWrites) error {
 	tab := s.Table(w.TableId)
 	if tab == nil {

@@ -44,7 +44,7 @@ func TestUsage(t *testing.T) {
 	s = reported(t, s, now, "p", 1, now, "x", "y")
 	before := s
 	s = reported(t, s, now, "p", 1, now, "x", "y")             // retry after a lost response
-	s = reported(t, s, now, "q", 1, now.Add(5*time.Hour), "x") // by a clock that is ahead
+	s = reported(t, s, now, "q", 1, now.Add(5*time.Hour), "x") // reported by a node whose clock is ahead
 	s = reported(t, s, now, "p", 2, now.Add(-time.Hour), "x")
 	want("USAGE_HOUR 26-01-30T21 x 1", "USAGE_HOUR 26-01-30T22 x 2", "USAGE_HOUR 26-01-30T22 y 1")
 	if first := slices.Collect(before.Usage().Rows())[0]; first.Counts.Queries != 1 {

@@ -25,13 +25,14 @@ func blockKey(tableID uint32, firstSeq uint64) string {
 	return sortedmap.Key32(tableID) + sortedmap.Key64(firstSeq)
 }
 
-// TableBlocks iterates over the committed blocks of a table whose rows are not in the deep
-// store yet, in the order of their rows.
+// TableBlocks iterates, in row order, over a table's committed blocks whose rows are not in the
+// deep store yet.
 func (s *State) TableBlocks(tableID uint32) iter.Seq[*pb.WriteBlock] {
 	return sortedmap.Values(s.blocks, sortedmap.Key32(tableID))
 }
 
-// BucketBlocks is TableBlocks for the bucket that contains the row from, starting at that row.
+// BucketBlocks is like TableBlocks, but covers a single bucket. The sequence number from selects
+// both the bucket and the starting row.
 func (s *State) BucketBlocks(tableID uint32, from uint64) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
 		for _, b := range sortedmap.From(s.blocks, blockKey(tableID, from)) {
@@ -52,7 +53,9 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	if t.writers.Deduplicate(t.entry(), c) {
 		return nil
 	}
-	if t.cmd.Version >= cmdversion.WithRequestKeys { // a leader of the previous release logs the key, but ignores it
+	// A leader on the previous release appends the request key to the log but ignores it, so
+	// entries of older versions must ignore it here too.
+	if t.cmd.Version >= cmdversion.WithRequestKeys {
 		if err := t.requests.Claim(t.entry(), c.Request); err != nil {
 			return err
 		}
@@ -121,8 +124,9 @@ func (t *tx) write(w *pb.TableWrites) error {
 	return t.deleteNewRows(tab, fresh)
 }
 
-// appendBlocks numbers the rows of new blocks, records their keys and stream offsets, and sets the
-// first row of each block in fresh.
+// appendBlocks assigns sequence numbers to the rows of new blocks, and records their keys and
+// stream offsets. It also sets firstSeq in the elements of fresh, which hold deletes within the new
+// blocks.
 func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDeletes) error {
 	first := t.Partition(tab.Id, clusterstate.WritePartition)
 	if !first.GetOpened() {
@@ -146,7 +150,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 		p, b := changed[bucket], clone(in)
 		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, clusterstate.NextSeq(bucket, p), t.cmd.TimeMicros
 		if t.cmd.Version >= cmdversion.WithCommitKeys {
-			b.KeyHashes = nil // the commit log retains them
+			b.KeyHashes = nil // the commit log stores the hashes separately
 		}
 		if p.Written = b.FirstSeq + b.Rows; schema.BucketOfSeq(p.Written) != bucket {
 			return apierr.Invalid("bucket %d of table %q has run out of row numbers", bucket, tab.Name)
@@ -172,7 +176,8 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 	return nil
 }
 
-// checkBlock rejects a block that can no longer be committed. fence is Partition.StagedFromMicros.
+// checkBlock rejects a block that can no longer be committed. fence is the earliest acceptable
+// staging time, Partition.StagedFromMicros.
 func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock, fence int64) error {
 	switch {
 	case b.Bucket > tab.LastBucket || !t.Partition(tab.Id, schema.Bucket(b.Bucket).Partition()).GetOpened():
@@ -239,8 +244,8 @@ func (t *tx) skipLost(next *pb.Segment) {
 	t.dropBlocks(next.TableId, from, next.FirstSeq)
 }
 
-// checkWriteGap rejects a gap in the write partition unless an operator requested it, because the
-// rows were acknowledged.
+// checkWriteGap rejects a gap in a partition that SQL writes to, unless an operator requested it.
+// Such a gap discards rows that were acknowledged to clients.
 func checkWriteGap(seg *pb.Segment, r *pb.EndSegmentRequest, resume *pb.PartitionResume) error {
 	if !schema.IsWritePartition(seg.Partition) || r.Gap == nil || resume != nil {
 		return nil
@@ -268,7 +273,7 @@ func (s *State) writeSegments(tab *pb.Table) (out []*pb.Segment) {
 	return out
 }
 
-// sealWrites ends the write segments that have rows.
+// sealWrites ends the table's consuming segments that hold rows written by SQL.
 func (t *tx) sealWrites(tab *pb.Table, reason string) {
 	for _, seg := range t.writeSegments(tab) {
 		if seg.FirstSeq < t.Partition(tab.Id, seg.Partition).GetWritten() {

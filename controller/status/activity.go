@@ -38,7 +38,8 @@ type ActivitySample struct {
 	DiskUsed      uint64  `json:"diskUsedBytes"`
 }
 
-// activityHistory is soft state of the leader.
+// activityHistory holds recent samples of the cluster's load. It exists only in the leader's
+// memory.
 type activityHistory struct {
 	mu      sync.Mutex // guards samples
 	samples []ActivitySample

@@ -24,8 +24,8 @@ func storedBytes(st *state.State, tableID uint32) (n int64) {
 	return n
 }
 
-// overQuota returns the reasons why tables exceed cluster-level quotas, by table ID, assuming that
-// table growing gains more bytes.
+// overQuota returns, by table ID, the reason for each table that exceeds a cluster-level quota. The
+// parameter more is a number of bytes to add to the size of the table given by growing.
 func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[uint32]string {
 	rules := resource.ParseRules(maps.Collect(st.Settings()))
 	if !rules.LimitsStorage() {

@@ -50,8 +50,8 @@ type summaryCache struct {
 	took time.Duration
 }
 
-// summaryShare is the cache lifetime as a multiple of the computation time. It caps the cost at a
-// tenth of a core.
+// summaryShare is the lifetime of a cached Summary, as a multiple of the time taken to compute it.
+// That limits recomputation to about a tenth of a core.
 const summaryShare = 10
 
 // Summary returns a recent summary of all tables.
@@ -147,8 +147,8 @@ func (c consumption) sums() (rate float64, lag, freshness int64) {
 	return rate, lag, freshness
 }
 
-// TableInfo sums up a table, without its deleted rows. The row count of a consuming segment is the
-// highest that a replica reports.
+// TableInfo summarizes a table, excluding its deleted rows. For a consuming segment, it uses the
+// highest row count that any replica reports.
 func (rp *Reporter) TableInfo(t *pb.Table, reported map[string][]members.ReplicaReport) rest.TableInfo {
 	info := rest.TableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
 	sums := rp.sums.table(rp.Cluster.State(), t.Id)
@@ -185,7 +185,9 @@ type streamErrors map[string]string
 // StreamErrorsOf collects the ingestion errors that live servers report, by table name.
 func StreamErrorsOf(observed map[string]members.Observation) streamErrors {
 	out := streamErrors{}
-	for _, id := range slices.Backward(slices.Sorted(maps.Keys(observed))) { // the lowest ID wins
+	// Iterate in descending order, so that the stream error from the server with the lowest ID is
+	// the one that remains.
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(observed))) {
 		if !observed[id].Alive {
 			continue
 		}

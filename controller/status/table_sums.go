@@ -30,7 +30,8 @@ type segmentSums struct {
 // rowsAndBytes is the size of segments. rows includes the deleted rows.
 type rowsAndBytes struct{ rows, deleted, bytes uint64 }
 
-// followPeriod is the background update interval. It keeps each diff small and releases old states.
+// followPeriod is how often the per-table totals are updated in the background. Regular updates
+// keep each diff small and let old cluster states be garbage-collected.
 const followPeriod = 10 * time.Second
 
 // RunTotalsUpdater keeps the per-table totals current until shutdown.

@@ -38,8 +38,8 @@ func stateOf(t *testing.T, n int, keep func(int) bool) *state.State {
 	return st
 }
 
-// Totals follow the state in both directions. ALLUVIUM_SEGMENTS overrides the segment count, for
-// timing.
+// The totals stay correct when they are updated to a newer or to an older state. ALLUVIUM_SEGMENTS
+// overrides the segment count, for timing.
 func TestTableSums(t *testing.T) {
 	n, _ := strconv.Atoi(os.Getenv("ALLUVIUM_SEGMENTS"))
 	n = max(n, 5000)

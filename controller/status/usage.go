@@ -28,7 +28,8 @@ type Accountant struct {
 // which storage is charged, so a new leader resumes there.
 const storageSource = "storage"
 
-// storagePerTable scales the interval with the table count: ten minutes for 10,000 tables.
+// storagePerTable scales the interval between storage usage reports with the number of tables. For
+// 10,000 tables, the interval is ten minutes.
 const storagePerTable = 60 * time.Millisecond
 
 // Run records storage usage until ctx is done. It runs on the leader.

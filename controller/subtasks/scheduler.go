@@ -79,7 +79,9 @@ func (s *Scheduler) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*p
 		}
 		unit, err := s.grantSubtask(ctx, begin)
 		if err != nil && len(out.Units) > 0 {
-			break // the grants so far count against their attempts, so the worker must receive them
+			// Return the subtasks granted so far instead of the error. Each grant counts toward
+			// tasks.MaxGrants, even if the worker never receives it.
+			break
 		}
 		if err != nil {
 			return nil, err
@@ -132,7 +134,7 @@ func (s *Scheduler) failAttempt(ctx context.Context, l *pb.Load, reason string) 
 	return err
 }
 
-// unitOf describes an attempt to its worker.
+// unitOf builds the description of a subtask attempt that is sent to the worker.
 func (s *Scheduler) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
 	job := st.JobByNumber(l.Job)
 	plan, err := tasks.PlanOf(job)
@@ -184,7 +186,8 @@ func (s *Scheduler) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*p
 		return res, api.FromStatus(err)
 	}
 	l := s.Cluster.State().Load(r.Load)
-	if l == nil { // it may have begun a moment ago
+	// The attempt may be too recent to be in the local state.
+	if l == nil {
 		if err := s.Cluster.CatchUp(ctx); err != nil {
 			return nil, err
 		}
@@ -219,8 +222,8 @@ func (s *Scheduler) handleReport(ctx context.Context, l *pb.Load, r *pb.ReportUn
 	return &pb.ReportUnitResponse{Orphans: s.GC.Orphans(s.Cluster.State(), r.Objects)}, nil
 }
 
-// Step is the job step of tasks. It fails attempts whose lease has expired, and commits
-// attempts whose output servers have loaded.
+// Step is the jobs.StepFunc for background tasks. It fails the subtask attempts whose lease has
+// expired, and commits the attempts whose output segments the servers have loaded.
 func (s *Scheduler) Step(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	plan, err := tasks.PlanOf(job)
 	if err != nil {
@@ -242,11 +245,12 @@ func (s *Scheduler) Step(ctx context.Context, st *state.State, job *pb.Job) (*pb
 	return tasks.Step(s.Cluster.State(), job, plan), nil
 }
 
-// swap commits an attempt once servers have loaded its output, or aborts it after a conflicting
-// change.
+// swap commits a subtask attempt once servers have loaded its output, or aborts it after a
+// conflicting change.
 //
-// A built attempt has no lease, so swap must end every attempt that cannot succeed: one whose
-// output the servers keep failing to load, and one whose commit is rejected.
+// Once the output is built, the attempt no longer has a lease that could expire. swap must
+// therefore abort every attempt that cannot succeed, whether because servers keep failing to load
+// the output or because the commit is rejected.
 func (s *Scheduler) swap(ctx context.Context, st *state.State, job *pb.Job, l *pb.Load) error {
 	observed := s.Liveness.Observe(ctx)
 	if len(loads.Unloaded(st, l, observed)) > 0 {
@@ -294,7 +298,8 @@ func (s *Scheduler) Run(ctx context.Context) {
 	for s.Cluster.Sleep(ctx, s.TasksPeriod) {
 		st := s.Cluster.State()
 		if !s.hasMinion(ctx, st) {
-			continue // jobs would lock tables without making progress
+			// Without a minion, new jobs would lock their tables but make no progress.
+			continue
 		}
 		if err := s.GC.SealExpiredHistory(ctx, st); err != nil && ctx.Err() == nil {
 			s.Log.Warn("could not seal segments with expired history", "err", err)

@@ -36,7 +36,8 @@ type ChangeOptions struct {
 	// Other is the new definition of the other table of a hybrid pair. If it is nil, only renames
 	// apply to that table's config.
 	Other *Definition
-	// state includes the earlier commands of the same transaction. If it is nil, there are none.
+	// state is the cluster state after the earlier commands of the same transaction. It is nil if
+	// there are no such commands.
 	state *state.State
 	// name is the new table name, which the documents already use, or "".
 	name string

@@ -92,7 +92,9 @@ func (mgr *Manager) define(ctx context.Context, r *pb.DefineRequest) (*pb.Define
 		return nil, err
 	}
 	d.out.Index = res.Index
-	d.out.Changes = mgr.createdTables(d.out.Commands) // the log assigned other ids than the check did
+	// Read the new tables back, because their committed IDs differ from those assigned during
+	// validation.
+	d.out.Changes = mgr.createdTables(d.out.Commands)
 	mgr.Log.Info("definitions changed by SQL", "user", r.User, "commands", len(d.out.Commands))
 	return d.out, nil
 }
@@ -221,8 +223,8 @@ func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTabl
 // DropPending drops the table.
 const pendingGrace = time.Minute
 
-// DropPending drops the tables created by open transactions whose broker has died. A broker that
-// restarts drops its own.
+// DropPending drops the uncommitted tables of open transactions whose broker has died. A broker
+// that restarts drops its uncommitted tables itself.
 func (mgr *Manager) DropPending(ctx context.Context) error {
 	if mgr.Liveness.Leases.TermAge() < pendingGrace {
 		return nil

@@ -91,7 +91,8 @@ func (mgr *Manager) Parse(configJSON, schemaJSON []byte) (*Definition, error) {
 	return mgr.ParseWithSecrets(mgr.storedSecrets(configJSON), configJSON, schemaJSON)
 }
 
-// ParseWithSecrets is like Parse, but fills masked secrets from kept.
+// ParseWithSecrets is like Parse, but replaces masked secrets in the config with their values from
+// the parameter kept.
 func (mgr *Manager) ParseWithSecrets(kept redact.Secrets, configJSON, schemaJSON []byte) (*Definition, error) {
 	full, err := redact.RestoreSecrets(configJSON, kept)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// checkIngestionSupport rejects ingestion settings that a node of the previous release would
-// ignore. Such a node would derive other rows from the same records.
+// checkIngestionSupport rejects ingestion settings that a node on the previous release would
+// ignore. Such a node would produce different rows from the same records.
 func (mgr *Manager) checkIngestionSupport(t *schema.Table) error {
 	feature := newIngestionFeature(t)
 	if feature == "" {

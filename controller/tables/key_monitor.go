@@ -72,7 +72,8 @@ type tableKeys struct {
 
 // needs returns the keys that the table requires for queries and ingestion.
 func (t *tableKeys) needs(clusterKey string) (keys []string) {
-	if clusterKey != "" { // it encrypts unsealed SQL writes
+	// Every table needs the cluster key, which encrypts SQL writes until they are sealed.
+	if clusterKey != "" {
 		keys = append(keys, clusterKey)
 	}
 	for _, u := range t.Uses {
@@ -119,8 +120,8 @@ func (s *keyCache) status(key string) keyring.Status {
 	return status
 }
 
-// Survey rechecks the keys whose status is older than fresh. It returns the keys by table ID,
-// and the state that they reflect.
+// Survey rechecks each encryption key whose cached status is older than the duration fresh. It
+// returns the keys by table ID, and the cluster state that they reflect.
 func (mon *KeyMonitor) Survey(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*tableKeys) {
 	s := &mon.keys
 	s.mu.Lock()
@@ -166,7 +167,8 @@ func (mon *KeyMonitor) probeKey(ctx context.Context, key string, seg *pb.Segment
 	case !ofS3 || seg == nil || mon.DeepStore == nil:
 		return keyring.Status{}
 	}
-	// Only S3 may have access to the key, so read one byte of a segment.
+	// The key may be accessible only to S3, so test it by reading one byte of a segment that it
+	// encrypts.
 	ctx, cancel := context.WithTimeout(ctx, keyProbeTime)
 	defer cancel()
 	object, err := mon.DeepStore.Key(seg.Uri)

@@ -129,7 +129,7 @@ func (mgr *Manager) DefineLogical(ctx context.Context, config *schema.LogicalTab
 type tableUnion struct {
 	st     *state.State
 	schema *schema.Schema
-	tables map[string]*schema.Table // by their names with types
+	tables map[string]*schema.Table // keyed by table name, including the type suffix
 	view   LogicalView
 	uses   []uint32
 	errs   []error
@@ -157,7 +157,8 @@ func (u *tableUnion) define() {
 		parts = append(parts, "SELECT "+strings.Join(names, ", ")+" FROM "+u.refer(name, t)+where)
 	}
 	var older, later string
-	if u.paired() { // each has a time boundary of its own
+	// Read each pair as a hybrid table, which applies its own time boundary.
+	if u.paired() {
 		for _, name := range offline {
 			read(u.tables[name].Name, u.tables[name], "")
 		}

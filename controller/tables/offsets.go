@@ -36,7 +36,8 @@ const (
 	moveNone   = "none"
 )
 
-// moveProblem names the partitions that cannot be moved, "" when all can.
+// moveProblem describes the partitions whose offsets cannot be moved, or returns "" if there are
+// none.
 func moveProblem(p *rest.MovePlan) string {
 	var out []string
 	for _, m := range p.Moves {
@@ -47,7 +48,8 @@ func moveProblem(p *rest.MovePlan) string {
 	return strings.Join(out, "; ")
 }
 
-// Move atomically moves partitions to the wanted positions. A dry run only returns the plan.
+// Move atomically sets the stream offsets of partitions to the requested positions. A dry run only
+// returns the plan.
 func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*rest.MovePlan, error) {
 	if len(mgr.TransactionalPartitions(tab)) > 0 {
 		return mgr.moveTransactional(ctx, tab, wanted, dryRun)

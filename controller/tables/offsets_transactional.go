@@ -31,7 +31,8 @@ func (mgr *OffsetMover) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.Fe
 	return out
 }
 
-// moveTransactional is Move for tables with transactional ingestion.
+// moveTransactional implements Move for tables that ingest their stream through transactional
+// commits.
 func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*rest.MovePlan, error) {
 	for try := 1; ; try++ {
 		plan, ranges, err := mgr.planTransactional(ctx, tab, wanted)
@@ -56,7 +57,8 @@ func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wa
 	}
 }
 
-// planTransactional plans moving partitions to the wanted positions.
+// planTransactional plans the offset moves for a table that ingests its stream through
+// transactional commits.
 func (mgr *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*rest.MovePlan, []*pb.FedRange, error) {
 	fed := mgr.TransactionalPartitions(tab)
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}

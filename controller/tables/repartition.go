@@ -47,8 +47,8 @@ func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposeP
 	return err
 }
 
-// PartitionsWithKeyOverlap returns the names of the proposed partitions that can receive keys that the
-// table also reads from another partition.
+// PartitionsWithKeyOverlap returns the names of the proposed partitions that may share keys with
+// another partition of the table.
 func PartitionsWithKeyOverlap(st *state.State, def *schema.Table, proposed []*pb.Partition) (names []string) {
 	started := len(slices.Collect(st.TablePartitions(def.ID))) > 0
 	// A table that starts at the end of a resharded stream reads nothing from the parent shards.

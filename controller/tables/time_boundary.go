@@ -37,8 +37,8 @@ type Boundaries struct {
 	lastPass passState // owned by the leader loop
 }
 
-// boundaryPeriod is the interval between passes over all hybrid tables. Tables whose segments
-// changed are checked on every pass.
+// boundaryPeriod is how often the time boundaries of all hybrid tables are rechecked. A table whose
+// segments have changed is rechecked on the next call of Reconcile.
 const boundaryPeriod = time.Minute
 
 // passState is retained between passes of Reconcile.
@@ -111,8 +111,8 @@ func isFuture(def *schema.Table, at int64, now time.Time) bool {
 	return ok && micros > now.Add(24*time.Hour).UnixMicro()
 }
 
-// isRetained reports whether the REALTIME table's retention covers from, so that the boundary may
-// move back to it.
+// isRetained reports whether the REALTIME table still retains rows as old as the time from. Only
+// then may the time boundary move back that far.
 func isRetained(def *schema.Table, realtime *pb.Table, from int64, now time.Time) bool {
 	cfg, _, _, _, err := pinotconf.ParsePinotTable(realtime.ConfigJson)
 	if err != nil || cfg.Retention == 0 {
@@ -179,8 +179,9 @@ func boundaryMargin(def *schema.Table) time.Duration {
 	return 24 * time.Hour
 }
 
-// ExtendImportedRange extends the time range of a segment imported from Pinot to the end of its rounding
-// bucket. Otherwise the REALTIME table would return the rows of the last bucket again.
+// ExtendImportedRange extends the time range of a segment imported from Pinot to the end of the
+// interval to which its timestamps were rounded down. Otherwise the time boundary would fall inside
+// that interval, and the REALTIME table would return the interval's rows a second time.
 func (mgr *Boundaries) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) error {
 	realtime := mgr.Cluster.State().OtherHalf(offline)
 	if offline.Type != string(schema.Offline) || realtime == nil || !seg.HasTime {
@@ -239,7 +240,9 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]members.Obser
 		}
 	}
 	if !out.none {
-		out.known = true // older rows elsewhere only make the boundary earlier
+		// One known timestamp is enough. Any older rows in unreported segments would only permit an
+		// earlier boundary.
+		out.known = true
 	} else if !out.known {
 		out.none = false
 	}
@@ -257,10 +260,10 @@ func consumerReports(tab *pb.Table, observed map[string]members.Observation) map
 	return told
 }
 
-// SealedBefore reports whether all rows older than before are in sealed segments, and the consumers
-// have caught up. Once a partition has sealed a row at or after late, its older unsealed rows are
-// ignored; otherwise a few late rows in each segment would block it forever. Times are in
-// microseconds.
+// SealedBefore reports whether all rows older than the time before are in sealed segments, and the
+// consumers have caught up. Once a partition has sealed a row with a timestamp of at least late,
+// its older unsealed rows are ignored. Otherwise a few late arrivals in each segment would keep the
+// result false forever. Times are in microseconds.
 func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
@@ -289,8 +292,9 @@ func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 	return true
 }
 
-// withoutUnmoved drops the segments that RealtimeToOfflineSegmentsTask has not processed from names,
-// unless they are older than twice the retention period.
+// withoutUnmoved filters names, the segments about to expire. It omits those that
+// RealtimeToOfflineSegmentsTask has not processed yet, unless they are older than twice the
+// retention period.
 func (mgr *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, error) {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {

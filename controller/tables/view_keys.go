@@ -31,7 +31,8 @@ func (mon *KeyMonitor) viewSources(st *state.State) map[uint32][]*pb.Table {
 		}
 	}
 	for tab := range st.Tables() {
-		if !bytes.Contains(tab.ConfigJson, []byte(schema.ViewQuery)) { // avoids decoding
+		// A substring search rules out most tables without decoding their config.
+		if !bytes.Contains(tab.ConfigJson, []byte(schema.ViewQuery)) {
 			continue
 		}
 		if def := lookup.ScheduledLoadTable(tab); def != nil && lookup.ViewQuery(def.Config) != "" {
@@ -41,9 +42,9 @@ func (mon *KeyMonitor) viewSources(st *state.State) map[uint32][]*pb.Table {
 	return out
 }
 
-// keySource returns the table whose key a view should use, or nil for no key. It returns the view
-// itself if its key matches a source, or if no source ever had that key, which means that an
-// administrator chose it.
+// keySource returns the table whose encryption key a materialized view should use, or nil for no
+// key. It returns the view itself if its key should not change: either the key matches that of a
+// source table, or no source ever had that key, which means that an administrator chose it.
 func keySource(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.Table) {
 	var none schema.Encryption
 	own := clusterstate.Encryption(view.ConfigJson)

@@ -10,12 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The expiry task removes the expired rows of a temporal table once per horizon. It rewrites all
-// segments of a bucket in one subtask, because a row can supersede rows in any of them.
+// The expiry task removes the expired rows of a temporal table each time its retention horizon
+// advances. It rewrites all segments of a bucket in one subtask, because a row can supersede rows
+// in any of them.
 
 func init() {
 	Add(&Type{Name: schema.TaskForget, Plan: planExpiry, Always: func(s *Scope) bool { return s.Table.GetHorizon() != nil }})
-	Add(&Type{Name: schema.TaskErase, Urgent: true}) // planned per request, from its predicate
+	// This type has no Plan function, because each ERASE plans its own subtasks from its predicate.
+	Add(&Type{Name: schema.TaskErase, Urgent: true})
 }
 
 func planExpiry(s *Scope) ([]Subtask, error) {
@@ -24,7 +26,8 @@ func planExpiry(s *Scope) ([]Subtask, error) {
 }
 
 // PendingExpiry examines the buckets whose expired rows have not been removed yet. It returns a
-// subtask for each that is ready, and for each of the others a segment that is not durable yet.
+// subtask for each bucket that can be rewritten now. For each remaining bucket, it returns a
+// segment that must first reach the deep store.
 func PendingExpiry(st *state.State, tab *pb.Table) (ready []Subtask, awaited []*pb.Segment) {
 	h := tab.GetHorizon()
 	if h == nil {
@@ -55,10 +58,13 @@ func expiryMark(b schema.Bucket) string {
 	return schema.TaskForget + "." + strconv.Itoa(int(b))
 }
 
-// durablePrefix returns the leading durable segments of a bucket, which must cover the rows below
-// sequence number written. If they do not, waits is the first segment still to be uploaded. Later
-// durable segments are included because a removal records a digest of all rows below some sequence
-// number, which must never decrease.
+// durablePrefix returns a bucket's segments up to the first one that is not in the deep store. They
+// must cover all sequence numbers below written; otherwise durablePrefix returns only waits, the
+// first segment still to be uploaded.
+//
+// Durable segments beyond written are included too. Each removal of rows records a digest of all
+// rows below some sequence number, and that number must never decrease from one removal to the
+// next.
 func durablePrefix(st *state.State, table uint32, b schema.Bucket, written uint64) (segs []*pb.Segment, waits *pb.Segment) {
 	for seg := range st.PartitionSegments(table, b.Partition()) {
 		switch {

@@ -35,10 +35,12 @@ const (
 	// mergeAge is the minimum time since a segment ended, so that servers and brokers have finished
 	// the handoff.
 	mergeAge = 10 * time.Minute
-	// minMergeInputs is the minimum number of inputs, unless no later segment can join them.
+	// minMergeInputs is the minimum number of segments to merge. Fewer are merged only if adding
+	// the next segment would exceed the time span limit.
 	minMergeInputs = 8
-	// mergeSpan limits the time range of a merged segment, as does a tenth of the retention,
-	// because retention drops whole segments. Temporal tables have no limit.
+	// mergeSpan limits the time range of a merged segment, because retention can drop only whole
+	// segments. The range is also limited to a tenth of the table's retention period. Temporal
+	// tables have no limit.
 	mergeSpan = 24 * time.Hour
 	// mergeRows and mergeBytes limit the output, and maxMergeInputs the number of inputs.
 	mergeRows      = 5_000_000
@@ -64,7 +66,9 @@ func planMerge(s *Scope) ([]Subtask, error) {
 	}
 	if len(levels) == 0 {
 		for run := range p.runs() {
-			if p.inPlace(run[0]) { // batch segments keep the size that the user chose
+			// Batch-loaded segments are not merged automatically, so that they keep the size that
+			// the user chose.
+			if p.inPlace(run[0]) {
 				p.grow(run)
 				p.aggregate(run)
 			}
@@ -117,8 +121,9 @@ func (p *merger) add(segs []*pb.Segment, how mergeSettings) {
 // configured level.
 const aggregatedLevel = "aggregated"
 
-// aggregate adds a rollup subtask for each eligible segment that no merge covers, because it may be
-// too large or never get enough neighbors.
+// aggregate adds a rollup subtask for each eligible segment that is not part of a merge. Such a
+// segment might otherwise never be rolled up, because it is too large to merge or has too few
+// neighbors.
 func (p *merger) aggregate(run []*pb.Segment) {
 	if !p.s.Def.Config.Ingestion.RollsUp() {
 		return
@@ -155,10 +160,12 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 		for seg := range p.s.State.TableSegments(p.s.Table.Id) {
 			ready := clusterstate.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.EndedMicros <= oldest && !p.taken[seg.Name]
 			if !clusterstate.Visible(seg) {
-				continue // does not interrupt a run
+				continue // an invisible segment does not separate its neighbors
 			}
 			if n := len(run); n > 0 && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && run[n-1].Partition == seg.Partition {
-				run = run[:n-1] // a starting consumer needs the previous segment
+				// Do not merge the segment that directly precedes the consuming segment, because a
+				// consumer needs it at startup.
+				run = run[:n-1]
 			}
 			if len(run) > 0 && !(ready && p.joins(run[len(run)-1], seg)) && !flush() {
 				return
@@ -190,7 +197,9 @@ func (p *merger) grow(run []*pb.Segment) {
 		span = min(span, r/10)
 	}
 	if p.s.Table.GetTemporal() {
-		span = math.MaxInt64 // retention never drops its segments, and each one slows key lookups
+		// Retention never drops the segments of a temporal table, and every additional segment
+		// slows key lookups, so merge without a time limit.
+		span = math.MaxInt64
 	}
 	for from := 0; from < len(run); {
 		w := window{span: span, def: p.s.Def}
@@ -203,7 +212,8 @@ func (p *merger) grow(run []*pb.Segment) {
 			continue
 		}
 		if w.largest*2 > w.rows && w.rows > 0 {
-			from += w.at + 1 // skip past a segment that the merge would not double
+			// The merge would not double its largest input, so restart after that segment.
+			from += w.at + 1
 			continue
 		}
 		if to-from >= minMergeInputs || w.past && to-from > 1 {
@@ -252,8 +262,8 @@ func (w *window) take(seg *pb.Segment) bool {
 	return true
 }
 
-// mergeLevel is a level of Pinot's MergeRollupTask: rows of a bucket of time are
-// merged once it is older than the buffer.
+// mergeLevel is one level in the config of Pinot's MergeRollupTask. The segments of a time bucket
+// are merged once the bucket is older than the level's buffer period.
 type mergeLevel struct {
 	name           string
 	bucket, buffer time.Duration
@@ -263,7 +273,7 @@ type mergeLevel struct {
 	sums           map[string]string
 }
 
-// mergeLevels reads the levels of a config, those of the shortest buckets first.
+// mergeLevels parses the levels of a MergeRollupTask config, in ascending order of bucket size.
 func mergeLevels(c schema.TaskConfig) []mergeLevel {
 	names := map[string]bool{}
 	sums := map[string]string{}
@@ -318,7 +328,9 @@ func (p *merger) level(levels []mergeLevel, at int) {
 		for _, seg := range run {
 			b, ok := p.bucketOf(seg, l)
 			fits := ok && rank(seg) <= at && seg.Rows <= l.rows
-			between := !fits && p.inPlace(seg) // its neighbors cannot be merged across it
+			// An in-place merge needs consecutive segments, so a segment that is left out ends the
+			// current group.
+			between := !fits && p.inPlace(seg)
 			if len(list) > 0 && (!ok || between || b != bucket || rows+seg.Rows > l.rows || len(list) == maxMergeInputs) {
 				flush(list)
 				list, rows = nil, 0
@@ -342,7 +354,7 @@ func (p *merger) bucketOf(seg *pb.Segment, l *mergeLevel) (int64, bool) {
 	return oldest / width, true
 }
 
-// rounding returns the widths that the time column is rounded to, in its own unit.
+// rounding returns the granularity to which a merge rounds the time column, in that column's unit.
 func (p *merger) rounding(width time.Duration) map[string]int64 {
 	name := p.s.Def.Config.TimeColumn
 	i := p.s.Def.Schema.Index(name)
@@ -350,7 +362,7 @@ func (p *merger) rounding(width time.Duration) map[string]int64 {
 		return nil
 	}
 	f := &p.s.Def.Schema.Fields[i]
-	unit := time.Microsecond // of timestamps
+	unit := time.Microsecond // the unit of timestamp columns
 	switch {
 	case f.Type.ID == schema.TypeDate:
 		unit = 24 * time.Hour

@@ -26,7 +26,7 @@ type Planner struct {
 	mu      sync.Mutex
 	last    *state.State          // state in the previous pass
 	checked map[uint32]time.Time  // last check, by table
-	turn    map[uint32]string     // by table, the type of task that began last
+	turn    map[uint32]string     // by table: the task type that was started last, for round-robin
 	runs    map[subject]time.Time // when each schedule was last evaluated
 	notes   map[subject]Note
 	defs    map[uint32]*definition // parsed definitions by table ID

@@ -86,9 +86,9 @@ func TestMergeLevels(t *testing.T) {
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","tableMaxNumTasks":"1"}}`, "s0+s2", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.maxNumRecordsPerSegment":"150"}}`, "", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.bufferTimePeriod":"6d"}}`, "s0+s2", two...)
-	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"}}`, "", at(3, 1), [2]int64{day(3), day(4)}) // one spans two buckets
+	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"}}`, "", at(3, 1), [2]int64{day(3), day(4)}) // the second segment spans two days
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.mergeType":"rollup"}}`, "s0", at(3, 1))
-	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...) // a week later
+	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...) // the weekly level is not due yet
 }
 
 func TestSchedule(t *testing.T) {

@@ -79,7 +79,9 @@ func planOffline(s *Scope) ([]Subtask, error) {
 	m := &mover{s: s, field: &s.Def.Schema.Fields[at]}
 	tick := m.field.Tick()
 	bucket := max(s.Settings.Period("bucketTimePeriod", moveBucket), tick, time.Millisecond)
-	m.bucket = (bucket + (tick-bucket%tick)%tick).Microseconds() // round up: a bucket ending within a tick would lose rows
+	// Round the bucket size up to a multiple of the time column's unit. A bucket that ended between
+	// two representable times would lose rows.
+	m.bucket = (bucket + (tick-bucket%tick)%tick).Microseconds()
 	m.collect()
 	from, to, ok := m.window(offline)
 	if !ok || to > s.Now.Add(-s.Settings.Period("bufferTimePeriod", moveBuffer)).UnixMicro() || !m.complete(to) {
@@ -99,7 +101,7 @@ func hasOpenBackfill(s *Scope) bool {
 	return false
 }
 
-// mover plans the next bucket of a table.
+// mover plans which time bucket of a REALTIME table to copy to the OFFLINE table next.
 type mover struct {
 	s      *Scope
 	field  *schema.Field
@@ -127,9 +129,9 @@ func (m *mover) collect() {
 	}
 }
 
-// strayBuckets guards against outliers. Only a segment's time range is known, so one row at time 0
-// would cause a run for every bucket since 1970. If no segment ends within this many buckets, they
-// are all moved in one run.
+// strayBuckets guards against outlier timestamps. The planner knows only a segment's time range, so
+// one row at time 0 would cause a task run for every time bucket since 1970. If no segment ends
+// within this many buckets, one run moves all of those buckets together.
 const strayBuckets = 32
 
 // window returns the next non-empty time range after the watermark or, on the first run, after the
@@ -211,7 +213,7 @@ func (m *mover) unit(offline *pb.Table, from, to int64) ([]Subtask, error) {
 			continue
 		}
 		if r.seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
-			return nil, nil // it is being uploaded
+			return nil, nil // wait until the segment has been uploaded
 		}
 		u.Reads, u.Rows, u.Bytes = append(u.Reads, r.seg.Name), u.Rows+r.seg.Rows, u.Bytes+r.seg.Bytes
 	}

@@ -47,9 +47,9 @@ func planReencrypt(s *Scope) ([]Subtask, error) {
 	return units[:min(len(units), s.Settings.Int(schema.TaskMaxUnits, maxSubtasks))], nil
 }
 
-// encryptedAs reports whether seg matches e, which has been in effect from since (Unix
-// microseconds). A KMS alias cannot be compared with an ARN, so it matches if this table wrote the
-// file after since.
+// encryptedAs reports whether seg is encrypted as the config e requires. since is the time, in Unix
+// microseconds, at which e took effect. If e names its KMS key by an alias, which cannot be
+// compared with the segment's key ARN, seg matches if this table wrote the file at or after since.
 func encryptedAs(seg *pb.Segment, e schema.Encryption, since int64) bool {
 	switch {
 	case seg.EncryptedBy != e.Key, seg.Encryption != e.SSE:

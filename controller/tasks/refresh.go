@@ -17,7 +17,9 @@ import (
 
 func init() {
 	Add(&Type{Name: schema.TaskRefresh, Plan: planRefresh})
-	Add(&Type{Name: schema.TaskPurge, Urgent: true}) // planned per request, from its predicate
+	// This type has no Plan function, because each purge request plans its own subtasks from its
+	// predicate.
+	Add(&Type{Name: schema.TaskPurge, Urgent: true})
 }
 
 // Limits of one rewrite subtask.
@@ -50,15 +52,17 @@ func hasJSONB(def *schema.Table) bool {
 	return slices.ContainsFunc(def.Schema.Fields, func(f schema.Field) bool { return f.Type == schema.JSONB })
 }
 
-// predatesSubColumns reports whether seg has JSON values in a format before segment.FormatShredded.
-// Later formats store no bounds for JSON, with or without sub-columns, so a segment is rewritten once.
+// predatesSubColumns reports whether seg stores JSON in a format older than segment.FormatShredded.
+// It detects that from min/max statistics on a JSON column, which newer formats never store. A
+// rewritten segment therefore does not match again, even if it got no sub-columns.
 func predatesSubColumns(seg *pb.Segment) bool {
 	stats, err := segment.DecodeStats(seg.ColumnStats)
 	return err == nil && slices.ContainsFunc(stats.Columns, func(c segment.ColumnStats) bool { return isJSON(c.Type) && c.HasRange })
 }
 
 // borrowedKey reports whether seg shares another table's file whose S3 encryption may differ from
-// e. This table's version history says nothing about that file. A key's ARN ends with its ID.
+// e. This table's config history does not show how that file was encrypted, so the segment's
+// metadata is compared directly. Keys are compared by suffix, because a key's ARN ends with its ID.
 func borrowedKey(seg *pb.Segment, e schema.Encryption) bool {
 	return seg.FileOf != "" && e.SSE != "" && (seg.Encryption != e.SSE || !strings.HasSuffix(seg.KmsKey, e.KMSKey))
 }
@@ -79,13 +83,13 @@ func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []
 	return out
 }
 
-// ofOtherSource reports whether a and b are in different partitions, one of which is the write or
-// load partition.
+// ofOtherSource reports whether segments a and b are in different partitions, at least one of which
+// holds SQL writes or batch loads instead of stream records.
 func ofOtherSource(a, b *pb.Segment) bool {
 	return a.Partition != b.Partition && max(a.Partition, b.Partition) >= clusterstate.WritePartition
 }
 
-// layouts is the history of a table's layouts, oldest first.
+// layouts is the history of a table's index and encryption configs (see layoutOf), oldest first.
 type layouts struct {
 	now    string
 	since  []int64
@@ -118,5 +122,5 @@ func (l *layouts) at(seg *pb.Segment) string {
 			return l.layout[i]
 		}
 	}
-	return l.now // it has had no other config
+	return l.now // the table's config has never changed
 }

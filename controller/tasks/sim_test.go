@@ -66,7 +66,7 @@ type sim struct {
 	leases  *Leases
 	work    []*simWork
 	rows    map[uint32]int // sealed rows of each partition
-	expired map[uint32]int // of these, deleted ones
+	expired map[uint32]int // sealed rows of each partition that retention has deleted
 	table   uint32
 	calm    bool
 	log     []string

@@ -16,7 +16,7 @@ type Status string
 
 // Subtask statuses.
 const (
-	Waiting   Status = "WAITING"   // for a worker
+	Waiting   Status = "WAITING"   // waiting for a worker
 	Running   Status = "RUNNING"   // a worker is building the new segments
 	Built     Status = "BUILT"     // servers are loading the new segments
 	Done      Status = "DONE"      // the swap is committed

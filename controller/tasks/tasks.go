@@ -37,7 +37,7 @@ type Subtask struct {
 	Bytes uint64 `json:"bytes"`
 }
 
-// Mark is the watermark of a task type on a table.
+// Mark is a watermark that records how far a task type has processed a table.
 type Mark struct {
 	Table uint32 `json:"table"`
 	Type  string `json:"type"`
@@ -65,8 +65,9 @@ type Scope struct {
 	Settings schema.TaskConfig
 	// Manual is true if a user requested the task.
 	Manual bool
-	// Sealed reports whether all rows older than before are sealed, except those that arrived after
-	// a row with time late. Times are Unix microseconds. If nil, segment metadata decides.
+	// Sealed reports whether all rows older than the time before are in sealed segments. It ignores
+	// stragglers that arrived after a row with a timestamp of at least late. Times are Unix
+	// microseconds. If Sealed is nil, the planner relies on segment metadata alone.
 	Sealed func(tab *pb.Table, before, late int64) bool
 }
 
@@ -80,7 +81,7 @@ type Type struct {
 	// Cluster marks a cluster-wide type. It runs once per Every, or only on request if Every is 0.
 	Cluster bool
 	Every   time.Duration
-	// Urgent types come before others when a worker is free.
+	// Urgent gives this type's subtasks priority when a worker becomes free.
 	Urgent bool
 }
 
@@ -89,14 +90,14 @@ var types = map[string]*Type{}
 // Add registers a task type. Call it only during initialization.
 func Add(t *Type) { types[t.Name] = t }
 
-// ByName returns a type of task, nil if there is none of that name.
+// ByName returns the task type with the given name, or nil if there is none.
 func ByName(name string) *Type { return types[name] }
 
-// Names returns the types of tasks.
+// Names returns the names of the registered task types.
 func Names() []string { return slices.Sorted(maps.Keys(types)) }
 
-// Job returns the job of a plan. While it is open no other task works on one of its
-// tables.
+// Job returns the job that executes a plan. The job locks the plan's tables, so no other task
+// rewrites them until it ends.
 func Job(kind string, tab *pb.Table, owner string, plan Plan) (*pb.Job, error) {
 	raw, err := json.Marshal(plan)
 	if err != nil {

@@ -20,7 +20,7 @@ var dist embed.FS
 // Prefix is the URL path of the console.
 const Prefix = "/ui/"
 
-// fallback is shown when the binary was built without the pages.
+// fallback is the page that is served if the binary was built without the web console.
 const fallback = `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>Alluvium</title></head>
 <body><h1>Alluvium controller</h1>
@@ -48,7 +48,7 @@ func handler(files fs.FS) http.Handler {
 			serveIndex(w, root)
 			return
 		}
-		// The names hold a hash of the content.
+		// Assets can be cached indefinitely, because their file names contain a content hash.
 		w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
 		w.Header().Add("Vary", "Accept-Encoding")
 		if !packed.serve(w, r) {

@@ -1,6 +1,6 @@
-// Command sbom writes the bill of materials of a binary as CycloneDX: the Go modules that
-// are linked into it, according to its build info, and the npm packages of the console.
-// It has neither a time nor a serial number, so that it is the same for the same binary.
+// Command sbom writes a binary's software bill of materials in CycloneDX format. It lists the Go
+// modules in the binary's build info and the npm packages of the console. The output has no
+// timestamp or serial number, so it is reproducible.
 //
 //	sbom VERSION BINARY PACKAGE-LOCK
 package main
@@ -74,7 +74,8 @@ func library(kind, name, version string) component {
 
 func modules(info *debug.BuildInfo) []component {
 	release := strings.TrimPrefix(info.GoVersion, "go")
-	if i := strings.IndexAny(release, " -"); i >= 0 { // experiments follow
+	// Strip the suffix that lists the enabled GOEXPERIMENT flags.
+	if i := strings.IndexAny(release, " -"); i >= 0 {
 		release = release[:i]
 	}
 	out := []component{library("golang", "stdlib", release)}

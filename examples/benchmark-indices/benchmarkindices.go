@@ -2,12 +2,13 @@
 package benchmarkindices
 
 import (
-	_ "embed" // for the documents
+	_ "embed" // for the embedded files
 	"strings"
 )
 
 //go:embed story.jsonl
 var story string
 
-// Story returns the records of the index that the README follows, in the order of the feed.
+// Story returns the records of the financial index that the README uses as its running example, in
+// stream order.
 func Story() []string { return strings.Split(strings.TrimSpace(story), "\n") }

@@ -4,7 +4,7 @@ package webtransactions
 
 import (
 	"bytes"
-	_ "embed" // for the documents
+	_ "embed" // for the embedded files
 	"strconv"
 )
 

@@ -6,8 +6,10 @@ import (
 	"slices"
 )
 
-// ApplyAliases replaces each of names, the field names of record t, that matches no column with
-// the field's first alias that matches an otherwise unused column. column returns nil for no match.
+// ApplyAliases maps Avro fields to columns through their aliases. names holds the field names of
+// record t and is updated in place: a name that matches no column is replaced with the field's
+// first alias that matches an unused column. column looks up a column by name and returns nil if
+// there is none.
 func ApplyAliases[C any](t *Type, names []string, column func(name string) *C) {
 	used := map[*C]bool{nil: true}
 	for _, name := range names {

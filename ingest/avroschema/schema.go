@@ -65,7 +65,7 @@ type Field struct {
 	defaultBytes []byte // in the binary encoding; set by ParseReader
 }
 
-// parser reads a schema; names holds the types that were given names.
+// parser parses an Avro schema. names holds the named types defined so far.
 type parser struct{ names map[string]*Type }
 
 // Limits on the nesting depth of schemas and values, and on the size of a fixed type.
@@ -87,7 +87,7 @@ func Parse(texts ...string) (t *Type, err error) {
 		}
 		var doc any
 		d := json.NewDecoder(strings.NewReader(text))
-		d.UseNumber() // A default can need all 64 bits.
+		d.UseNumber() // Decode numbers exactly, because a default of type long may not fit in a float64.
 		// Unlike Decode, Unmarshal rejects trailing text.
 		if err := cmp.Or(json.Unmarshal([]byte(text), new(json.RawMessage)), d.Decode(&doc)); err != nil {
 			return nil, fmt.Errorf("schema: %w", err)
@@ -128,7 +128,8 @@ func (p *parser) parse(doc any, space string, depth int) (*Type, error) {
 			if err != nil {
 				return nil, err
 			}
-			// The specification forbids this, and each repetition would multiply a decoder's plan.
+			// The Avro specification forbids duplicate types in a union. Accepting them would also
+			// let a small schema multiply the size of the decoding plan.
 			if seen[option] {
 				return nil, fmt.Errorf("schema: a union contains %v twice", o)
 			}

@@ -16,7 +16,8 @@ var valueKinds = map[string]ingest.ValueKind{
 	"local-timestamp-millis": ingest.TimestampValue, "local-timestamp-micros": ingest.TimestampValue, "local-timestamp-nanos": ingest.TimestampValue,
 }
 
-// ValueType describes the JSON that a Textual AvroReader writes for the type.
+// ValueType describes the JSON that decode.AvroReader produces for values of type t when its
+// Textual option is set.
 func (t *Type) ValueType() *ingest.ValueType {
 	types := map[*Type]*ingest.ValueType{}
 	var todo []*Type // Named types can form chains of any length, so this does not recurse.
@@ -54,7 +55,7 @@ func (t *Type) ValueType() *ingest.ValueType {
 	return root
 }
 
-// withoutNull returns the other option of a union with null, and any other type as it is.
+// withoutNull returns T if t is a union of null and T. It returns any other type unchanged.
 func (t *Type) withoutNull() *Type {
 	switch o := t.Options; {
 	case len(o) == 1, len(o) == 2 && o[1].Kind == Null:

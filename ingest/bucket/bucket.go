@@ -25,7 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Source is the files below a prefix, as a stream of one partition. It is safe for
+// Source presents the files under an S3 prefix as a stream with a single partition. It is safe for
 // concurrent use.
 type Source struct {
 	options
@@ -74,8 +74,9 @@ type (
 	}
 )
 
-// WithLedger returns a context for Open that specifies where the ledger is stored. Using the
-// context lets the location pass through wrappers of the source.
+// WithLedger returns a context that tells Open where to store the ledger, the ordered log of
+// discovered files. The location is passed in the context so that it reaches the source through any
+// wrappers.
 func WithLedger(ctx context.Context, store objstore.Store, prefix string) context.Context {
 	return context.WithValue(ctx, ledgerKey{}, ledgerLocation{store, prefix})
 }
@@ -197,7 +198,8 @@ func (s *Source) Open(ctx context.Context, partition uint32, at ingest.Position)
 	return s.startReader(p), nil
 }
 
-// Distance implements ingest.Source. Rows of files are not counted before they are read.
+// Distance implements ingest.Source. The number of rows in a file is not known until the file is
+// read.
 func (s *Source) Distance(from, to ingest.Offset) int64 {
 	if from == to {
 		return 0

@@ -272,7 +272,7 @@ func TestLostFiles(t *testing.T) {
 	w.put("p/d.json", "d")
 	follow(t, s, end).expect("d")
 
-	// A reader must not rebuild a lost ledger.
+	// If the ledger of discovered files is lost, a reader must not rebuild it.
 	s = w.source()
 	s.ledger = newLedger(w.deep, "sources/lost/")
 	var out *ingest.OutOfRangeError
@@ -327,7 +327,8 @@ func TestStoreErrors(t *testing.T) {
 	const want = "s3:ListObjectsV2 on s3://in/p/: missing permission s3:ListBucket"
 	for !strings.Contains((<-w.faults).Error(), want) {
 	}
-	// A listing that began before access was denied must not find this file, or no further listing would fail.
+	// Add this file only after a listing has failed. If a listing that began before access was
+	// denied found the file, no further listing would run into the error.
 	w.put("p/later.json", "later")
 	if _, err := s.Partitions(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("partitions: %v", err)

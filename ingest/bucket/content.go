@@ -24,9 +24,10 @@ type lostFileError struct{ why string }
 
 func (e *lostFileError) Error() string { return e.why }
 
-// content reads the version of a file that the ledger recorded. It tracks store errors because a
-// parser cannot distinguish a broken connection from a truncated file. Only truncation is seen by
-// every replica, so a store error must be retried and must not reject records.
+// content reads the version of a file that was recorded when the file was discovered. It tracks
+// object store errors itself, because a parser cannot distinguish a broken connection from a
+// truncated file. A truncated file looks the same to every replica, but a store error does not, so
+// a store error must be retried instead of causing rejected records.
 type content struct {
 	store objstore.Store
 	ledgerFile
@@ -124,7 +125,7 @@ func (c *content) Stream(ctx context.Context) (io.ReadCloser, error) {
 	return &trackedBody{r, c}, nil
 }
 
-// trackedBody is a response body that records read errors in its content.
+// trackedBody wraps a response body and reports read errors to the content that it belongs to.
 type trackedBody struct {
 	io.ReadCloser
 	c *content

@@ -90,7 +90,7 @@ func (l *ledger) has(key string) bool {
 	return ok
 }
 
-// entry returns an entry; the error is objstore.ErrNotFound for one that was not written.
+// entry returns a ledger entry, or objstore.ErrNotFound if the entry has not been written.
 func (l *ledger) entry(ctx context.Context, number uint64) (*entry, error) {
 	l.mu.Lock()
 	e := l.recent[number]

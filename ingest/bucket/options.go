@@ -37,7 +37,8 @@ const (
 // endpoint takes precedence.
 const DefaultEndpoint = "alluvium.s3.default.endpoint"
 
-// awsNames are the properties that objstore.Options knows. SQL spells them like access_key.
+// awsNames are the stream properties that map to objstore.Options. In SQL they are written in snake
+// case, such as access_key.
 var awsNames = []string{"region", "endpoint", "accessKey", "secretKey", "roleArn", "externalId", "roleSessionName", "stsEndpoint", "requesterPays"}
 
 // propertyOf returns the name of a property in lower case and without its prefix.

@@ -98,7 +98,7 @@ func (r *reader) run(ctx context.Context) error {
 	}
 }
 
-// step reads the rest of an entry, or looks for the next one.
+// step reads the remaining files of the current ledger entry, or checks for a new entry.
 func (r *reader) step(ctx context.Context) error {
 	if r.at.entry >= r.ledger.length() {
 		if err := r.ledger.catchUp(ctx); err != nil {

@@ -178,7 +178,8 @@ func (r *avroRows) atPlaceholder(t *avroschema.Type) bool {
 	return err == nil && (string(b) == placeholder || string(b) == placeholderMap)
 }
 
-// document decodes a value via JSON: a map whose keys are columns, or an unnested array.
+// document converts an Avro value to JSON and passes it to the JSON decoder. It is used for maps
+// whose keys are columns, and for unnested arrays.
 func (r *avroRows) document(s *avroStep, depth int) (reason string, err error) {
 	if r.in.text, err = r.in.AppendJSON(r.in.text[:0], s.typ, depth); err != nil {
 		return "", err
@@ -203,7 +204,8 @@ type avroEnvelope struct {
 	starts [][]byte
 }
 
-// planEnvelope returns nil for the schema of records that Debezium has flattened.
+// planEnvelope builds the decoding plan for a Debezium change event. It returns nil if the schema
+// describes events that Debezium has flattened to plain rows.
 func (d *jsonDecoder) planEnvelope(t *avroschema.Type) *avroEnvelope {
 	at := func(name string) int {
 		return slices.IndexFunc(t.Fields, func(f avroschema.Field) bool { return f.Name == name })
@@ -292,7 +294,7 @@ func (r *avroRows) absent(t *avroschema.Type) bool {
 	return err == nil && t.Options[i].Kind == avroschema.Null
 }
 
-// targetsOf returns the columns that take the value of a key.
+// targetsOf returns the columns that are filled from the given record key.
 func (n *node) targetsOf(key string) []*target {
 	if kid := n.find([]byte(key)); kid != nil {
 		return kid.targets

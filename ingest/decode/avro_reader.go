@@ -20,8 +20,8 @@ type AvroReader struct {
 	// leading \x.
 	Textual bool
 	b       []byte
-	// steps is the remaining budget of values. Some values occupy zero bytes, so a tiny record
-	// could otherwise declare billions.
+	// steps is the number of values that may still be decoded. Some Avro values occupy zero bytes,
+	// so without this budget a tiny record could declare billions of them.
 	steps int
 	text  []byte // a value as JSON
 	// invalid describes a value that AppendJSON consumed but could not convert.

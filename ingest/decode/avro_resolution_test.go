@@ -32,7 +32,7 @@ func TestAvroReaderSchema(t *testing.T) {
 			{"name":"b","aliases":["a"],"type":"string"},{"name":"e","type":{"type":"enum","name":"e","symbols":["X","Y"]},"default":"Y"}]}}]},
 		{"name":"first","type":"item","default":{"b":"z"}}]}`
 	d := decoderOf(t, "avro", opt, schema.Field{Name: "doc", Type: schema.JSON, Path: "$"}, schema.Field{Name: "big", Type: schema.Int64})
-	record := avro(1, 0, -2, 4, "p", "q", 0) // The array's block has a size in bytes.
+	record := avro(1, 0, -2, 4, "p", "q", 0) // The negative count -2 means that the array block's byte size follows.
 	const want = `{"new":1,"unset":null,"items":[{"b":"p","e":"Y"},{"b":"q","e":"Y"}],"big":9007199254740993,"raw":"ff",` +
 		`"m":{"k":[1.5,null,true]},"first":{"b":"z","e":"Y"}}`
 	out := decodeRecords(d, ingest.Record{Value: record})

@@ -15,7 +15,8 @@ var errLongText = errors.New("the value would exceed the limit of 128 MB when co
 
 var errLongList = errors.New("an array would exceed 128 MB")
 
-// NanosToMicros rounds half up, as text with nine fraction digits is rounded.
+// NanosToMicros converts nanoseconds to microseconds. It rounds half up, to match how timestamps
+// with nine fractional digits are parsed from text.
 func NanosToMicros(x int64) int64 {
 	q, r := x/1000, x%1000
 	if r < 0 {

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
 
-// fromText appends a JSON string. s is its value, raw its spelling with the
-// quotes.
+// fromText appends a JSON string. s is the unescaped value, and raw is the original JSON text
+// including the quotes.
 func (t *target) fromText(s, raw []byte) string {
 	switch t.op {
 	case opText:
@@ -70,7 +70,7 @@ func (t *target) putText(s []byte) string {
 	return ""
 }
 
-// putSized is putText for VARCHAR(n) and CHAR(n).
+// putSized implements putText for VARCHAR(n) and CHAR(n) columns.
 func (t *target) putSized(s []byte) string {
 	count := utf8.RuneCount(s)
 	if count > t.length {
@@ -134,7 +134,7 @@ func (t *target) date(s []byte) (int32, bool) {
 	return days, ok
 }
 
-// putInstant appends a point in time or its date.
+// putInstant appends a timestamp, or only its date if the column has type DATE.
 func (t *target) putInstant(micros int64, raw []byte) string {
 	if t.op == opInstant {
 		t.putInt64(micros)
@@ -153,7 +153,9 @@ func (t *target) putJSONString(s, raw []byte) string {
 	if len(inner) > 0 && (inner[0] == '{' || inner[0] == '[') {
 		sub := jsonscan.Scanner{MaxDepth: t.maxDepth}
 		if end := sub.Skip(inner, 0, 0); end == len(inner) {
-			if t.verbatim && len(bytes.Trim(s, " \t\r\n")) == len(inner) { // JSON allows no other whitespace
+			// Keep the surrounding whitespace only if it consists of the characters that JSON
+			// allows.
+			if t.verbatim && len(bytes.Trim(s, " \t\r\n")) == len(inner) {
 				inner = s
 			}
 			return t.fromJSON(inner)
@@ -180,7 +182,7 @@ func (t *target) putJSON(raw []byte) string {
 	return ""
 }
 
-// fromJSON appends an object or array, which is valid, as JSON text.
+// fromJSON appends a JSON object or array, which the caller has validated, as JSON text.
 func (t *target) fromJSON(raw []byte) string {
 	if t.typ.ID == schema.TypeJSONB || t.verbatim {
 		return t.putJSON(raw)
@@ -468,7 +470,7 @@ func withinDigits(c column.Int128, n uint8) bool {
 	return c.Cmp(limit.Coef) < 0 && c.Cmp(limit.Coef.Neg()) > 0
 }
 
-// fromBool appends true or false, given as the word.
+// fromBool appends a boolean, given as the JSON literal true or false.
 func (t *target) fromBool(word string) string {
 	v := word == "true"
 	switch t.op {

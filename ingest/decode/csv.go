@@ -41,7 +41,7 @@ func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	return d, nil
 }
 
-// header reads the names of the cells.
+// header parses the column names from a CSV header.
 func (r *csvRows) header(b []byte) (rest []byte, reason string) {
 	r.columns, r.names = r.columns[:0], r.names[:0]
 	rest, status := r.tokenizer.EachField(b, func(name csvtext.Field) bool {

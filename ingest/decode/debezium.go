@@ -22,7 +22,7 @@ import (
 // fields __deleted, __op and __source_ts_ms as Debezium's flattening does.
 type debezium struct {
 	d       *jsonDecoder
-	strict  []*target       // the columns that are lenient only in deletes
+	strict  []*target       // columns in which an invalid value rejects the event, except in a delete
 	changes []ingest.Change // of the current batch
 	// schemas caches embedded schemas by their text, which repeats in every event.
 	schemas map[string]*connectType
@@ -45,7 +45,8 @@ func IsChangeField(f *schema.Field) bool {
 	return DescribesOperation(f) || readsKey(f, changeTime)
 }
 
-// DescribesOperation reports whether the Debezium decoder fills a field with __deleted or __op.
+// DescribesOperation reports whether the Debezium decoder fills a field with the event's __deleted
+// or __op metadata.
 func DescribesOperation(f *schema.Field) bool {
 	return readsKey(f, changeDeleted) || readsKey(f, changeKind)
 }
@@ -145,7 +146,8 @@ func (c *debezium) noteFlattened() {
 	}
 }
 
-// noteUnchanged records that the event has a placeholder for the value at n.
+// noteUnchanged records that the event has Debezium's placeholder for an unchanged value, instead
+// of the value itself, at n.
 func (c *debezium) noteUnchanged(n *node) (reason string) {
 	if n.unnests {
 		return n.key + ": the event omits this unchanged array, so it cannot be unnested into rows"
@@ -169,7 +171,7 @@ const (
 	maxPlaceholderBytes = 192
 )
 
-// placeholders holds the forms of the placeholder as compact JSON.
+// placeholders holds each form of Debezium's placeholder for an unchanged value, as compact JSON.
 var placeholders = func() map[string]bool {
 	forms := map[string]bool{placeholderMap: true, strconv.Quote(placeholderMap): true, `["` + placeholderUUID + `"]`: true}
 	raw := []byte(placeholder)
@@ -181,7 +183,8 @@ var placeholders = func() map[string]bool {
 	return forms
 }()
 
-// isPlaceholder reports whether a valid JSON value is the placeholder.
+// isPlaceholder reports whether a valid JSON value is Debezium's placeholder for an unchanged
+// value.
 func isPlaceholder(value []byte) bool {
 	if len(value) < len(placeholder) || len(value) > maxPlaceholderBytes {
 		return false
@@ -200,7 +203,8 @@ type jsonEvent struct {
 	unwrapped                 bool // it has members other than schema and payload
 }
 
-// parse splits an object. It returns false if b is anything but one well-formed object.
+// parse splits a JSON object into its members. It returns false unless b is exactly one well-formed
+// object.
 func (e *jsonEvent) parse(s *jsonscan.Scanner, b []byte) bool {
 	*e = jsonEvent{}
 	end := s.Members(b, jsonscan.SkipSpace(b, 0), func(key, value []byte) bool {

@@ -19,8 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// DefaultMaxDepth is the nesting of objects and arrays that a record may have
-// when Options.MaxDepth is zero.
+// DefaultMaxDepth is the maximum nesting depth of objects and arrays in a record if
+// Options.MaxDepth is zero.
 const DefaultMaxDepth = 256
 
 // BytesFormat is the encoding of BYTES values in text records.
@@ -41,20 +41,21 @@ type Options struct {
 	MaxRecordBytes int
 	// MaxDepth bounds nesting; 0 means DefaultMaxDepth.
 	MaxDepth int
-	// IgnoreCase lets a record's key match a field whose name differs only by
-	// case when no key matches exactly. Fields without upper-case letters always do.
+	// IgnoreCase lets a record's key match a field case-insensitively if no key matches exactly.
+	// Fields whose names have no upper-case letters always match that way.
 	IgnoreCase bool
 	// Bytes is the format of BYTES values.
 	Bytes BytesFormat
 	// FillDefault reports whether a missing value becomes the field's default instead of NULL. It
 	// may be nil.
 	FillDefault func(*schema.Field) bool
-	// VerbatimJSON reports whether a json field keeps its whitespace. If it is nil, none does.
+	// VerbatimJSON reports whether a json field keeps its whitespace. If VerbatimJSON is nil,
+	// whitespace is removed from all json fields.
 	VerbatimJSON func(*schema.Field) bool
 	// UncheckedJSONB reports whether a jsonb field is exempt from jsonb.Check. It may be nil.
 	UncheckedJSONB func(*schema.Field) bool
-	// Runs requests the columns in Decoded.Runs, where strings repeated by unnesting are
-	// dictionary-encoded.
+	// Runs makes the decoder return its columns in Decoded.Runs. There, strings that unnesting
+	// repeats across rows are dictionary-encoded instead of copied.
 	Runs bool
 	// Unknown, if set, is called at least once for each top-level key that no field uses. It must
 	// not retain key.

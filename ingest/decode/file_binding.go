@@ -17,16 +17,18 @@ import (
 type fileBinding struct {
 	info       *ingest.FileInfo
 	partitions []boundPartition
-	unreadable error // rejects every record: a column needs a value that cannot be read
+	unreadable error // if set, a column needs an unreadable value and every record is rejected
 }
 
-// boundPartition holds the columns that a partition directory fills if a record lacks their key.
+// boundPartition holds the columns that take their value from a Hive-style partition directory,
+// such as year=2024, if a record lacks the key.
 type boundPartition struct {
 	targets []*target
 	value   []byte
 }
 
-// bindFile prepares the decoder for the records of a file, or for other records if info is nil.
+// bindFile prepares the decoder for the records of a file. info is nil for records that do not come
+// from a file.
 func (d *jsonDecoder) bindFile(info *ingest.FileInfo) {
 	for _, t := range d.targets {
 		t.scalar().source = ingest.PlainValue
@@ -57,7 +59,7 @@ func (b *fileBinding) bind(n *node, typ *ingest.ValueType) {
 	if typ.Unreadable != nil && (len(n.children) > 0 || n.items != nil) {
 		b.unreadable = fmt.Errorf("%s: %w", n.key, typ.Unreadable)
 	}
-	elem := typ // Any value counts as a list of one.
+	elem := typ // A non-list value is treated as a one-element list.
 	if typ.Elem != nil {
 		elem = typ.Elem
 	}
@@ -89,8 +91,8 @@ func (b *fileBinding) bind(n *node, typ *ingest.ValueType) {
 	}
 }
 
-// firstUnreadable returns why a part of a value is missing from the records, or nil. Lists and maps
-// are unreadable only as a whole.
+// firstUnreadable returns the error for the first part of a type that the file reader cannot read,
+// or nil. Lists and maps are unreadable only as a whole.
 func firstUnreadable(typ *ingest.ValueType) error {
 	seen := map[*ingest.ValueType]bool{typ: true}
 	for todo := []*ingest.ValueType{typ}; len(todo) > 0; todo = todo[1:] {
@@ -106,8 +108,8 @@ func firstUnreadable(typ *ingest.ValueType) error {
 	return nil
 }
 
-// fillPartitions gives the values of the file's partition directories to the columns that the
-// current row has no value for. An explicit null is a value.
+// fillPartitions fills the columns that the current row lacks with the values of the file's
+// Hive-style partition directories. An explicit null in the row is not overridden.
 func (d *jsonDecoder) fillPartitions() bool {
 	for _, p := range d.file.partitions {
 		for _, t := range p.targets {
@@ -137,8 +139,9 @@ func (f *Filler) Partition(value []byte) string {
 	return f.Cell(value)
 }
 
-// fromTyped appends a JSON string or number whose type in the file is t.source. It restores the
-// value and hands it to the Filler method that a file load calls.
+// fromTyped appends a JSON string or number that represents a typed value from a file. It converts
+// the value back to its original type, t.source, and appends it with the same Filler method that a
+// batch load of the file would use.
 func (d *jsonDecoder) fromTyped(t *target, s []byte) string {
 	column := t.owner.filler
 	f := &d.typed

@@ -63,7 +63,7 @@ func (f *Filler) Tolerate(reason string) string {
 	return reason
 }
 
-// Copy appends row i of a column that was filled by the same field.
+// Copy appends row i of a column that was built for the same field.
 func (f *Filler) Copy(v *column.Vector, i int) { f.t.vec.AppendFrom(v, i) }
 
 // DelimitedList splits b at delimiter and appends the parts as a list, converting each as Untyped
@@ -112,7 +112,7 @@ func (f *Filler) Finish() *column.Vector {
 // Len returns the number of values so far.
 func (f *Filler) Len() int { return f.t.vec.N }
 
-// Bytes estimates the memory that the values so far take.
+// Bytes estimates the memory used by the values appended so far.
 func (f *Filler) Bytes() int { return vectorBytes(f.e.vec) }
 
 // Truncate drops the values from row n on.
@@ -326,7 +326,8 @@ func (f *Filler) Date(days int32) string {
 	case opText:
 		f.buf = time.Unix(int64(days)*86400, 0).UTC().AppendFormat(f.buf[:0], time.DateOnly)
 		return f.done(t.putText(f.buf))
-	case opFloat64: // it could mean days or ms
+	// A date as a floating-point number is ambiguous: the unit could be days or milliseconds.
+	case opFloat64:
 		return t.cannotConvert("date", time.Unix(int64(days)*86400, 0).UTC().AppendFormat(nil, time.DateOnly))
 	}
 	return f.Instant(int64(days) * microsPerDay)

@@ -125,9 +125,11 @@ func (t *target) rejection(reason string) string {
 	return t.name + ": " + reason
 }
 
-// endRow finishes a row whose values were put by fillers.
+// endRow finishes a row whose values were appended through Fillers.
 func (d *jsonDecoder) endRow() string {
-	d.root.at.filled = 0 // fillers do not maintain the count; force fillMissing
+	// Fillers do not count the filled columns. Reset the count, so that end checks every column for
+	// a missing value.
+	d.root.at.filled = 0
 	if !d.end(d.root.at) {
 		return d.reason()
 	}

@@ -42,7 +42,7 @@ func (r hostileRecord) String() string {
 	return fmt.Sprintf("%v with the schema %.2000q", hostile.Bytes(r.Value), r.Schema.Text)
 }
 
-// TestHostileRecords gives every decoder damaged records and damaged writer schemas.
+// TestHostileRecords runs every decoder on corrupted records and corrupted writer schemas.
 func TestHostileRecords(t *testing.T) {
 	seeds, texts := hostileSeeds(t), hostile.Texts()
 	fields := slices.DeleteFunc(slices.Clone(orderFields), func(f schema.Field) bool { return f.Name == "ms" })

@@ -202,8 +202,9 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	}
 }
 
-// retry discards the rows of a record that failed. If a key matched only by case, it decodes the
-// record again, giving exact keys precedence. It returns why the record is rejected, "" if it is not.
+// retry discards the rows of a record that failed to decode. If one of its keys matched only
+// case-insensitively, retry decodes the record again, giving exact matches precedence. It returns
+// the rejection reason, or "" if the record is now accepted.
 func (d *jsonDecoder) retry(r *ingest.Record, reason string) string {
 	d.discardRecord()
 	if !d.usedAlias {
@@ -279,7 +280,7 @@ func (d *jsonDecoder) read(b []byte) string {
 	return d.checkExpansion(len(b))
 }
 
-// reason formats the error that made a method return -1.
+// reason formats the recorded error after a parsing method has returned -1.
 func (d *jsonDecoder) reason() string {
 	if d.failed != nil {
 		return d.failed.name + ": " + d.ErrMsg
@@ -319,7 +320,9 @@ func (d *jsonDecoder) oneRow(b []byte, i, depth int) int {
 	switch {
 	case len(d.root.targets) == 0:
 		i = d.object(b, i+1, &d.root, depth+1)
-	case len(d.targets) == 1 && d.targets[0].parser != nil: // branch would scan the record twice
+	// The whole record goes into a single jsonb column. Bypass d.branch, which would scan the
+	// record twice.
+	case len(d.targets) == 1 && d.targets[0].parser != nil:
 		i = d.member(b, i, &d.root, depth)
 	default:
 		i = d.branch(b, i, &d.root, depth)
@@ -416,8 +419,9 @@ func quotedKey(n *node) string {
 	return n.quoted
 }
 
-// key reads a key that was not the expected one, without its opening quote. It
-// returns its node, as lookup does, and the position after it.
+// key is the slow path for an object key that differs from the predicted key. i is the position
+// after the opening quote. key returns the matching node (see lookup) and the position after the
+// closing quote.
 func (d *jsonDecoder) key(b []byte, i int, n *node) (*node, int) {
 	end, escaped := d.Text(b, i)
 	if end < 0 {
@@ -431,7 +435,7 @@ func (d *jsonDecoder) key(b []byte, i int, n *node) (*node, int) {
 	return d.lookup(n, key), end + 1
 }
 
-// member reads the value at a node.
+// member reads the JSON value that corresponds to a node of the path trie.
 func (d *jsonDecoder) member(b []byte, i int, n *node, depth int) int {
 	if i >= len(b) {
 		return d.Unexpected(b, i, "a value")
@@ -442,8 +446,8 @@ func (d *jsonDecoder) member(b []byte, i int, n *node, depth int) int {
 	return d.branch(b, i, n, depth)
 }
 
-// branch reads the value at a node that has fields below it or several fields
-// that take the value itself.
+// branch reads the JSON value for a node that has nested paths below it, or whose value goes into
+// several columns.
 func (d *jsonDecoder) branch(b []byte, i int, n *node, depth int) int {
 	if (len(n.children) > 0 || n.items != nil) && n.row == n.at.stamp {
 		d.discardDuplicate(n)
@@ -504,7 +508,7 @@ func (d *jsonDecoder) field(b []byte, i int, t *target, depth int) int {
 	return end
 }
 
-// list reads an array into a multi-value column; a scalar is an array of one.
+// list reads a JSON array into a multi-value column. A scalar is treated as a one-element array.
 func (d *jsonDecoder) list(b []byte, i int, t *target, depth int) int {
 	switch {
 	case b[i] == 'n':
@@ -554,7 +558,7 @@ func (d *jsonDecoder) null(b []byte, i int, t *target) int {
 	return i
 }
 
-// scalar reads any value that becomes one value of t.
+// scalar reads a JSON value of any kind and appends it to t as a single value.
 func (d *jsonDecoder) scalar(b []byte, i int, t *target, depth int) int {
 	switch c := b[i]; c {
 	case '"':
@@ -634,7 +638,7 @@ func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
 
 // composite reads an object or array into a text or JSON field.
 func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
-	if t.parser != nil { // Validate and convert jsonb in one pass. The code below explains a failure.
+	if t.parser != nil { // Fast path: validate and convert jsonb in one pass. On failure, fall through to the general path, which produces the error message.
 		var n int
 		if t.vec.Data, n = t.parser.AppendPrefix(t.vec.Data, b[i:], d.MaxDepth-depth); n >= 0 {
 			t.vec.AppendBytes(nil)

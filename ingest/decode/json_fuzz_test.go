@@ -119,7 +119,7 @@ func compareRow(t *testing.T, out *ingest.Decoded, row int, m map[string]json.Ra
 	compareJSON(t, out.Rows.Cols[1].Value(row), o["s"])
 }
 
-// compareJSON compares a JSON column's value with the raw value by meaning.
+// compareJSON checks that a JSON column's value is semantically equal to the raw input.
 func compareJSON(t *testing.T, got column.Value, want json.RawMessage) {
 	t.Helper()
 	if want == nil || string(want) == "null" {
@@ -169,7 +169,7 @@ func FuzzJSONScalars(f *testing.F) {
 				t.Fatalf("%s: %v %v", value, out.Rejected, out.Rows.Cols[0].Value(0))
 			}
 		}
-		// Only a JSON number: json.Number takes quoted ones and null too.
+		// Consider only real JSON numbers. json.Number also accepts quoted numbers and null.
 		var n json.Number
 		trimmed := bytes.TrimSpace(value)
 		if json.Unmarshal(value, &n) != nil || trimmed[0] != '-' && !jsonscan.IsDigit(trimmed[0]) {
@@ -200,7 +200,8 @@ func compareNumber(t *testing.T, out *ingest.Decoded, n string) {
 			t.Errorf("%s as float32: %s, want %v (%v)", n, rows(out), want, err)
 		}
 	case schema.KindDecimal:
-		// ParseDecimal rejects exponents of five digits, even of zero.
+		// Compare only if the reference parser succeeded. ParseDecimal rejects five-digit
+		// exponents, even in a number that is zero.
 		if exactErr == nil && (!taken || exact.Cmp(col.Decimals[0]) != 0) {
 			t.Errorf("%s as numeric: %s, want %v", n, rows(out), exact)
 		}

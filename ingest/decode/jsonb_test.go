@@ -37,7 +37,7 @@ func TestJSONBExpansionIsBounded(t *testing.T) {
 	}
 }
 
-// The single pass must accept and reject the same records as the scanner.
+// The single-pass jsonb parser must accept and reject the same records as the general JSON scanner.
 func TestJSONBSinglePassMatchesScanner(t *testing.T) {
 	field := schema.Field{Name: "j", Type: schema.JSONB, Path: "$"}
 	fast := newJSON(t, Options{MaxDepth: 3}, field)

@@ -224,7 +224,7 @@ func parseZonedTimestamp(s []byte) (micros int64, ok bool) {
 	if !ok || year < -290_000 || year > 290_000 {
 		return 0, false
 	}
-	const cycleYears, cycleDays = 400, 146_097 // after which the Gregorian calendar repeats
+	const cycleYears, cycleDays = 400, 146_097 // the Gregorian calendar repeats every 400 years
 	cycles := floorDiv(year-2000, cycleYears)
 	micros, ok = timetext.ParseTimestamp(append(strconv.AppendInt(nil, year-cycles*cycleYears, 10), s[end:]...), nil)
 	return micros + cycles*cycleDays*microsPerDay, ok

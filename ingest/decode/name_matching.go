@@ -16,8 +16,8 @@ import (
 // seen. From then on they are predicted and looked up like the schema's own keys, so case folding
 // and the report of unmatched fields cost nothing per record.
 
-// Bounds on the foreign keys of one decoder. Further keys are still matched, but more slowly, and
-// are not reported.
+// Limits on the cache of record keys that are not in the schema. Keys beyond the limits are still
+// matched, but more slowly, and are not reported as unmatched.
 const (
 	maxForeignKeys     = 512
 	maxForeignKeyBytes = 128
@@ -28,7 +28,8 @@ func isFolded(name string) bool {
 	return !strings.ContainsFunc(name, func(r rune) bool { return 'A' <= r && r <= 'Z' })
 }
 
-// alias returns an alias of the child that matches a key in any case, nil if there is none.
+// alias returns an alias node for the child that matches key case-insensitively, or nil if there is
+// none.
 func (n *node) alias(key []byte) *node {
 	var buf [64]byte
 	low := buf[:0]
@@ -56,8 +57,8 @@ func (n *node) find(key []byte) *node {
 	return k
 }
 
-// lookup returns the node of a key that a record has at n: a child, a foreign node, or nil for an
-// unmatched key that is not cached.
+// lookup resolves a record's key under n. It returns a child of n, a cached node for a key that is
+// not in the schema (see node.foreign), or nil for an unmatched key that is not cached.
 func (d *jsonDecoder) lookup(n *node, key []byte) *node {
 	if k := n.entry(key); k != nil || len(n.children) == 0 && n != &d.root {
 		return k
@@ -81,15 +82,18 @@ func (d *jsonDecoder) lookup(n *node, key []byte) *node {
 	return k
 }
 
-// aliased returns the node that receives the value of the foreign key k, nil if the value is to be
-// skipped. The JSON object that contains the key begins at b[start]; object is its serial number.
+// aliased returns the node that receives the value of k, a record key that has no exact match in
+// the schema. It returns nil if the value must be skipped. The JSON object that contains the key
+// begins at b[start]; object is its serial number.
 func (d *jsonDecoder) aliased(k *node, object uint64, b []byte, start int) *node {
 	to := k.aliasOf
 	if to == nil || to.exactIn == object {
 		return nil
 	}
-	// An exact key that follows normally just overwrites the value. Only if the record was
-	// rejected does Decode retry it with look-ahead, because the overwritten value may be the cause.
+	// This key matches only case-insensitively. If an exact match follows in the same object, it
+	// normally just overwrites the value. However, this value may get the record rejected first, so
+	// Decode retries a rejected record with lookAhead set, which searches for the exact key in
+	// advance.
 	if d.usedAlias = true; d.lookAhead && d.hasKey(b, start, object, to) {
 		to.exactIn = object
 		return nil
@@ -113,8 +117,8 @@ func (d *jsonDecoder) hasKey(b []byte, start int, object uint64, n *node) bool {
 	return found
 }
 
-// matchNames returns the child of n that receives each field of a format with a fixed list of
-// fields, nil for a field that no column takes.
+// matchNames maps the field names of a fixed-schema format, such as Avro or CSV, to the children of
+// n. An entry is nil if no column uses the field.
 func (d *jsonDecoder) matchNames(n *node, names []string) []*node {
 	out := make([]*node, len(names))
 	for i, name := range names {

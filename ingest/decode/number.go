@@ -185,9 +185,10 @@ func integerFast(b []byte, i int) (v int64, end int, ok bool) {
 var pow10f = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11,
 	1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22}
 
-// float64Of returns the nearest float64 of b, which parseNumber split into d.
-// Up to 2^53 × 10^±22 both factors are exact, so that one operation rounds
-// correctly.
+// float64Of returns the float64 nearest to the number b, which parseNumber has parsed into d. The
+// fast path applies if the mantissa is at most 2^53 and the exponent is within ±22. The mantissa
+// and the power of ten are then exact as float64 values, so one multiplication or division gives a
+// correctly rounded result.
 func float64Of(b []byte, d decimal, fits bool) (float64, bool) {
 	if !fits || d.mant > 1<<53 || d.exp > 22 || d.exp < -22 {
 		f, err := strconv.ParseFloat(string(b), 64)
@@ -203,7 +204,7 @@ func float64Of(b []byte, d decimal, fits bool) (float64, bool) {
 	return f * pow10f[d.exp], true
 }
 
-// float32Of is float64Of for float32.
+// float32Of is like float64Of, but returns a float32.
 func float32Of(b []byte, d decimal, fits bool) (float32, bool) {
 	if !fits || d.mant > 1<<24 || d.exp > 10 || d.exp < -10 {
 		f, err := strconv.ParseFloat(string(b), 32)

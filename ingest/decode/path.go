@@ -35,7 +35,7 @@ func pathSteps(f *schema.Field) ([][]string, error) {
 	return parseSteps(f.Path)
 }
 
-// parsePath is parseSteps for paths that go through no array.
+// parsePath is like parseSteps, but supports only paths without [*].
 func parsePath(path string) ([]string, error) {
 	steps, err := parseSteps(path)
 	switch {

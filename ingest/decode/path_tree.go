@@ -15,7 +15,7 @@ import (
 // comparison; a miss costs a hash lookup.
 type node struct {
 	key    string
-	quoted string // key and closing quote as in the record; "" if it needs escapes there
+	quoted string // the key plus its closing quote; "" if the key needs JSON escapes
 	// targets are the columns that take the value at this node.
 	targets  []*target
 	children []*node
@@ -37,10 +37,12 @@ type node struct {
 	// exactIn and absentIn are the latest JSON objects known to contain and to lack this exact key.
 	exactIn, absentIn uint64
 
-	table   []*node // the children and foreign keys; open addressing by keyHash, a power of two
+	// table is an open-addressing hash table of the children and of cached non-schema keys. It is
+	// indexed by keyHash, and its length is a power of two.
+	table   []*node
 	shift   uint
-	entries int // in table
-	// folded maps lower-case keys to aliases of the children that match in any case.
+	entries int // number of entries in table
+	// folded maps lower-case keys to alias nodes for the children that match case-insensitively.
 	folded map[string]*node
 
 	path   string // prefix for reporting unmatched child keys: empty, or ending in a dot
@@ -99,7 +101,7 @@ func (n *node) seal(ignoreCase bool) {
 		n.unnests = n.unnests || k.unnests
 		n.insert(k)
 		k.next = n.children[(i+1)%len(n.children)]
-		// Of keys that differ only by case the first in the schema wins.
+		// If several keys differ only by case, the first one in the schema wins.
 		if low := strings.ToLower(k.key); (ignoreCase || isFolded(k.key)) && n.folded[low] == nil {
 			n.folded[low] = &node{foreign: true, aliasOf: k}
 		}
@@ -107,7 +109,7 @@ func (n *node) seal(ignoreCase bool) {
 	n.first = n.children[0]
 }
 
-// resize rebuilds the hash table so that it is at most half full with that many keys.
+// resize rebuilds the hash table so that the given number of keys fills at most half of it.
 func (n *node) resize(keys int) {
 	old, width := n.table, bits.Len(uint(2*keys-1))
 	n.table, n.shift, n.entries = make([]*node, 1<<width), uint(64-width), 0
@@ -130,7 +132,7 @@ func (n *node) insert(k *node) {
 	n.entries++
 }
 
-// entry returns the child or foreign key with exactly that spelling, nil if there is none.
+// entry returns the child or cached non-schema key that matches exactly, or nil if there is none.
 func (n *node) entry(key []byte) *node {
 	if len(n.table) == 0 {
 		return nil

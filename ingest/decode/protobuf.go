@@ -76,8 +76,9 @@ type protoValue struct {
 	b      []byte
 }
 
-// Glue's serializer registers a map as a repeated message with the option map_entry, which
-// compilers reject in source text. A reserved name marks such a message instead.
+// glueMapEntry is a reserved field name that marks a message as a map entry. The AWS Glue
+// serializer registers a map as a repeated message with the option map_entry. Protobuf compilers
+// reject that option in source text, so it is replaced with this marker.
 const glueMapEntry = "__map_entry"
 
 func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) {

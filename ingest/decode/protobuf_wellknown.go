@@ -27,11 +27,12 @@ const (
 	knownValue
 )
 
-// isJSON reports whether the type represents JSON. Paths lead into that JSON, not into the fields.
+// isJSON reports whether the type represents a JSON value, as google.protobuf.Struct does. Column
+// paths then address that JSON value instead of the message's fields.
 func (k wellKnown) isJSON() bool { return k == knownStruct || k == knownListValue || k == knownValue }
 
-// wellKnownTypes has the number of fields of each type, because a registry may provide any
-// definition under a well-known name.
+// wellKnownTypes lists the well-known message types with their expected number of fields. The count
+// is verified because a schema registry may supply an arbitrary definition under a well-known name.
 var wellKnownTypes = map[protoreflect.FullName]struct {
 	known  wellKnown
 	fields int
@@ -57,7 +58,8 @@ func wellKnownOf(md protoreflect.MessageDescriptor) wellKnown {
 		return notKnown
 	}
 	for i := range fields.Len() {
-		if fields.Get(i).Kind() == protoreflect.GroupKind { // protoMessage omits groups
+		// protoMessage omits group fields, so the message would have fewer fields than expected.
+		if fields.Get(i).Kind() == protoreflect.GroupKind {
 			return notKnown
 		}
 	}
@@ -105,7 +107,8 @@ func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, n *node, 
 	return true, nil
 }
 
-// duration writes a Duration for a column of type interval, and reports whether there is one.
+// duration writes a google.protobuf.Duration as an interval literal. It writes nothing and returns
+// false unless n fills a column of type interval.
 func (r *protobufRows) duration(seconds int64, nanos int32, n *node) bool {
 	if n == nil || !slices.ContainsFunc(n.targets, func(t *target) bool { return t.typ.ID == schema.TypeInterval }) {
 		return false
@@ -114,7 +117,8 @@ func (r *protobufRows) duration(seconds int64, nanos int32, n *node) bool {
 	return true
 }
 
-// jsonValue writes a google.protobuf.Value, whose fields are alternatives. The first is null.
+// jsonValue writes a google.protobuf.Value as JSON. The message's fields form a oneof, whose first
+// field stands for null.
 func (r *protobufRows) jsonValue(m *protoMessage, values []protoValue, depth int) error {
 	for i := 1; i < len(m.fields); i++ {
 		f := &m.fields[i]

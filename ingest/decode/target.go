@@ -56,9 +56,9 @@ type target struct {
 	parseSQL     func([]byte, schema.Type) (column.Value, error) // opSQL: as Options.ParseSQL
 
 	source ingest.ValueKind // original type of the column's values in the current file
-	owner  *target          // the column: the target itself, or the list whose elements it takes
+	owner  *target          // the enclosing list's target for a list element; otherwise this target
 
-	lo, hi    int64 // opInt; opScaled: the bounds that the precision sets
+	lo, hi    int64 // range of valid values for opInt and opScaled
 	maxLength int   // opText: longer strings are truncated; 0 means no limit
 	length    int   // opText: n of VARCHAR(n) or CHAR(n); longer strings are rejected
 	padded    bool  // opText: CHAR(n)
@@ -76,7 +76,7 @@ type target struct {
 	parser    *jsonb.Parser // jsonb: shared by the values of a record; nil if unchecked or outside a decoder
 }
 
-// newTarget compiles a field.
+// newTarget builds the target that converts and stores the values of a field.
 func newTarget(f *schema.Field, opt Options) (*target, error) {
 	t, err := newScalarTarget(f, f.Type.Elem(), opt)
 	if err != nil {
@@ -237,8 +237,8 @@ func formatName(f schema.TimeFormat) string {
 	return [...]string{"TIMESTAMP", "EPOCH", "SIMPLE_DATE_FORMAT"}[f.Kind%3]
 }
 
-// appendArrival appends the stream's record timestamp, false if the type
-// cannot hold it.
+// appendArrival appends the stream record's timestamp. It returns false if the column's type cannot
+// hold it.
 func (t *target) appendArrival(micros int64) bool {
 	switch t.op {
 	case opInstant:
@@ -285,7 +285,7 @@ func (t *target) putFloat32(v float32) {
 	t.vec.N++
 }
 
-// putDays appends the date of a point in time, false if it is out of range.
+// putDays appends the date of a timestamp. It returns false if the date is out of range.
 func (t *target) putDays(micros int64) bool {
 	days := floorDiv(micros, microsPerDay)
 	if int64(int32(days)) != days {

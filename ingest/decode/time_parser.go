@@ -16,8 +16,8 @@ type timeParser struct {
 	kind    schema.TimeFormatKind
 	pattern *timetext.Pattern // FormatSimpleDate
 	loc     *time.Location    // FormatTimestamp: the default time zone
-	// nanos is the length of one tick of a number: a millisecond unless the
-	// format is EPOCH.
+	// nanos is the unit of numeric timestamps, in nanoseconds. The unit is a millisecond unless an
+	// EPOCH format specifies another.
 	nanos int64
 
 	last   [48]byte
@@ -41,7 +41,7 @@ func newTimeParser(f schema.TimeFormat) (*timeParser, error) {
 	return r, err
 }
 
-// tickNanos returns the length of an epoch format's tick.
+// tickNanos returns the time unit of an EPOCH format in nanoseconds.
 func tickNanos(f schema.TimeFormat) (int64, error) {
 	units := [...]time.Duration{schema.UnitMillis: time.Millisecond, schema.UnitNanos: time.Nanosecond,
 		schema.UnitMicros: time.Microsecond, schema.UnitSeconds: time.Second, schema.UnitMinutes: time.Minute,
@@ -53,7 +53,7 @@ func tickNanos(f schema.TimeFormat) (int64, error) {
 	return size * int64(units[f.Unit]), nil
 }
 
-// text reads a point in time from a string.
+// text parses a timestamp from a string.
 func (r *timeParser) text(b []byte) (micros int64, ok bool) {
 	if len(b) == r.lastN && bytes.Equal(b, r.last[:r.lastN]) && r.lastN > 0 {
 		return r.lastAt, true
@@ -82,7 +82,7 @@ func (r *timeParser) parse(b []byte) (int64, bool) {
 	return r.number(d)
 }
 
-// number reads a point in time from a count of ticks, rounded to µs.
+// number parses a numeric timestamp in the format's time unit, and rounds it to microseconds.
 func (r *timeParser) number(d decimal) (micros int64, ok bool) {
 	if r.nanos%1000 == 0 {
 		v, res := d.scaled(uint64(r.nanos/1000), 0)
@@ -92,7 +92,7 @@ func (r *timeParser) number(d decimal) (micros int64, ok bool) {
 	return v, res != scaleOverflow
 }
 
-// ticks is the inverse of number, rounded down.
+// ticks converts a timestamp to the format's time unit, rounding down. It is the inverse of number.
 func (r *timeParser) ticks(micros int64) int64 {
 	if r.nanos%1000 == 0 {
 		return floorDiv(micros, r.nanos/1000)

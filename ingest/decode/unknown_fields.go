@@ -18,7 +18,8 @@ func (d *jsonDecoder) beginUnknown(n *node, name string) bool {
 func (d *jsonDecoder) storeUnknown(l *level) bool {
 	l.unknown[0] = '{'
 	l.unknown = append(l.unknown, '}')
-	// A CSV record repeats the field names in each of its rows.
+	// Limit the total size per record. A CSV record can have many rows, and the JSON for each row
+	// repeats the field names, so the output can be far larger than the input.
 	if v := l.unknownColumn.vec; l.row > l.mark && len(v.Data)-int(v.Offsets[l.mark]) > maxTextBytes {
 		return d.reject(l.unknownColumn, errLongText.Error()) >= 0
 	}

@@ -128,7 +128,8 @@ const (
 	maxBatchValues  = 2 * maxRecordValues
 )
 
-// end finishes an element, false if it lacks a value or the record has too many.
+// end finishes the current element of an unnesting level. It returns false if the record must be
+// rejected, for example because a required value is missing or the record has too many values.
 func (d *jsonDecoder) end(l *level) bool {
 	if (l.row-l.mark)*len(l.targets) > maxRecordValues {
 		d.reject(l.targets[0], fmt.Sprintf("the record has more than %d values", maxRecordValues))
@@ -164,8 +165,8 @@ func (l *level) rowsIn(from int, below []uint32) []uint32 {
 	return sums
 }
 
-// The repeated values of one record may use maxRepeated bytes plus repeatedTimes times the record's
-// size.
+// The values that unnesting repeats for one record may use at most maxRepeated + repeatedTimes ×
+// (record size) bytes.
 const (
 	maxRepeated   = 16 << 20
 	repeatedTimes = 16
@@ -209,7 +210,8 @@ func (d *jsonDecoder) repeatedBytes(latest bool) (size int) {
 // overflows reports whether the batch has become too large with the record that was just decoded.
 func (d *jsonDecoder) overflows(r *ingest.Record, rows int) bool {
 	size := 0
-	// A few bytes of a binary format or of exponent notation can be a long list or text.
+	// Measure the decoded size only if it can far exceed the input size. A few bytes in a binary
+	// format can expand to a long list or string, and so can a JSON number with a large exponent.
 	if r.Schema != nil || d.plain != nil || d.parser.Expanded() {
 		for _, v := range d.variable {
 			size += vectorBytes(v)
@@ -268,7 +270,8 @@ func (l *level) rowElements(below []uint32) []uint32 {
 		}
 	}
 	if l.elementIDs == nil {
-		l.elementIDs = []uint32{} // nil would mean a value for each row
+		// Return an empty slice, because nil would mean that the column is not dictionary-encoded.
+		l.elementIDs = []uint32{}
 	}
 	return l.elementIDs
 }

@@ -15,12 +15,12 @@ func TestJSONUnnest(t *testing.T) {
 		t.Helper()
 		expect(t, decodeAll(one, strings.Split(in, "\n")...), want...)
 	}
-	// Columns of the record come before and after the array.
+	// Top-level fields may appear before or after the unnested array.
 	f(`{"id":"a","quotes":[{"px":1,"at":"x"},{"at":"y","px":2}],"meta":{"src":"s"}}`, "a,1,s,x", "a,2,s,y")
 	f(`{"id":"a","quotes":[]}`+"\n"+`{"id":"b"}`+"\n"+`{"id":"c","quotes":null}`+"\n"+`{"quotes":{"px":3}}`, "NULL,3,NULL,NULL")
 	f(`{"id":"a","quotes":[{"px":1}],"quotes":[{"px":2},{"px":3}]}`, "a,2,NULL,NULL", "a,3,NULL,NULL")
 	f(`[{"id":"a","quotes":[{"px":1}]},{"id":"b","quotes":[{"px":2}]}]`, "a,1,NULL,NULL", "b,2,NULL,NULL")
-	// A record gives all of its rows or none.
+	// A record yields either all of its rows or none.
 	f(`{"id":"a","quotes":[{"px":1}]}`+"\n"+`{"id":"b","quotes":[{"px":2},{"px":3]}`+"\n"+`{"id":"c","quotes":[{"px":4}]}`,
 		"a,1,NULL,NULL", "c,4,NULL,NULL", "#1 malformed JSON at byte 36: unexpected character ']', expected ',' or '}'")
 

@@ -66,7 +66,9 @@ func (v command) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 var commandNeeds = map[string]access.Privileges{
 	"ALTER TABLE": access.Operate, "CREATE HOLD": access.Operate, "DROP HOLD": access.Operate, "CREATE TAG": access.Operate, "DROP TAG": access.Operate,
 	"EXPIRE": access.Erase, "ERASE": access.Erase, "ROLLBACK TABLE": access.Operate,
-	"RECEIPT": access.Audit, // a receipt reveals a commit hash, which can confirm a guess about any table
+	// A receipt reveals a commit hash, with which a user could confirm a guess about the contents
+	// of any table. RECEIPT therefore requires the audit privilege.
+	"RECEIPT": access.Audit,
 }
 
 // authorizeCommand checks the privileges for a command. Commands on the rows of a table also
@@ -97,7 +99,7 @@ func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error 
 	return nil
 }
 
-// temporalTable finds the table of a command.
+// temporalTable resolves the temporal table that a command names.
 func temporalTable(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar) (*schema.Table, error) {
 	k, err := object.RequireRelation(r.Ctx, env, v)
 	switch {
@@ -109,8 +111,8 @@ func temporalTable(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar) (*schema.Ta
 	return k.Table, nil
 }
 
-// CommitAt resolves a version, tag or timestamp to a commit number. A point without a Node is the
-// latest commit.
+// CommitAt resolves a version, tag or timestamp to a commit number. It returns the latest commit if
+// p is empty (p.Node is nil).
 func CommitAt(env *stmt.Env, r *stmt.Execution, p sql.TimePoint) (uint64, error) {
 	if p.Node == nil {
 		return env.Txn.Head(), nil

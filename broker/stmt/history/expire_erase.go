@@ -48,7 +48,8 @@ func alterTemporal(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	})
 }
 
-// expireColumns describe the result of EXPIRE: the new horizon and the amount of data removed.
+// expireColumns describe the result of EXPIRE: the new retention horizon, before which history is
+// dropped, and the amount of data removed.
 var expireColumns = []plan.OutCol{
 	{Name: "earliest_commit", Type: schema.Int64}, {Name: "valid_from", Type: schema.Text}, {Name: "rows", Type: schema.Int64}, {Name: "bytes", Type: schema.Int64}, {Name: "kept_for", Type: schema.Text},
 }
@@ -101,7 +102,7 @@ func expireTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	return nil
 }
 
-// expire commits a new retention horizon.
+// expire commits a new retention horizon, the point before which the table's history is dropped.
 func expire(env *stmt.Env, r *stmt.Execution, t *schema.Table, to *pb.Horizon) error {
 	if env.Txn.DefersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "EXPIRE cannot run inside a transaction block")
@@ -114,7 +115,8 @@ func expire(env *stmt.Env, r *stmt.Execution, t *schema.Table, to *pb.Horizon) e
 	return env.Txn.Apply(r.Ctx, txn.Change{Table: t.ID, Horizon: to})
 }
 
-// pinningObjects lists the tags and legal holds that retain history before the horizon.
+// pinningObjects lists the tags and legal holds that prevent history older than the retention
+// horizon from expiring.
 func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) string {
 	var names []string
 	for o := range objects {
@@ -130,7 +132,8 @@ func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32
 	return strings.Join(names, ", ")
 }
 
-// countExpirable counts the rows that horizon h would remove, and estimates their size.
+// countExpirable counts the rows that would expire under the retention horizon h, and estimates
+// their size.
 func countExpirable(env *stmt.Env, r *stmt.Execution, t *schema.Table, h *pb.Horizon) (rows, bytes int64, err error) {
 	times := sql.Times{System: &sql.TimeClause{Kind: sql.TimeForgotten, From: sql.Version(h.Commit), Current: true}}
 	if h.HasValid {
@@ -260,8 +263,8 @@ func bucketEnds(st *clusterview.State, t *schema.Table) clusterstate.BucketEnds 
 // checkLegalHold fails if a legal hold covers any key that is to be erased.
 func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *clusterstate.Hold) error {
 	var b sql.Builder
-	// events returns the sequence numbers of the rows that satisfy a condition, in which columns have
-	// the names that they had at a point in time.
+	// events builds a query for the sequence numbers of all stored row versions that satisfy
+	// condition. Column names in condition are resolved as of the point in time given by names.
 	events := func(condition string, names sql.TimePoint) (sql.Select, error) {
 		x, err := b.Expression(condition)
 		table := b.WithTimes(env.TableRef(t, ""), sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: names}})

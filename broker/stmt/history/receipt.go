@@ -23,10 +23,13 @@ import (
 var receiptColumns = []plan.OutCol{{Name: "receipt", Type: schema.Text}}
 
 const (
-	// maxReceiptBytes limits the result in a receipt, counting valueOverhead for each value.
+	// maxReceiptBytes limits the size of the query result that RECEIPT FOR signs. Each value counts
+	// as its text length plus valueOverhead.
 	maxReceiptBytes = 64 << 20
 	valueOverhead   = 32
-	// clockShift changes every field of the current time.
+	// clockShift is the offset between the two clocks in runTwice. It changes the date, hour,
+	// minute, second and microsecond, to expose queries that depend on any part of the current
+	// time.
 	clockShift = 4000*24*time.Hour + time.Hour + time.Minute + time.Second + time.Microsecond
 )
 
@@ -125,7 +128,8 @@ func collectResult(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (*attesta
 	for _, c := range p.Columns {
 		result.Columns = append(result.Columns, attestation.Column{Name: c.Name, Type: c.Type.String()})
 	}
-	memory := resource.Reservation{Account: r.Memory} // released with the statement
+	// The reservation is released when the statement ends.
+	memory := resource.Reservation{Account: r.Memory}
 	return result, env.ForEachBatch(r, p, nil, func(b *column.Batch) error {
 		cols := b.Cols[:len(result.Columns)]
 		size += int64(b.N) * valueOverhead
@@ -135,7 +139,8 @@ func collectResult(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (*attesta
 		if size > maxReceiptBytes {
 			return sqlerr.New("54000", "the result is too large for a receipt: the limit is %d MiB", maxReceiptBytes>>20)
 		}
-		if err := memory.Set(2 * size); err != nil { // the rows and their JSON
+		// Reserve twice the size, to cover both the rows and their JSON encoding.
+		if err := memory.Set(2 * size); err != nil {
 			return err
 		}
 		for i := range b.N {

@@ -40,7 +40,8 @@ const (
 // severities orders the states. A commit gets the most severe state of its buckets.
 var severities = []string{verified, partlyGone, partlyChecked, withoutContents, changedColumns, otherRows, brokenChain}
 
-// commitResult is the outcome for one commit, in one bucket or in all of them.
+// commitResult is the outcome of verifying one commit, either within one hash bucket of the table
+// or combined over all buckets.
 type commitResult struct {
 	commit, rows, removed uint64
 	state                 string
@@ -102,19 +103,20 @@ func verifyTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 			}
 			v = again[b]
 		}
-		// A retry also checks newer commits, but not in all of their buckets.
+		// Drop the results for commits newer than head. A retry may have verified such commits, but
+		// only in the retried bucket, so their results would be incomplete.
 		results = append(results, slices.DeleteFunc(v.results, func(x commitResult) bool { return x.commit > head })...)
 	}
 	r.Batches = []*column.Batch{combineResults(results)}
 	return nil
 }
 
-// verifyAttempts bounds the attempts per bucket. Rows that are removed concurrently can cause a
-// spurious mismatch.
+// verifyAttempts limits how often VERIFY checks each hash bucket of a table. A mismatch is retried
+// because it may be caused by rows being removed concurrently.
 const verifyAttempts = 3
 
-// planVerification recomputes the hash chain up to its head, and returns the verification of each
-// bucket for the commits that a command names.
+// planVerification recomputes the hash chain of all commits. It returns one verification per hash
+// bucket of t, listing the commits between c.From and c.To to check, and the latest commit number.
 func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log txn.CommitLog) (buckets []*verification, head uint64, _ error) {
 	for range t.Buckets() {
 		buckets = append(buckets, &verification{table: t})
@@ -128,7 +130,9 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 		intact := bytes.Equal(clusterstate.CommitHash(before, x), x.Hash)
 		before, head = x.Hash, x.Number
 		if !intact && !slices.ContainsFunc(x.Tables, func(tc *pb.TableCommit) bool { return own(tc.TableId, x.Number) }) {
-			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "commit %d: %s", x.Number, brokenChain) // the result has no row for this commit
+			// The corrupt commit belongs to other tables, so VERIFY has no result row in which to
+			// report it. Fail the statement instead.
+			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "commit %d: %s", x.Number, brokenChain)
 		}
 		for _, tc := range x.Tables {
 			if !own(tc.TableId, x.Number) {
@@ -158,11 +162,13 @@ type checkedCommit struct {
 	changed bool // the commit changed the schema, possibly between its blocks
 }
 
-// verification compares the rows of a bucket, in sequence order, with the digests of their blocks.
+// verification checks one hash bucket of a table. It reads the rows in sequence number order and
+// compares each block of rows with the digest in its commit record.
 type verification struct {
 	table *schema.Table
 	todo  []checkedCommit
-	// block indexes the current block of todo[0], which starts at sequence number first.
+	// block is the index of the block being verified within the commit todo[0], and first is the
+	// sequence number of that block's first row.
 	block   int
 	first   uint64
 	rows    *column.Batch // rows of the current block so far
@@ -170,19 +176,20 @@ type verification struct {
 	removed uint64        // rows of the current commit that were removed
 	results []commitResult
 
-	// removal is the latest record of removed rows, or nil. left digests the remaining rows of the
-	// current commit, and rest combines these digests for all commits that lost rows.
+	// removal is the latest commit log record of physically removed rows, or nil. left is the
+	// digest of the current commit's surviving rows. rest combines the left digests of all commits
+	// that lost rows.
 	removal *pb.Removal
-	// removedEnd is the sequence number from which no row was ever removed. after counts the
-	// current block's rows from that number on.
+	// removedEnd is an exclusive upper bound on the sequence numbers of removed rows. after counts
+	// the rows of the current block with a sequence number of at least removedEnd.
 	removedEnd, after uint64
 	left              rowblock.RemainderDigest
 	rest              []byte
-	proven            bool // rest matches the digest in removal
-	missing           bool // rows are missing that no removal accounts for
+	proven            bool // the surviving rows match the digest recorded in removal
+	missing           bool // some rows are missing although no removal was recorded for them
 }
 
-// run verifies the commits in todo. whole is true if they are all commits of the bucket.
+// run verifies the commits in v.todo. whole is true if v.todo covers the bucket's entire history.
 func (v *verification) run(env *stmt.Env, r *stmt.Execution, log txn.CommitLog, whole bool) error {
 	for len(v.todo) > 0 {
 		if err := v.read(env, r, log); err != nil {
@@ -193,7 +200,7 @@ func (v *verification) run(env *stmt.Env, r *stmt.Execution, log txn.CommitLog, 
 	return nil
 }
 
-// read verifies the next run of commits that share a schema version.
+// read verifies the next group of consecutive commits that share a schema version.
 func (v *verification) read(env *stmt.Env, r *stmt.Execution, log txn.CommitLog) error {
 	version := v.todo[0].SchemaVersion
 	n := slices.IndexFunc(v.todo, func(c checkedCommit) bool { return c.SchemaVersion != version })
@@ -242,7 +249,8 @@ func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, 
 		Where:   []*pg.Node{sql.Op(seq, ">=", sql.Int(int64(v.first))), sql.Op(seq, "<", sql.Int(int64(end)))},
 		OrderBy: []*pg.Node{seq},
 	}
-	// A row that was moved to another bucket must count as missing.
+	// Read only this bucket's partition, so that a row stored in the wrong bucket is reported as
+	// missing.
 	q.Where = append(q.Where, sql.Equal(sql.Column("_partition"), sql.Int(int64(schema.BucketOfSeq(v.first).Partition()))))
 	for _, f := range then.Visible().Schema.Fields {
 		q.Columns = append(q.Columns, sql.Column(f.Name))
@@ -251,7 +259,7 @@ func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, 
 	return syntax.Unguarded(b.Statement(q.Node())), nil
 }
 
-// reach completes all blocks and commits that end at or before seq.
+// reach finishes verifying all blocks and commits that end at or before sequence number seq.
 func (v *verification) reach(seq uint64) {
 	for len(v.todo) > 0 {
 		c := &v.todo[0]
@@ -281,14 +289,15 @@ func (v *verification) compare(b *pb.CommitBlock) {
 	case v.removal == nil:
 		v.wrong, v.missing = true, true
 	case v.first+b.Rows > v.removedEnd && v.after < v.first+b.Rows-max(v.first, v.removedEnd):
-		v.wrong, v.missing = true, true // no removal covers these rows
+		v.wrong, v.missing = true, true // the rows are missing, but no removal was recorded
 	default:
 		v.removed += b.Rows - there
 	}
 }
 
-// checkRest compares the remaining rows of partly removed commits with the digest that the removal
-// recorded. That is possible only if all commits were read (whole).
+// checkRest verifies the commits from which some rows were removed. It compares their surviving
+// rows with the digest recorded at removal time. That digest spans commits, so the comparison is
+// possible only if whole is true, meaning that all commits were read.
 func (v *verification) checkRest(whole bool) {
 	v.proven = !whole || bytes.Equal(v.rest, v.removal.GetRest())
 	for i := range v.results {
@@ -304,7 +313,8 @@ func (v *verification) checkRest(whole bool) {
 	}
 }
 
-// take consumes the rows of b, from index from, that belong to one block, and returns their number.
+// take consumes rows of b, starting at index from and stopping at the next block boundary. It
+// returns the number of rows consumed.
 func (v *verification) take(b *column.Batch, from int) int {
 	values := len(b.Cols) - 1
 	numbers := b.Cols[values]

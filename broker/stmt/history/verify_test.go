@@ -27,7 +27,8 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 	f := func(found *column.Batch, want ...string) {
 		t.Helper()
 		v := verification{removal: removal, removedEnd: removal.GetEnd()}
-		for i := range int64(3) { // each has two blocks of two rows
+		// Create three commits, each with two blocks of two rows.
+		for i := range int64(3) {
 			c := &pb.TableCommit{FirstSeq: uint64(4 * i), EndSeq: uint64(4*i + 4)}
 			for _, first := range []int64{4 * i, 4*i + 2} {
 				b := rows(first, first+1)
@@ -56,7 +57,9 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 	other.Cols[0].Int64s[7]++
 	f(other, verified, otherRows, verified)
 	f(rows(), otherRows, otherRows, otherRows)
-	removal = &pb.Removal{Rows: 2, End: 5} // checkRest verifies that the right rows were removed
+	// With a recorded removal, rows below sequence number 5 may be missing. Whether the right rows
+	// were removed is left to checkRest.
+	removal = &pb.Removal{Rows: 2, End: 5}
 	f(rows(0, 1, 4, 5, 6, 7, 8, 9, 10, 11), verified, verified, verified)
 	f(rows(0, 1, 5, 6, 7, 8, 9), verified, verified, otherRows)
 	f(rows(0, 1, 6, 7, 8, 9, 10, 11), verified, otherRows, verified)

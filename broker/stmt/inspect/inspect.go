@@ -18,7 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// inspections are the statements that show definitions, by name. All of their columns are text.
+// inspections holds the statements that display catalog definitions, such as SHOW TABLES, keyed by
+// statement name. All of their result columns have type text.
 var inspections = map[string]struct {
 	columns []string
 	rows    func(ctx context.Context, env *stmt.Env, table *pg.RangeVar) ([][]string, error)
@@ -28,7 +29,7 @@ var inspections = map[string]struct {
 	"DESCRIBE":          {[]string{"column_name", "data_type", "is_nullable", "column_default", "comment"}, describeTable},
 }
 
-// inspection is a prepared statement from inspections.
+// inspection is a prepared SHOW TABLES, SHOW CREATE TABLE or DESCRIBE statement.
 type inspection struct{ *sql.Command }
 
 func (x inspection) columns() (out []plan.OutCol) {
@@ -108,7 +109,8 @@ func describeTable(ctx context.Context, env *stmt.Env, table *pg.RangeVar) (rows
 	return rows, nil
 }
 
-// Prepare prepares c if it is a statement of this package, and reports whether it is.
+// Prepare prepares c if it is SHOW TABLES, SHOW CREATE TABLE or DESCRIBE. It returns false for any
+// other command.
 func Prepare(p *stmt.Prepared, c *sql.Command) bool {
 	x := inspection{c}
 	if x.columns() == nil {

@@ -37,7 +37,8 @@ func Put(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLObject,
 	return Apply(ctx, env, r, whenTaken, cmd)
 }
 
-// ReportNotices moves the notices of a table definition to the statement.
+// ReportNotices passes the notices collected while building a table definition on to the statement,
+// which sends them to the client.
 func ReportNotices(r *stmt.Execution, t *ddl.Table) {
 	for _, n := range t.Notices {
 		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, n)

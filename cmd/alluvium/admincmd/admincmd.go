@@ -12,8 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 )
 
-// hiddenAlias turns a second instance of a renamed command into an alias under its old name.
-// Cobra's own aliases would appear in the help.
+// hiddenAlias renames cmd to oldName and hides it from the help, so that the former name of a
+// renamed command keeps working. cmd must be a separate instance of the command. Cobra's own
+// aliases are not used because they appear in the help.
 func hiddenAlias(oldName string, cmd *cobra.Command) *cobra.Command {
 	cmd.Use, cmd.Hidden = oldName+strings.TrimPrefix(cmd.Use, cmd.Name()), true
 	return cmd

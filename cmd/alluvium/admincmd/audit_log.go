@@ -38,8 +38,8 @@ func auditExport(c *rest.Client) *cobra.Command {
 	return cmd
 }
 
-// readAuditLog downloads and verifies the entries from the sequence number from up to the current
-// head of the log, and calls f for each.
+// readAuditLog downloads and verifies the audit log entries, starting at sequence number from and
+// ending at the latest entry, and calls f for each.
 func readAuditLog(cmd *cobra.Command, c *rest.Client, from uint64, v *audit.Verifier, f func(l *audit.Line, text []byte)) error {
 	var head struct {
 		Last uint64
@@ -70,13 +70,12 @@ func readAuditLog(cmd *cobra.Command, c *rest.Client, from uint64, v *audit.Veri
 	return nil
 }
 
-// findings collects what verification learns from the entries, in addition to checking their hash
-// chain.
+// findings collects facts about the audit log entries while their hash chain is being verified.
 type findings struct {
-	expect        string // a link that the log must contain, or ""
+	expect        string // a hash chain link that the log must contain, or ""
 	foundExpected bool
-	from          string // the link before the first entry
-	prefixExpired bool   // a retention entry accounts for all entries up to from
+	from          string // the hash chain link that precedes the first entry read
+	prefixExpired bool   // the log records that retention deleted all earlier entries
 	dropped       int64
 }
 
@@ -136,7 +135,8 @@ func verifyAuditLog(cmd *cobra.Command, c *rest.Client, files []string, v *audit
 	return nil
 }
 
-// maxAuditLineBytes exceeds the size of any entry.
+// maxAuditLineBytes is the line length limit for reading an audit log. It exceeds the size of any
+// entry.
 const maxAuditLineBytes = 4 << 20
 
 func verifyFile(in io.Reader, name string, v *audit.Verifier, x *findings) error {

@@ -40,7 +40,7 @@ var queryKinds = map[string]struct {
 // These values are assumptions, not measurements.
 const (
 	diskFill      = 0.7   // leaves headroom for merges and rebalancing
-	brokerQueryMs = 0.176 // upper bound: charges a whole lookup to the broker
+	brokerQueryMs = 0.176 // upper bound: attributes a lookup query's entire CPU time to the broker
 	memoryPerCore = 4     // GB
 )
 
@@ -168,8 +168,8 @@ func (w *workload) size(out io.Writer) error {
 	return s.Flush()
 }
 
-// totalCores returns the CPU cores needed across all servers, if a query scans a time range of
-// covers seconds.
+// totalCores returns the CPU cores needed across all servers. covers is the time range, in seconds,
+// that a query scans.
 func (w *workload) totalCores(s sheet, covers float64) float64 {
 	wide := s.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1", w.recordBytes, demoRecordBytes)
 	copies := float64(w.replicas)

@@ -14,7 +14,7 @@ func runSize(args string) string {
 	cmd.SetErr(&out)
 	cmd.SetArgs(strings.Fields(args))
 	cmd.SilenceUsage = true
-	cmd.Execute() // an error is printed
+	cmd.Execute() // any error is printed to out
 	return out.String()
 }
 

@@ -15,14 +15,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
-// tableVerify returns the command "table verify". For each partition, it checks the controller's
-// ledger and compares it with the number of rows that queries return.
+// tableVerify returns the command "table verify". For each partition, the command checks the
+// controller's accounting of ingested records (the ledger) and compares it with the number of rows
+// that queries return.
 func tableVerify(c *rest.Client) *cobra.Command {
 	return &cobra.Command{
 		Use: "verify TABLE", Short: "Verify that each stream record was ingested exactly once", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// The ledger and the row counts come from different processes. A merge, retention or a
-			// restart between the two requests makes them disagree, so only a lasting result counts.
+			// The controller's record counts and the queried row counts come from separate
+			// requests. A merge, retention or a restart in between makes them disagree, so retry
+			// before reporting a mismatch.
 			for attempt := 1; ; attempt++ {
 				var doc tableLedger
 				if err := c.Do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(args[0])+"/audit", nil, &doc); err != nil {
@@ -51,7 +53,8 @@ const (
 	verifyRetryDelay = time.Second
 )
 
-// tableLedger is the controller's ledger of a table.
+// tableLedger is the controller's per-partition accounting of the stream records that a table has
+// ingested.
 type tableLedger struct {
 	Partitions []ledger.Partition `json:"partitions"`
 	HidesRows  bool               `json:"hidesRows"`
@@ -88,8 +91,8 @@ func countByPartition(cmd *cobra.Command, c *rest.Client, table string) (map[uin
 	return out, nil
 }
 
-// addStopped reports a problem for each partition whose consumer has stopped. The ledger of such a
-// partition is consistent, but its later records are not ingested.
+// addStopped reports a problem for each partition whose consumer has stopped. The record counts of
+// such a partition add up, but new records are no longer ingested.
 func (d *tableLedger) addStopped(cmd *cobra.Command, c *rest.Client, table string) error {
 	rows, err := rest.Query[[2]any](cmd.Context(), c, fmt.Sprintf(
 		`SELECT "partition", error FROM system.consumers WHERE table_name = %s AND state LIKE 'STOPPED%%' LIMIT 100000`,
@@ -100,7 +103,9 @@ func (d *tableLedger) addStopped(cmd *cobra.Command, c *rest.Client, table strin
 	for _, r := range rows {
 		number, _ := r[0].(float64)
 		i := slices.IndexFunc(d.Partitions, func(p ledger.Partition) bool { return p.Partition == uint32(number) })
-		if i < 0 { // the stream of a table that SQL also writes to has no segments of its own
+		// The partition is not listed if the table also accepts SQL writes, because its stream
+		// partitions then have no segments of their own.
+		if i < 0 {
 			i, d.Partitions = len(d.Partitions), append(d.Partitions, ledger.Partition{Partition: uint32(number)})
 		}
 		p := &d.Partitions[i]
@@ -111,9 +116,12 @@ func (d *tableLedger) addStopped(cmd *cobra.Command, c *rest.Client, table strin
 	return nil
 }
 
-// printVerification prints the results and fails if a partition has a fault or a gap. The rows
-// of consuming segments are counted but not in the ledger yet, so a partition
-// may hold more rows than its sealed segments, never fewer, unless hidesRows is true.
+// printVerification prints the results and returns an error if a partition has an inconsistency or
+// a gap in its offsets.
+//
+// counted includes the rows of consuming segments, whereas parts covers only sealed segments. A
+// higher count is therefore normal. A lower count is an error, unless hidesRows indicates that
+// queries do not return every stored row.
 func printVerification(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) error {
 	l := cli.NewListing("partition", "segments", "sealed_rows", "records", "rejected", "purged", "rolled_up", "gaps", "missing", "sealed_to", "counted_rows", "result")
 	bad := 0

@@ -24,7 +24,8 @@ func TestVerifyAllowsSupersededRows(t *testing.T) {
 
 func TestVerifyReportsGaps(t *testing.T) {
 	segments := []*pb.Segment{{Partition: 0, Status: pb.SegmentStatus_SEGMENT_CONSUMING}}
-	// Partition 1 has no segments, as in a table that SQL also writes to.
+	// Partition 1 has no segments, like the stream partitions of a table that also accepts SQL
+	// writes.
 	for _, partition := range []uint32{0, 1} {
 		var out strings.Builder
 		cmd := &cobra.Command{}

@@ -34,7 +34,7 @@ type runner struct {
 	node       *node.Node
 	conn       *pgconn.PgConn
 	api        *rest.Client
-	page       *strings.Replacer // replaces the addresses on the page with those of this database
+	page       *strings.Replacer // rewrites the addresses in the Markdown page to point at this database
 	mismatches int               // number of results that differ from the page
 }
 
@@ -208,7 +208,7 @@ func (s *runner) run(ctx context.Context, blocks []pages.Block) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil && !b.HasWant:
-			return err // later blocks depend on this one
+			return err // later code blocks of the example depend on the failed block
 		case err != nil && !b.Matches(answer):
 			s.mismatches++
 			fmt.Fprintf(s.out, "DIFFERS: %v\n%s", err, b.Want)

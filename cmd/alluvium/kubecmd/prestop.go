@@ -29,7 +29,8 @@ command drains the server and waits until other servers serve all of its segment
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if pod == "" {
-				pod, _ = os.Hostname() // isScaledDown rejects an empty name
+				// On error, the name stays empty, which isScaledDown rejects.
+				pod, _ = os.Hostname()
 			}
 			leaves, err := isScaledDown(cmd.Context(), k, pod)
 			if err != nil {

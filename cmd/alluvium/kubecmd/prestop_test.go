@@ -32,7 +32,8 @@ func TestPreStop(t *testing.T) {
 	defer api.Close()
 	drains, drops, calls := 0, 0, map[string]int{}
 	controller := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if calls[r.URL.Path]++; calls[r.URL.Path] == 1 { // the leader was just lost
+		// Fail the first request to each path, as if the controllers had just lost their leader.
+		if calls[r.URL.Path]++; calls[r.URL.Path] == 1 {
 			http.Error(w, `{"code":503,"error":"no leader"}`, http.StatusServiceUnavailable)
 			return
 		}

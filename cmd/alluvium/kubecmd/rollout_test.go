@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestRollout takes each StatefulSet through the states in which a rollout only appears to be
-// complete.
+// TestRollout steps each StatefulSet through states that could be mistaken for a finished rollout,
+// and checks that the command keeps waiting.
 func TestRollout(t *testing.T) {
 	states := []string{
 		`"observedGeneration":1,"updatedReplicas":2,"availableReplicas":2,"currentRevision":"a","updateRevision":"a"`,

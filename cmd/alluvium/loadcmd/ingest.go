@@ -207,7 +207,8 @@ func runIngest(cmd *cobra.Command, c *rest.Client, o *ingestOptions, paths []str
 		if err != nil {
 			return err
 		}
-		// Standard input has no name by which an earlier load could be recognized.
+		// Standard input has no file name by which to detect that it was loaded before, so it is
+		// always loaded unless the user gave an idempotency key.
 		paths, o.again = []string{path}, o.key == ""
 	}
 	in := &ingestion{opt: o, file: opt, req: req, out: cmd.OutOrStdout(), progress: newProgress(cmd.ErrOrStderr()), c: lc}

@@ -184,7 +184,8 @@ func (in *ingestion) createTable(ctx context.Context) error {
 
 // addOfflineTable adds an OFFLINE table to a REALTIME table, whose schema it shares.
 func (in *ingestion) addOfflineTable(ctx context.Context, name string, conf json.RawMessage) error {
-	if _, named, _, _, _ := pinotconf.ParsePinotTable(conf); named != name { // targetName has parsed it.
+	// The parse error can be ignored, because targetName has already parsed conf successfully.
+	if _, named, _, _, _ := pinotconf.ParsePinotTable(conf); named != name {
 		return fmt.Errorf("--table-config describes table %q, not %q", named, name)
 	}
 	if err := in.checkSchema(ctx, name); err != nil {

@@ -27,7 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
-// ingestion is one run of alluvium ingest.
+// ingestion holds the state of one invocation of `alluvium ingest`.
 type ingestion struct {
 	opt      *ingestOptions
 	file     file.Options
@@ -167,7 +167,9 @@ func (in *ingestion) begin(ctx context.Context) (rest.LoadInfo, error) {
 	if err := in.c.Abort(ctx, in.apiName(), l.ID, errTableChanged); err != nil {
 		return l, err
 	}
-	if l.Version > in.table.Version { // The segments could lack a column that ALTER TABLE has just filled.
+	// This command's table definition is out of date. Segments built from it could lack a column
+	// that ALTER TABLE has just added and backfilled.
+	if l.Version > in.table.Version {
 		return l, fmt.Errorf("table %q was changed while the load was starting: run the command again", in.table.Name)
 	}
 	fmt.Fprintf(in.out, "table %s was altered after load %d started; rebuilding all segments\n", in.table.Name, l.ID)

@@ -101,8 +101,8 @@ func commitOf(ctx context.Context, conn *pgconn.PgConn, token string) (int64, er
 	return strconv.ParseInt(string(result.Rows[0][0]), 10, 64)
 }
 
-// sqlAddress returns the connection string of a broker: the one in --sql, or else the one on the
-// controller's host.
+// sqlAddress returns the connection string of a broker. It uses --sql if set, and otherwise assumes
+// a broker on the controller's host.
 func (in *ingestion) sqlAddress() (string, error) {
 	if in.opt.sql != "" && !sqlcmd.IsHostPort(in.opt.sql) {
 		return in.opt.sql, nil

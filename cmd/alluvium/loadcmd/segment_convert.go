@@ -21,7 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/export"
 )
 
-// conversion is one run of alluvium segment convert.
+// conversion holds the state of one invocation of `alluvium segment convert`.
 type conversion struct {
 	to, out             string
 	schema, tableConfig string

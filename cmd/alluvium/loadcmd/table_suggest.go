@@ -115,7 +115,8 @@ func tableNameOf(from string) string {
 	return name
 }
 
-// streamSettings returns the streamConfigs for a stream URL, overridden by more.
+// streamSettings returns the streamConfigs for a stream URL. Entries in the parameter more override
+// the derived settings.
 func streamSettings(address string, more map[string]string) (map[string]string, error) {
 	u, err := url.Parse(address)
 	if err != nil {

@@ -173,7 +173,8 @@ func (c *comparer) rowsDiffer(theirs, ours [][]any, types []string) string {
 	if len(theirs) != len(ours) {
 		return fmt.Sprintf("Pinot returned %d rows, Alluvium returned %d", len(theirs), len(ours))
 	}
-	// Sort by the exact columns first, so that rounding errors do not pair the wrong rows.
+	// Sort by the columns that are compared exactly before the floating-point columns, so that
+	// rounding differences do not put the two results in different orders.
 	var exact, rounded []int
 	for i, t := range types {
 		if strings.HasPrefix(t, "FLOAT") || strings.HasPrefix(t, "DOUBLE") {

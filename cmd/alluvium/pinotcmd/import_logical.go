@@ -45,7 +45,8 @@ func (t *tableImport) createLogical(ctx context.Context, existing []string) erro
 	if !t.yes {
 		return nil
 	}
-	logical.BrokerTenant = "" // inherit the tenant that the physical tables were given
+	// An empty tenant makes the logical table inherit the broker tenant of its physical tables.
+	logical.BrokerTenant = ""
 	if config, err = json.Marshal(logical); err != nil {
 		return err
 	}

@@ -37,8 +37,9 @@ func (u *pinotUser) canRead(table string) bool {
 // it: the physical tables of a logical table, and otherwise the table itself.
 type physicalTables map[string][]string
 
-// resolvePhysicalTables builds the map for tables. theirs and ours list the logical tables in Pinot
-// and Alluvium. Alluvium's definition takes precedence.
+// resolvePhysicalTables builds the physicalTables map for the given tables. theirs and ours list
+// the logical tables in Pinot and in Alluvium, respectively. If both define a table, Alluvium's
+// definition takes precedence.
 func (m *importer) resolvePhysicalTables(ctx context.Context, tables, theirs, ours []string) (physicalTables, error) {
 	out := physicalTables{}
 	for _, name := range tables {

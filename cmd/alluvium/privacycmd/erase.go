@@ -29,9 +29,10 @@ type receipt struct {
 	DeletedBackups []string `json:"deletedBackups"`
 	// RefreshedViews depend on the affected tables but have no identifying column.
 	RefreshedViews []string `json:"refreshedViews,omitempty"`
-	// Wipe is the ID of the job that removed remnants of the rows from files that tables share.
+	// Wipe is the ID of the job that removed leftover copies of the rows from files shared by all
+	// tables, such as the Raft log.
 	Wipe string `json:"wipe,omitempty"`
-	// Left lists the places where a query or a restore may still find rows.
+	// Left lists the places where a query or a restore may still find the person's rows.
 	Left       []string `json:"left"`
 	NotChecked string   `json:"notChecked"`
 }
@@ -72,7 +73,9 @@ func privacyErase(c *rest.Client) *cobra.Command {
 			if r.Wipe, err = wipe(cmd, c); err != nil {
 				r.Left = append(r.Left, err.Error())
 			}
-			for i, note := range r.Left { // errors may quote statements
+			// Redact the person's values, because error messages may quote SQL statements that
+			// contain them.
+			for i, note := range r.Left {
 				r.Left[i] = person.ReplaceAllString(note, "${1}…${2}")
 			}
 			r.Finished = time.Now().UTC().Truncate(time.Second)
@@ -147,11 +150,12 @@ func (t *target) eraseKeys(cmd *cobra.Command, c *rest.Client) (string, error) {
 	if len(jobs) == 0 {
 		return "", errors.New("ERASE did not start a purge job")
 	}
-	return jobs[0].ID, nil // the newest
+	return jobs[0].ID, nil // jobs are listed newest first
 }
 
-// addIngestionFilter adds the digests to the table's privacyConfigs. It rereads the config after
-// each write, because a concurrent erasure may have overwritten it.
+// addIngestionFilter adds the digests of the erased values to the table's privacyConfigs, so that
+// ingestion drops matching rows. It rereads the config after each write, because a concurrent
+// erasure may have overwritten it.
 func (t *target) addIngestionFilter(cmd *cobra.Command, c *rest.Client) error {
 	for range 5 {
 		tables, err := loadTables(cmd, c, t.def.Name)
@@ -189,7 +193,8 @@ func withErased(config []byte, digests map[string]string) ([]byte, error) {
 	rules, _ := ingestion["privacyConfigs"].([]any)
 	changed := false
 	for _, name := range slices.Sorted(maps.Keys(digests)) {
-		at := slices.IndexFunc(rules, func(rule any) bool { return rule.(map[string]any)["columnName"] == name }) // loadTables has validated the config
+		// The type assertions are safe because loadTables has validated the config.
+		at := slices.IndexFunc(rules, func(rule any) bool { return rule.(map[string]any)["columnName"] == name })
 		if at < 0 {
 			at, rules = len(rules), append(rules, map[string]any{"columnName": name})
 		}
@@ -227,7 +232,8 @@ func (r *receipt) handleBackups(cmd *cobra.Command, c *rest.Client, targets []*t
 	return nil
 }
 
-// checkRejectedRecords searches the stored prefixes of rejected records for the person's values.
+// checkRejectedRecords searches system.ingestion_errors, which retains the beginning of each
+// rejected record, for the person's values. It adds any matches to r.Left.
 func (r *receipt) checkRejectedRecords(cmd *cobra.Command, c *rest.Client, person *regexp.Regexp) error {
 	rows, err := rest.Query[[2]string](cmd.Context(), c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
 	for _, row := range rows {

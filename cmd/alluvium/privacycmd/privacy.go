@@ -44,9 +44,9 @@ type target struct {
 	// where is the predicate that selects the person's rows. digests maps each identifying column
 	// to the digest of its stored value.
 	where string
-	// hashed is the same predicate on SHA-256 hashes of the values, in Pinot's dialect for queries
-	// and in PostgreSQL's for jobs. Only these forms are sent, because the audit log, the job list
-	// and the server log retain predicates.
+	// hashed is equivalent to where, but compares SHA-256 hashes instead of the person's values.
+	// query is in Pinot's SQL dialect, and job in PostgreSQL's. Only the hashed predicates are sent
+	// to the cluster, because the audit log, the job list and the server log retain predicates.
 	hashed  struct{ query, job string }
 	digests map[string]string
 }
@@ -130,7 +130,8 @@ func (t *target) buildPredicates(values map[string]string, used map[string]bool)
 		used[strings.ToLower(f.Name)] = true
 		value, err := textio.ParseText(&fn.Context{}, []byte(text), schema.Type{ID: f.Type.ID})
 		isDocument := f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB
-		if err != nil && !isDocument || f.Type.ID == schema.TypeBool { // no row can have the value
+		// Skip a column whose type cannot hold the identifying value.
+		if err != nil && !isDocument || f.Type.ID == schema.TypeBool {
 			continue
 		}
 		if !schema.Erasable(f.Type) {

@@ -56,8 +56,8 @@ func dependentViews(rows [][3]string, tables []string) (views []dependentView) {
 	return views
 }
 
-// handleViews refreshes the stored views that were not purged or, unless refreshes is true, lists
-// them in the receipt.
+// handleViews deals with the materialized views that could not be purged. If refreshes is true, it
+// refreshes them; otherwise it lists them in the receipt.
 func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*target, tables []string, refreshes bool) error {
 	rows, err := rest.Query[[3]string](cmd.Context(), c, viewsQuery)
 	if err != nil {

@@ -30,8 +30,9 @@ const help = `End statements with a semicolon. Press Ctrl-C to cancel the runnin
   \q                         quit
 `
 
-// command runs a backslash command. text is the pending input before the command and becomes the
-// last query unless it is blank. rest is the input that remains pending.
+// command runs a backslash command. text is the unterminated SQL that precedes the command; unless
+// it is blank, it becomes the query that \g and \watch run. rest is the SQL that stays in the input
+// buffer.
 func (s *Shell) command(ctx context.Context, text, command string) (rest string, err error) {
 	words := strings.Fields(strings.TrimSuffix(strings.TrimSpace(command), ";"))
 	if len(words) == 0 {

@@ -90,7 +90,8 @@ func (h *Handlers) dropRole(r *http.Request, name string) (any, error) {
 	var err error
 	if cmds := edits.Commands(); len(cmds) > 0 {
 		err = h.Cluster.ProposeBatch(r.Context(), append(cmds, drop))
-	} else { // the form that all controller versions support
+	} else {
+		// Propose a single command instead of a batch, because all controller versions support it.
 		_, err = h.Cluster.Propose(r.Context(), drop)
 	}
 	if err != nil {

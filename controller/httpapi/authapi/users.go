@@ -42,7 +42,8 @@ const (
 	roleUser  = "USER"
 )
 
-// userDoc is Pinot's user document. Here a user applies to all components.
+// userDoc is a user in the format of Pinot's API. Pinot has separate users for each component
+// (controller, broker, server), whereas an Alluvium user applies to all of them.
 type userDoc struct {
 	Name        string   `json:"username,omitempty"`
 	Password    string   `json:"password,omitempty"`
@@ -120,7 +121,8 @@ func (u *userDoc) grants(st *state.State) (out []authz.GrantDoc) {
 	return out
 }
 
-// limit returns the commands that store a user with the tables and permissions of a document.
+// limit returns the commands that store the user next, restricted to the tables and permissions
+// listed in u.
 func (u *userDoc) limit(s authz.RoleState, old, next *pb.User) ([]*pb.Command, error) {
 	next = access.Editable(next)
 	access.Leave(next, access.Analyst)
@@ -199,7 +201,9 @@ func (h *Handlers) postUser(r *http.Request) (any, error) {
 	u := &pb.User{Name: doc.Name, Admin: doc.Role == roleAdmin}
 	if old := h.Cluster.State().User(doc.Name); old != nil {
 		if doc.Component != "" && old.Admin == u.Admin && auth.CheckPassword(old.ScramVerifier, doc.Password) {
-			return httpapi.Changed("User "+u.Name+" already exists for all components", nil), nil // Pinot scripts create the user once per component
+			// Scripts written for Pinot create the same user once per component, so this is not a
+			// conflict.
+			return httpapi.Changed("User "+u.Name+" already exists for all components", nil), nil
 		}
 		return nil, apierr.Conflict("user %q already exists", doc.Name)
 	}

@@ -33,7 +33,8 @@ func (h *Handlers) clusterRoutes() []httpapi.Route {
 	}
 }
 
-// sqlRequest gives the type its name in the OpenAPI document.
+// sqlRequest is the body of a SQL request. It is a separate type because the OpenAPI document
+// derives schema names from Go type names.
 type sqlRequest proxy.QueryRequest
 
 func serveLiveness(w http.ResponseWriter, _ *http.Request) {
@@ -65,7 +66,8 @@ func (h *Handlers) getSettings(*http.Request) (any, error) {
 	for k, v := range h.Cluster.State().Settings() {
 		out[k] = v
 	}
-	maps.DeleteFunc(out, func(name, _ string) bool { return clusterstate.InternalSetting(name) }) // clients post this document back
+	// Omit internal settings, because clients edit this response and post it back.
+	maps.DeleteFunc(out, func(name, _ string) bool { return clusterstate.InternalSetting(name) })
 	return out, nil
 }
 

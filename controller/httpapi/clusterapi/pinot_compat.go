@@ -27,7 +27,8 @@ func (h *Handlers) compatRoutes() []httpapi.Route {
 	}
 }
 
-// noNames returns an empty list. Pinot's console shows no tables if such a request fails.
+// noNames responds with an empty list. It stubs Pinot endpoints that must not fail, because Pinot's
+// console would then show no tables.
 func noNames(*http.Request) (any, error) { return []string{}, nil }
 
 type tableLeaders struct {

@@ -38,7 +38,7 @@ func (h *Handlers) runningQueries(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// cancelPath is where a broker cancels the query of a request.
+// cancelPath returns the path of the broker endpoint that cancels the query named in the request.
 func cancelPath(r *http.Request) string {
 	path := "/query/" + url.PathEscape(r.PathValue("query"))
 	if strings.HasPrefix(r.URL.Path, "/clientQuery/") {

@@ -16,7 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
-// docAuthor is stored in the definition of a dashboard or saved query, next to its own fields.
+// docAuthor identifies the author of a dashboard or saved query. It is stored as part of the
+// document's definition.
 type docAuthor struct {
 	// Author is the owner's login when the owner last saved the document. It is stored only if the
 	// owner has no role in the cluster state, for example for a user of an identity provider.
@@ -54,8 +55,8 @@ func (h *handlers) ownsDoc(user string, o *pb.SQLObject) bool {
 	return user != "" && user == o.Owner && storedAuthor(o).RoleID == access.ID(h.Cluster.State().User(user))
 }
 
-// authorOf returns the user whose privileges limit the queries of a document. If the owner has been
-// dropped, that is a principal without any privileges.
+// authorOf returns the author of a dashboard or saved query, whose privileges limit what its
+// queries can read. If the owner has been dropped, it returns a principal without any privileges.
 func (h *handlers) authorOf(o *pb.SQLObject) *auth.Principal {
 	switch author := storedAuthor(o).Author; {
 	case author != nil:
@@ -80,7 +81,9 @@ func (h *handlers) nextAuthor(r *http.Request, old *pb.SQLObject) docAuthor {
 	return next
 }
 
-// readsOnlyHeader returns the value of api.ReadsOnlyHeader for the panels that a user runs.
+// readsOnlyHeader returns the value of api.ReadsOnlyHeader for running the queries of o as user.
+// Unless user owns o, the value identifies o's author, so that the broker also enforces the
+// author's privileges.
 func (h *handlers) readsOnlyHeader(user string, o *pb.SQLObject) string {
 	if h.ownsDoc(user, o) {
 		return "1"
@@ -88,9 +91,9 @@ func (h *handlers) readsOnlyHeader(user string, o *pb.SQLObject) string {
 	return strings.TrimSpace(string(jsondoc.Encode(h.authorOf(o))))
 }
 
-// maySee reports whether the caller may list and open a document with the given panels. Its owner
-// and users who monitor the cluster may. Other users may if an administrator wrote the document and
-// they can read every table that it names.
+// maySee reports whether the caller may list and open a dashboard or saved query with the given
+// panels. The owner and users with the MONITOR privilege always may. Any other user may only if an
+// administrator wrote the document and the user can read every table that it references.
 func (h *handlers) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.Panel) bool {
 	rights := h.Authz.Privileges(r.Context())
 	if h.mayChange(r, o) || rights.Can(access.Monitor) {
@@ -114,8 +117,8 @@ func (h *handlers) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.
 	return namesTable
 }
 
-// readsNamed reports whether there is a table or view with an unqualified name, and whether rights
-// include SELECT on the relations of that name in all schemas.
+// readsNamed reports whether at least one table or view has the given unqualified name, and rights
+// includes SELECT on every relation with that name, in any schema.
 func readsNamed(st *state.State, rights *access.Rights, name string) bool {
 	name, _ = schema.SplitTableName(name)
 	matches := func(raw string) bool {

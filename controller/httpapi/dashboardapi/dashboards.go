@@ -21,14 +21,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
-// The object kinds of user documents. Any user may create one; only its owner and administrators
-// may change it.
+// The object kinds of dashboards and saved queries, which this package calls documents. Any user
+// may create a document; only its owner and administrators may change it.
 const (
 	kindDashboard = "dashboard"
 	kindQuery     = "saved query"
 )
 
-// maxDocuments limits the documents of one kind, which are all held in memory.
+// maxDocuments limits the number of dashboards, and separately of saved queries, because all of
+// them are held in memory.
 const maxDocuments = 1000
 
 func (h *handlers) dashboardRoutes() []httpapi.Route {
@@ -110,7 +111,7 @@ func (h *handlers) docs(kind string) (out []*pb.SQLObject) {
 	return out
 }
 
-// doc returns a document, nil if there is none.
+// doc returns a dashboard or saved query, or nil if it does not exist.
 func (h *handlers) doc(kind, name string) *pb.SQLObject {
 	for o := range h.Cluster.State().Objects() {
 		if o.Kind == kind && strings.EqualFold(o.Name, name) {
@@ -120,7 +121,8 @@ func (h *handlers) doc(kind, name string) *pb.SQLObject {
 	return nil
 }
 
-// docName excludes dots, which would place the object in a SQL schema.
+// docName matches valid names of dashboards and saved queries. Dots are not allowed, because the
+// part before a dot would be taken for a SQL schema name.
 var docName = regexp.MustCompile(`^[\pL\pN](?:[\pL\pN _-]{0,78}[\pL\pN_-])?$`)
 
 // putDoc creates or replaces a document.
@@ -157,7 +159,8 @@ func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor
 	return out, proto.Unmarshal(res.Result, out)
 }
 
-// deleteDoc returns a handler that deletes the document named by the path parameter part.
+// deleteDoc returns a handler that deletes a dashboard or saved query. part is the path parameter
+// that holds its name.
 func (h *handlers) deleteDoc(kind, part string) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		o := h.doc(kind, r.PathValue(part))

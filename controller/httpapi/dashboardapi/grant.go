@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
-// grant is the capability that a link carries: one action on behalf of a user, until it expires.
+// grant is the capability encoded in a share link. It permits one action on behalf of a user until
+// it expires.
 type grant struct {
 	user, what string
 	until      time.Time
@@ -40,14 +41,17 @@ func (g *grantSigner) token(x grant) string {
 	return claim + "." + b64(g.sign(account, claim))
 }
 
-// sign derives a separate key, so that session tokens and link tokens are not interchangeable.
+// sign returns the HMAC of claim. It derives a key that is used only for share links, so that
+// session tokens and link tokens are not interchangeable.
 func (g *grantSigner) sign(account auth.Account, claim string) []byte {
 	sum := func(key []byte, text string) []byte {
 		h := hmac.New(sha256.New, key)
 		h.Write([]byte(text)) // never fails
 		return h.Sum(nil)
 	}
-	// Without a password, only the ID distinguishes the account from a later one of the same name.
+	// The key depends on the password verifier, so a password change revokes the user's links. An
+	// account without a password uses its ID instead, so that its links are not valid for a later
+	// account with the same name.
 	return sum(sum([]byte(g.secret), "grant key of "+cmp.Or(account.Verifier, account.ID)), claim)
 }
 

@@ -31,7 +31,7 @@ type Config struct {
 // It is safe for concurrent use.
 type handlers struct {
 	Config
-	linkSlots chan struct{} // semaphore for the queries of links
+	linkSlots chan struct{} // limits concurrent queries from share links
 }
 
 // New returns the handlers for cfg. It starts no goroutines.

@@ -18,7 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
-// runPanel runs a panel's query with the privileges that both the caller and its author have.
+// runPanel runs a panel's query with the intersection of the caller's and the dashboard author's
+// privileges.
 func (h *handlers) runPanel(w http.ResponseWriter, r *http.Request) {
 	o, d, err := h.dashboardOf(r)
 	if err == nil {
@@ -58,7 +59,9 @@ func (h *handlers) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *d
 	r.Body = io.NopCloser(bytes.NewReader(jsondoc.Encode(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
 	r.URL.RawQuery = ""
 	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set(api.ReadsOnlyHeader, h.readsOnlyHeader(user, o)) // views and functions can hide writes
+	// Have the broker enforce read-only access, because a query can write indirectly through views
+	// and functions.
+	r.Header.Set(api.ReadsOnlyHeader, h.readsOnlyHeader(user, o))
 	return nil
 }
 
@@ -68,8 +71,9 @@ const (
 	// Links are public, so their queries have a timeout and a concurrency limit per controller.
 	linkTime    = 30 * time.Second
 	linkQueries = 8
-	// linkRows is the Accept header that limits rows and hides the SQL in errors. Older brokers
-	// support only JSON.
+	// linkRows is the Accept header for queries from share links. It makes the broker limit the
+	// number of rows and omit the SQL text from errors. application/json is the fallback for older
+	// brokers.
 	linkRows = "application/vnd.alluvium.rows; rows=20000; statement=hidden, application/json"
 )
 
@@ -79,7 +83,7 @@ type linkRequest struct {
 
 // DashboardLink is a newly created share link.
 type DashboardLink struct {
-	// Path is the address at this controller. It may be embedded in other pages.
+	// Path is the link's URL path on this controller. The page may be embedded in other sites.
 	Path  string    `json:"path"`
 	Token string    `json:"token"`
 	Until time.Time `json:"until"`
@@ -123,7 +127,8 @@ func (h *handlers) linkDashboard(r *http.Request) (any, error) {
 
 func (h *handlers) grants() *grantSigner { return &grantSigner{h.Authz, h.Secret, h.Authz.IsOpen} }
 
-// shared returns the dashboard of a link. The link is invalid once the queries have changed.
+// shared returns the dashboard that a share link refers to. The link is rejected if the dashboard's
+// queries have changed since it was created.
 func (h *handlers) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
 	if !h.Cluster.Synced() {
 		return nil, nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting or has not reached its peers yet")

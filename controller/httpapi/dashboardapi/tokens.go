@@ -43,7 +43,8 @@ func (h *handlers) createToken(r *http.Request) (any, error) {
 		return nil, err
 	}
 	var doc tokenRequest
-	if err := dashboard.Decode(body, &doc); err != nil { // a misspelt "filters" must not give a token without them
+	// Reject unknown fields. Otherwise a typo in "filters" would yield an unrestricted token.
+	if err := dashboard.Decode(body, &doc); err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}
 	req := auth.TokenRequest{Life: time.Duration(cmp.Or(doc.Seconds, defaultTokenSeconds)) * time.Second,
@@ -62,7 +63,9 @@ func (h *handlers) createToken(r *http.Request) (any, error) {
 	} else if err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}
-	for _, role := range doc.Roles { // checked after Mint, so that only administrators can probe role names
+	// Validate the roles only after Mint has authorized the caller, so that non-administrators
+	// cannot probe for role names.
+	for _, role := range doc.Roles {
 		if !h.Authz.Privileges(r.Context()).Model().Exists(role) {
 			return nil, apierr.Invalid("role %q does not exist", role)
 		}

@@ -101,7 +101,7 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
 	observed := h.Liveness.Observe(ctx)
 	replicaStopped := map[string]bool{} // by segment and server
-	committingStream := false           // whether a server commits stream records to the write partition
+	committingStream := false           // whether any server is still committing stream records as transactions
 	for _, con := range members.ConsumersOf(observed, tableID) {
 		r := con.Report
 		stopped := r.State == "PAUSED" || r.State == "STOPPED_GAP"
@@ -110,7 +110,9 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 	}
 	reads := func(seg *pb.Segment) bool { // whether a replica may still append rows
 		if schema.IsWritePartition(seg.Partition) && out.PauseFlag && tab.Disabled == nil {
-			return committingStream // A pause of the stream does not stop SQL writes.
+			// This segment also receives SQL writes, which a pause does not stop. It counts as
+			// consuming only while stream records are still being committed.
+			return committingStream
 		}
 		return !out.PauseFlag || slices.ContainsFunc(seg.Replicas, func(id string) bool { return !replicaStopped[seg.Name+" "+id] && observed[id].Alive })
 	}
@@ -198,7 +200,8 @@ func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, 
 	return out, nil
 }
 
-// activePartitions maps each active partition to the position at.
+// activePartitions returns a map that assigns the stream position given by at to every active
+// partition.
 func (h *Handlers) activePartitions(tab *pb.Table, at string) map[uint32]string {
 	out := map[uint32]string{}
 	if fed := h.Offsets.TransactionalPartitions(tab); len(fed) > 0 {
@@ -357,8 +360,8 @@ type commitStatus struct {
 	Waiting   []string `json:"segmentsYetToBeCommitted"`
 }
 
-// forceCommitStatus needs no stored job: the job ID contains the log index, which the affected
-// segments record.
+// forceCommitStatus reports the progress of a forceCommit request. No job is stored for such a
+// request: the job ID encodes its log index, and the affected segments record the same index.
 func (h *Handlers) forceCommitStatus(r *http.Request) (any, error) {
 	id := r.PathValue("jobId")
 	var table uint32

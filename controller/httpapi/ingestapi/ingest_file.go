@@ -107,9 +107,9 @@ func (h *Handlers) ingest(r *http.Request, tab *pb.Table, load *loads.FileLoad, 
 	if l.Status == pb.LoadStatus_LOAD_COMMITTED {
 		return httpapi.Changed("The file was already loaded into table: "+lookup.TypedName(tab)+" by load "+strconv.FormatUint(l.Id, 10), nil), nil
 	}
-	if l.TableVersion > tab.Version { // The segments would lack a column that ALTER TABLE has just filled.
+	if l.TableVersion > tab.Version { // The table definition is out of date. Segments built from it could lack a column that ALTER TABLE has just added and backfilled.
 		const reason = "the table was changed while the file was being received"
-		h.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // on failure, the load expires
+		h.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // if the abort fails, the load expires later
 		return nil, apierr.Conflict("%s: send the file again", reason)
 	}
 	l, names, unused, err := h.Loads.BuildAndCommit(ctx, tab, l, load)

@@ -163,7 +163,9 @@ func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {
 func beginCommand(q *rest.BeginRequest, tab *pb.Table) (*pb.BeginLoad, error) {
 	b := &pb.BeginLoad{TableId: tab.Id, Key: q.Key}
 	for mode, name := range loadModes {
-		if name == q.Mode && mode != pb.LoadMode_LOAD_REREAD { // only an offset move starts a reread
+		// Clients cannot request LOAD_REREAD. Such loads are started only by moving a table's
+		// stream offsets.
+		if name == q.Mode && mode != pb.LoadMode_LOAD_REREAD {
 			b.Mode = mode
 		}
 	}

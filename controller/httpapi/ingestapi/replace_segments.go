@@ -93,8 +93,8 @@ func (h *Handlers) abortReplacements(r *http.Request, tab *pb.Table, req *replac
 	return nil
 }
 
-// replacement returns the requested load. It catches up first, because other controllers may have
-// handled the earlier steps.
+// replacement returns the load for the segment replacement that the request names. It first catches
+// up with the leader, because other controllers may have handled the earlier steps of the protocol.
 func (h *Handlers) replacement(r *http.Request, tab *pb.Table) (*pb.Load, error) {
 	if err := h.Cluster.CatchUp(r.Context()); err != nil {
 		return nil, err
@@ -152,8 +152,9 @@ var lineageStates = map[pb.LoadStatus]string{
 	pb.LoadStatus_LOAD_OPEN: "IN_PROGRESS", pb.LoadStatus_LOAD_COMMITTED: "COMPLETED", pb.LoadStatus_LOAD_ABORTED: "REVERTED",
 }
 
-// lineage lists the replacing loads. If a load did not name the old segments, they are listed only
-// while they are retained.
+// lineage returns Pinot's segment lineage for a table, with one entry for each load that replaces
+// segments. If a load did not list the replaced segments explicitly, they appear only until they
+// are garbage-collected.
 func (h *Handlers) lineage(_ *http.Request, tab *pb.Table) (any, error) {
 	out := lineage{lookup.TypedName(tab), map[string]lineageEntry{}}
 	for l := range h.Cluster.State().TableLoads(tab.Id) {

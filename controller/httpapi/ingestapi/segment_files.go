@@ -56,7 +56,7 @@ func (h *Handlers) getSegmentFile(w http.ResponseWriter, r *http.Request) {
 	header.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": seg.Name + ".seg"}))
 	header.Set("Content-Length", strconv.FormatUint(seg.Bytes, 10))
 	header.Set("Cache-Control", "no-store")
-	io.Copy(w, file) // the client detects a failure from Content-Length
+	io.Copy(w, file) // on error, the client sees a body shorter than Content-Length
 }
 
 // openSegment reads the file of a sealed segment from the deep store, else from a server
@@ -85,7 +85,9 @@ func (h *Handlers) openSegment(ctx context.Context, seg *pb.Segment) (io.ReadClo
 
 func pushOf(r *http.Request) (p *loads.Push, err error) {
 	q := r.URL.Query()
-	if r.Header.Get("UPLOAD_TYPE") == "URI" { // without a file, Java's HTTP client moves the parameters into the body
+	// When no file is uploaded, Pinot's Java HTTP client sends the query parameters in the request
+	// body.
+	if r.Header.Get("UPLOAD_TYPE") == "URI" {
 		b, _ := io.ReadAll(io.LimitReader(r.Body, 1<<16))
 		form, _ := url.ParseQuery(string(b))
 		for key, values := range form {
@@ -123,7 +125,8 @@ func (h *Handlers) postSegmentFile(r *http.Request) (any, error) {
 		if body, err = httpapi.UploadedFile(r); err == nil {
 			tab, name, err = h.Loads.PushSegment(r.Context(), p, body)
 		}
-	case "URI", "METADATA": // the metadata is in the segment too
+	// Uploaded metadata is ignored, because the downloaded segment contains it too.
+	case "URI", "METADATA":
 		tab, name, err = h.Loads.PushFromURI(r.Context(), p, r.Header.Get("DOWNLOAD_URI"))
 	default:
 		err = apierr.Invalid("header UPLOAD_TYPE must be SEGMENT, URI or METADATA, not %q", kind)

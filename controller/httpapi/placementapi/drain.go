@@ -76,7 +76,8 @@ func (h *Handlers) server(r *http.Request) (*pb.Instance, error) {
 	return in, err
 }
 
-// drainInstance begins to empty a server, unless some segments have nowhere to go.
+// drainInstance starts a job that moves all segments off a server. It fails if no other server can
+// take some of the segments.
 func (h *Handlers) drainInstance(r *http.Request) (any, error) {
 	in, err := h.server(r)
 	if err != nil {

@@ -36,8 +36,8 @@ func (h *Handlers) partitionRoutes() []httpapi.Route {
 	}
 }
 
-// pinotParts are instance partitions in Pinot's shape: "<partition>_<replica group>"
-// to instances.
+// pinotParts is an assignment of servers to replica groups in Pinot's InstancePartitions format. It
+// maps "<partition>_<replica group>" to instance IDs.
 type pinotParts struct {
 	Name  string              `json:"instancePartitionsName"`
 	Parts map[string][]string `json:"partitionToInstancesMap"`
@@ -59,11 +59,14 @@ func (h *Handlers) pinotPartsOf(tab *pb.Table, class *assign.Class, p *pb.Instan
 	return out
 }
 
-// classes returns the segment classes that the type parameter selects; by default all.
+// classes returns the table's placement classes, such as CONSUMING or COMPLETED, that the type
+// parameter selects. The default is all of them.
 func (h *Handlers) classes(r *http.Request) (*pb.Table, []assign.Class, error) {
 	want := r.URL.Query().Get("type")
 	q := r.URL.Query()
-	q.Del("type") // here it names a class, not a table type
+	// On this route, type names a placement class. Remove it, so that Resolve.Table does not read
+	// it as a table type.
+	q.Del("type")
 	r.URL.RawQuery = q.Encode()
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
@@ -134,8 +137,8 @@ func (h *Handlers) putParts(r *http.Request) (any, error) {
 	return map[string]pinotParts{name: h.pinotPartsOf(tab, &classes[at], parts)}, nil
 }
 
-// partsFrom reads instance partitions and checks that their servers exist, carry the
-// tag, and lie in one replica group each.
+// partsFrom parses instance partitions. It checks that each server exists, has the required tag,
+// and belongs to only one replica group.
 func (h *Handlers) partsFrom(doc *pinotParts, class *assign.Class) (*pb.InstancePartitions, error) {
 	p := &pb.InstancePartitions{Class: class.Name, Fixed: true}
 	for key := range doc.Parts {
@@ -291,7 +294,7 @@ func (h *Handlers) tenantPartsRoutes() []httpapi.Route {
 	}
 }
 
-// tenantClass is a class of segments of one of a tenant's tables.
+// tenantClass identifies one placement class (assign.Class) of a table that belongs to a tenant.
 type tenantClass struct {
 	tab   *pb.Table
 	class assign.Class

@@ -105,8 +105,9 @@ type rebalanceRequest struct {
 	warnings []string
 }
 
-// ignoredOptions lists the Pinot rebalance parameters that have no effect.
-var ignoredOptions = map[string][2]string{ // name -> value that needs no warning, reason
+// ignoredOptions lists the Pinot rebalance parameters that have no effect. Each maps to the value
+// that is accepted without a warning, and the explanation to give for any other value.
+var ignoredOptions = map[string][2]string{
 	"downtime":                              {"false", "the table always stays available"},
 	"bestEfforts":                           {"false", "a replica is removed only after its replacements are serving"},
 	"bootstrap":                             {"false", "segments are moved only when necessary"},

@@ -19,7 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A tenant is a tag: it exists as long as an instance carries it or a table names it.
+// Tenants are not stored separately. A tenant exists as long as an instance has its tag or a table
+// config refers to it.
 
 func (h *Handlers) tenantRoutes() []httpapi.Route {
 	const one = "/tenants/{tenant}"
@@ -202,7 +203,7 @@ func (h *Handlers) tenantRebalanceStatus(r *http.Request) (any, error) {
 	}, nil
 }
 
-// tenantJob returns the rebalance of a tenant that a request names.
+// tenantJob returns the tenant rebalance job named in the request.
 func (h *Handlers) tenantJob(r *http.Request) (*pb.Job, error) {
 	j := h.Cluster.State().Job(r.PathValue("job"))
 	if j.GetKind() != balance.KindTenant {

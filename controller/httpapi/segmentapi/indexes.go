@@ -33,8 +33,8 @@ type TableMetadata struct {
 	Bytes    uint64 `json:"diskSizeInBytes"`
 	Segments int    `json:"numSegments"`
 	Rows     uint64 `json:"numRows"`
-	// Cardinality is the mean number of distinct values in a sealed segment, of the
-	// columns that were asked for.
+	// Cardinality maps each requested column to its mean number of distinct values per sealed
+	// segment.
 	Cardinality map[string]float64 `json:"columnCardinalityMap,omitempty"`
 }
 
@@ -94,8 +94,8 @@ type indexCounts struct {
 	Columns  map[string]map[string]int `json:"columnToIndexesCount"`
 }
 
-// indexCounts counts indexes only in segments with the current layout, because the contents of the
-// others are unknown.
+// indexCounts counts the segments that have each index. It includes only segments built with the
+// current index config, because the controller does not know which indexes older segments have.
 func (h *Handlers) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
 	reported, layouts := members.ReportsBySegment(h.Liveness.Observe(r.Context())), lookup.LayoutsOf(tab)
 	byVersion := map[uint32]int{} // by schema version
@@ -180,11 +180,12 @@ type nullDefault struct {
 
 type typeProperties struct {
 	Stored  string `json:"storedType"`
-	Size    int    `json:"size"` // in bytes; -1: it varies
+	Size    int    `json:"size"` // in bytes; -1 for variable-length types
 	Numeric bool   `json:"numeric"`
 }
 
-// knownFieldSpecs probes the schema parser, so that the list matches what it accepts.
+// knownFieldSpecs lists the supported field and data types. It finds them by trying each in the
+// schema parser, so the list always matches what the parser accepts.
 var knownFieldSpecs = sync.OnceValue(func() fieldSpecs {
 	out := fieldSpecs{map[string]allowedTypes{}, map[string]typeProperties{}}
 	specs := map[string]string{

@@ -81,8 +81,8 @@ type reloadProgress struct {
 // maxReloadErrors bounds the errors that a status shows.
 const maxReloadErrors = 10
 
-// reloadProgressOf compares the reported layouts with the configured one. An empty segment means
-// the whole table.
+// reloadProgressOf compares the index layouts that servers report with the table's configured
+// layout. If the segment name is empty, it covers the whole table.
 func (h *Handlers) reloadProgressOf(r *http.Request, tab *pb.Table, segment string) *reloadProgress {
 	p := &reloadProgress{servers: map[string]bool{}}
 	observed := h.Liveness.Observe(r.Context())

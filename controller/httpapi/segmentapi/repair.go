@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// repairRoutes returns the routes that inspect and repair replicas.
+// repairRoutes returns the routes that inspect and repair segment replicas.
 func (h *Handlers) repairRoutes() []httpapi.Route {
 	const segments = "/segments/{table}"
 	target := [2]string{"targetInstance", "server to target; default: all"}

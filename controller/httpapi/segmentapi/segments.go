@@ -91,10 +91,10 @@ func (h *Handlers) tableSize(r *http.Request, tab *pb.Table) (any, error) {
 	return out, nil
 }
 
-// segmentStates are the states of segments by instance.
+// segmentStates holds the state of each segment on each instance.
 type segmentStates map[string]map[string]string
 
-// statesByType is Pinot's shape with one entry per table type.
+// statesByType holds segment states in Pinot's response format, with one entry per table type.
 type statesByType struct {
 	Offline  *segmentStates `json:"OFFLINE"`
 	Realtime *segmentStates `json:"REALTIME"`
@@ -261,8 +261,8 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 	return m
 }
 
-// abandonWrites resumes a bucket without the SQL writes that its servers have reported as lost. The
-// segment's other rows remain.
+// abandonWrites gives up on the SQL writes that a bucket's servers have reported as lost, so that
+// the bucket can resume. The segment's other rows are retained.
 func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
 	p := h.Cluster.State().Partition(tab.Id, s.Partition)
 	if p.GetStop().GetSegment() != s.Name {

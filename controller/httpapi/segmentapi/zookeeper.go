@@ -152,7 +152,7 @@ func (h *Handlers) zkCluster(r *http.Request) *zkNode {
 	})
 }
 
-// zkTables has a node for each table.
+// zkTables returns a znode with one child for each table.
 func (h *Handlers) zkTables(of func(*pb.Table) *zkNode) *zkNode {
 	return &zkNode{list: func() []string { return lookup.TypedNames(h.Cluster.State()) }, open: func(name string) *zkNode {
 		for tab := range h.Cluster.State().Tables() {

@@ -184,8 +184,9 @@ type describedTable struct {
 	tab *pb.Table // the existing table, or nil
 }
 
-// table plans the table configs of one name, and the schema if it was submitted. Existing tables
-// come first, because a table that completes a hybrid pair inherits the other's schema.
+// table plans the changes for the table configs with one name, and for their schema if it was
+// submitted. It handles existing tables first, because a new table that completes a hybrid pair
+// inherits the existing table's schema.
 func (p *applyPlan) table(r *http.Request, name string, docs *documentSet) {
 	var there, fresh []describedTable
 	for _, typ := range []string{"REALTIME", "OFFLINE", ""} {
@@ -252,7 +253,7 @@ func (p *applyPlan) redefine(ctx context.Context, thing rest.AppliedThing, doc r
 	p.add(thing, cmd)
 }
 
-// schema plans a schema that comes without a table config.
+// schema plans the changes for a schema that was submitted without a table config.
 func (p *applyPlan) schema(r *http.Request, name string, doc rest.ApplyDocument) {
 	d, err := tables.ParseSchema(doc.Document)
 	if err != nil {
@@ -286,8 +287,8 @@ func (p *applyPlan) schema(r *http.Request, name string, doc rest.ApplyDocument)
 		Schema: &pb.Schema{Name: name, Json: doc.Document}, Columns: lookup.ColumnNames(d.Schema), Create: old == nil, ExpectedVersion: old.GetVersion(), Keys: tables.KeysOf(d.Schema, nil)}}})
 }
 
-// tenants plans tagging the instances that tenants lack. Tenants are never shrunk or pruned,
-// because their tables may need the instances.
+// tenants plans to tag additional instances for each tenant that has fewer than requested. Tenants
+// are never shrunk or pruned, because their tables may need the instances.
 func (p *applyPlan) tenants(d *documentSet) {
 	var taken []string
 	for _, name := range slices.Sorted(maps.Keys(d.tenants)) {

@@ -50,7 +50,7 @@ func (p *applyPlan) roles(d *documentSet) {
 		thing := rest.AppliedThing{Kind: "role", Name: name, Source: d.roles[name].Source, Action: applyCreate}
 		if old[name] != nil {
 			thing.Action = applyChange
-			thing.Differences, _ = jsondoc.Diff("", jsondoc.Encode(old[name]), jsondoc.Encode(next[name])) // both are JSON
+			thing.Differences, _ = jsondoc.Diff("", jsondoc.Encode(old[name]), jsondoc.Encode(next[name])) // cannot fail: both inputs are valid JSON
 			if before.User(name).ScramVerifier != after.User(name).ScramVerifier {
 				thing.Note = "with a different password"
 			} else if len(thing.Differences) == 0 {
@@ -62,8 +62,8 @@ func (p *applyPlan) roles(d *documentSet) {
 	p.changesRoles = len(cmds) > 0
 }
 
-// commitRoles needs its own log entry, because grants refer to table IDs that the first entry
-// assigns.
+// commitRoles applies the role changes. They need a log entry after the one for the tables, because
+// grants refer to the IDs that new tables receive in that first entry.
 func (p *applyPlan) commitRoles(ctx context.Context) error {
 	cmds, err := p.h.Authz.RoleState(p.h.Cluster.State()).Commands(p.roleDocs...)
 	if err != nil {

@@ -72,7 +72,8 @@ func backupInfoOf(b *pb.Backup) rest.BackupInfo {
 
 func waitOf(seconds uint32) time.Duration { return time.Duration(cmp.Or(seconds, 300)) * time.Second }
 
-// readManifestRequest reads a body that may be empty, for an operation that needs the deep store.
+// readManifestRequest decodes the optional body of a backup, restore or clone request. It fails if
+// there is no deep store.
 func (h *Handlers) readManifestRequest(r *http.Request, into any) error {
 	if h.DeepStore == nil {
 		return apierr.NoDeepStore()
@@ -139,7 +140,9 @@ func (h *Handlers) deleteBackup(r *http.Request) (any, error) {
 	}
 	var warnings []string
 	m, err := h.Backups.ReadManifest(r.Context(), b)
-	if errors.Is(err, recovery.ErrManifestLost) || errors.Is(err, objstore.ErrRefused) { // its key may be permanently lost
+	// The manifest or its encryption key may be permanently lost. That must not prevent the backup
+	// from being deleted.
+	if errors.Is(err, recovery.ErrManifestLost) || errors.Is(err, objstore.ErrRefused) {
 		warnings = append(warnings, fmt.Sprintf("%v; its files remain until an OrphanDeletionTask removes them", err))
 	} else if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
@@ -192,7 +195,8 @@ func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *
 	}
 }
 
-// checkFreeName validates the target name before the source is sealed.
+// checkFreeName checks that the new table's name is valid and unused. It runs early, to avoid
+// sealing the source table's segments for a request that would fail.
 func (h *Handlers) checkFreeName(name string) error {
 	if err := schema.CheckTableName(name); err != nil {
 		return apierr.Invalid("invalid name for the new table: %v", err)

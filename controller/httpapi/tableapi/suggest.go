@@ -33,7 +33,7 @@ type Suggestion struct {
 	Sample []string `json:"sample,omitempty"`
 }
 
-// streamToSuggest requests a table definition for the records of a stream.
+// streamToSuggest is a request to infer a table definition from the records of a stream.
 type streamToSuggest struct {
 	Table string `json:"table"`
 	// StreamConfigs has the same keys as in a table config.

@@ -115,7 +115,9 @@ func configByType(typ string, config []byte) tableConfigs {
 }
 
 func (h *Handlers) getTable(r *http.Request) (any, error) {
-	if r.URL.Query().Has("state") { // pinot-admin ChangeTableState would treat a 200 as success
+	// pinot-admin ChangeTableState sends a GET with a state parameter. Reject it, because the tool
+	// would take a 200 response to mean that the state had changed.
+	if r.URL.Query().Has("state") {
 		return nil, apierr.Invalid("GET cannot change a table: use PUT /tables/{table}/state?state=enable or disable, or DELETE /tables/{table}")
 	}
 	tab, err := h.Resolve.Table(r)
@@ -134,7 +136,8 @@ func (h *Handlers) removeTable(r *http.Request) (any, error) {
 	for _, tab := range list {
 		names = append(names, lookup.TypedName(tab))
 	}
-	if len(list) == 1 { // keep the other table of a hybrid pair
+	// Specify the type, so that the other table of a hybrid pair is not deleted too.
+	if len(list) == 1 {
 		typ = list[0].Type
 	}
 	if err := h.Tables.DeleteTable(r.Context(), list[0].Name, typ); err != nil {

@@ -138,7 +138,7 @@ func (h *Handlers) diffVersions(r *http.Request) (any, error) {
 	return out, err
 }
 
-// diffDefinition compares a definition with the documents of another one.
+// diffDefinition compares a table definition with another schema and config.
 func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]rest.Difference, error) {
 	shown, err := redactedConfig(from)
 	if err != nil {

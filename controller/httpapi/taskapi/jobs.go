@@ -41,7 +41,8 @@ func (h *Handlers) seesJobValues(r *http.Request, j *pb.Job) bool {
 	return ok && h.Authz.Privileges(r.Context()).ReadsAll(table)
 }
 
-// redactedJob is JobInfoOf for a job that the caller may not have started.
+// redactedJob is like httpapi.JobInfoOf, but hides the job's parameters and errors unless the
+// caller may see them.
 func (h *Handlers) redactedJob(r *http.Request, j *pb.Job) rest.JobInfo {
 	info := httpapi.JobInfoOf(j)
 	if !h.seesJobValues(r, j) {

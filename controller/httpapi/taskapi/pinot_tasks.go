@@ -235,7 +235,7 @@ type taskDebug struct {
 	State     string         `json:"taskState"`
 	Counts    taskCount      `json:"subtaskCount"`
 	Started   string         `json:"startTime,omitempty"`
-	Executing string         `json:"executionStartTime,omitempty"` // of the first subtask
+	Executing string         `json:"executionStartTime,omitempty"` // start time of the first subtask
 	Finished  string         `json:"finishTime,omitempty"`
 	Triggered string         `json:"triggeredBy,omitempty"`
 	Subtasks  []subtaskDebug `json:"subtaskInfos,omitempty"`
@@ -596,7 +596,7 @@ type cronTrigger struct {
 	Type       string `json:"TriggerType"`
 	Expression string `json:"CronExpression"`
 	Zone       string `json:"TimeZone"`
-	Next       int64  `json:"NextFireTime"` // ms since 1970
+	Next       int64  `json:"NextFireTime"` // Unix milliseconds
 }
 
 type schedulerInfo struct {
@@ -696,7 +696,7 @@ func (h *Handlers) scheduleType(r *http.Request, kind, table string, named bool)
 		}
 		switch {
 		case errors.Is(err, api.ErrConflict) && table == "":
-			continue // another task holds the table
+			continue // another task holds the table's lock
 		case err != nil:
 			return names, err
 		case job != nil:

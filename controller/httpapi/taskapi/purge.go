@@ -35,8 +35,9 @@ func (h *Handlers) postWipe(r *http.Request) (any, error) {
 type purgeRequest struct {
 	Where  string `json:"where"`
 	DryRun bool   `json:"dryRun,omitempty"`
-	// KeptOut means that privacyConfigs already lists the rows as erased. Partial upserts then
-	// cannot copy their values, so the table need not be paused.
+	// KeptOut asserts that the table's privacyConfigs already filter the purged rows out of
+	// ingestion. A partial upsert then cannot copy their values into a new row, so the table need
+	// not be paused during the purge.
 	KeptOut bool `json:"keptOut,omitempty"`
 }
 

@@ -30,8 +30,8 @@ const (
 // AuditLog is the hash chain of audit entries. Recent blocks are stored inline, and archived blocks
 // refer to the deep store.
 type AuditLog struct {
-	blocks sortedmap.Map[*pb.AuditBlock] // by last entry
-	marks  sortedmap.Map[*pb.UsageMark]  // by source
+	blocks sortedmap.Map[*pb.AuditBlock] // keyed by the number of the block's last entry
+	marks  sortedmap.Map[*pb.UsageMark]  // latest report of each source process, for deduplication
 	head   *pb.AuditHead                 // nil before the first entry
 }
 
@@ -86,9 +86,9 @@ func (l *AuditLog) Record(e logentry.Entry, c *pb.RecordAudit) error {
 	return nil
 }
 
-// expireSources drops the deduplication marks of inactive processes.
+// expireSources drops the deduplication records of processes that have stopped reporting.
 func (l *AuditLog) expireSources(e logentry.Entry) {
-	for source, mark := range sortedmap.All(l.marks, "") { // safe to modify: the map is persistent
+	for source, mark := range sortedmap.All(l.marks, "") { // the map is copy-on-write, so the loop may modify it
 		if e.Command.TimeMicros-mark.TimeMicros > auditMarkLifetime.Microseconds() {
 			l.marks.Delete(source)
 		}
@@ -101,7 +101,7 @@ func (l *AuditLog) Maintain(c *pb.TendAudit) error {
 		return apierr.Conflict("the audit log is empty")
 	}
 	head := l.mutableHead()
-	for b := range l.Blocks(0) { // safe to modify: the map is persistent
+	for b := range l.Blocks(0) { // the map is copy-on-write, so the loop may modify it
 		if b.Last > min(c.Forget, head.Archived) {
 			break
 		}
@@ -133,7 +133,7 @@ func (l *AuditLog) archive(head *pb.AuditHead, run *pb.AuditBlock) error {
 	if run.Object == "" || run.First != head.Archived+1 || run.Last < run.First || last == nil || last.Hash != run.Hash {
 		return apierr.Conflict("cannot archive audit log entries %d to %d: they are not the oldest unarchived entries", run.First, run.Last)
 	}
-	for b := range l.Blocks(run.First) { // safe to modify: the map is persistent
+	for b := range l.Blocks(run.First) { // the map is copy-on-write, so the loop may modify it
 		if b.Last > run.Last {
 			break
 		}

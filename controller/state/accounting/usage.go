@@ -19,7 +19,7 @@ const usageSpans = 3
 // and days into months. Months expire only by count, so that a wrong clock deletes nothing.
 // Changing these values changes the semantics of record_usage.
 var usageBounds = [usageSpans]struct {
-	age  time.Duration // 0: for ever
+	age  time.Duration // 0 means no age limit
 	rows int
 }{
 	pb.UsageSpan_USAGE_HOUR:  {35 * 24 * time.Hour, 40_000},
@@ -31,7 +31,8 @@ var usageBounds = [usageSpans]struct {
 const usageMarkAge = 48 * time.Hour
 
 // Once a period has maxUsageRows rows, further users are aggregated as OtherUsers. Token
-// authentication allows any number of users, which must not evict history.
+// authentication allows an unbounded number of users, whose rows would otherwise push older usage
+// out of the state.
 const (
 	maxUsageRows = 2000
 	OtherUsers   = "(others)"
@@ -44,7 +45,7 @@ func usageKey(r *pb.UsageRow) string {
 // Usage totals resource consumption by period, table, tenant and user.
 type Usage struct {
 	rows  [usageSpans]sortedmap.Map[*pb.UsageRow] // by span and usageKey
-	marks sortedmap.Map[*pb.UsageMark]            // by source
+	marks sortedmap.Map[*pb.UsageMark]            // latest report of each source process, for deduplication
 }
 
 // Rows iterates over the monthly, daily and hourly usage rows, each oldest first.
@@ -75,7 +76,7 @@ func (u *Usage) Record(e logentry.Entry, c *pb.RecordUsage) error {
 		return nil
 	}
 	now := time.UnixMicro(e.Command.TimeMicros)
-	for source, mark := range sortedmap.All(u.marks, "") { // safe to modify: the map is persistent
+	for source, mark := range sortedmap.All(u.marks, "") { // the map is copy-on-write, so the loop may modify it
 		if now.Sub(time.UnixMicro(mark.TimeMicros)).Abs() > usageMarkAge { // Abs also expires marks in the future
 			u.marks.Delete(source)
 		}
@@ -90,7 +91,8 @@ func (u *Usage) Record(e logentry.Entry, c *pb.RecordUsage) error {
 	return nil
 }
 
-// add adds r to its table, tenant and user in the period that contains at (Unix seconds).
+// add adds r to the totals for its table, tenant and user. The time at, in Unix seconds, selects
+// the period.
 func (u *Usage) add(span pb.UsageSpan, at int64, r *pb.UsageRow) {
 	sum := &pb.UsageRow{Span: span, Start: clusterstate.UsageStart(span, at), Table: r.Table, Tenant: r.Tenant, User: r.User, Counts: &pb.UsageCounts{}}
 	key, roles := usageKey(sum), r.Roles
@@ -121,7 +123,7 @@ func (u *Usage) isFull(span pb.UsageSpan, start int64) bool {
 // usageBounds.
 func (u *Usage) rollUp(span pb.UsageSpan, now time.Time) {
 	bound, leaving := usageBounds[span], int64(-1)
-	for key, r := range sortedmap.All(u.rows[span], "") { // safe to modify: the map is persistent
+	for key, r := range sortedmap.All(u.rows[span], "") { // the map is copy-on-write, so the loop may modify it
 		old := bound.age > 0 && now.Sub(clusterstate.UsageEnd(r)) > bound.age
 		if r.Start != leaving && !old && u.rows[span].Len() <= bound.rows {
 			return

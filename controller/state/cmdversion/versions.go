@@ -51,7 +51,7 @@ const WithAudit = 6
 // WithContinueOnError is the version that adds Table.LenientFrom.
 const WithContinueOnError = 6
 
-// WithBackfill is the version in which tables with a stream take batch loads.
+// WithBackfill is the version that allows batch loads into tables that consume a stream.
 const WithBackfill = 6
 
 // WithPrivileges is the version in which users are roles, and objects have owners, grants and policies.
@@ -61,10 +61,12 @@ const WithPrivileges = 6
 // tables, and requires the last administrator to keep a password.
 const WithErasure = 7
 
-// WithLateRows is the version in which servers record the late rows of upsert and dedup tables.
+// WithLateRows is the version in which servers can mark superseded rows of upsert and dedup tables
+// as deleted.
 const WithLateRows = 8
 
-// WithDefinitions is the version in which the hash chain of temporal tables covers definitions.
+// WithDefinitions is the version in which the commit hash chain of temporal tables also covers
+// catalog definitions.
 const WithDefinitions = 8
 
 // WithBuckets is the version that adds tables with several write partitions.
@@ -85,10 +87,12 @@ const WithCommitKeys = 8
 // WithLoadAborts is the version in which a schema change that depends on all rows aborts open loads.
 const WithLoadAborts = 8
 
-// WithIdempotentExpiry is the version in which retention leaves a retired segment to snapshots.
+// WithIdempotentExpiry is the version in which retention skips a segment that is already retired,
+// instead of dropping it while snapshots may still read it.
 const WithIdempotentExpiry = 8
 
-// WithUnnestedRereads is the version in which a reread allows for several rows per record.
+// WithUnnestedRereads is the version in which re-ingesting part of a stream reserves enough row
+// sequence numbers for records that are unnested into several rows.
 const WithUnnestedRereads = 8
 
 // WithRecordFormats is the version whose servers read Glue and compressed records, resolve Avro
@@ -136,7 +140,9 @@ var commands = map[protoreflect.Name][]uint32{
 	"assign_segments":    {1},
 	"delete_segments":    {1, WithIdempotentExpiry},
 	"purge_segments":     {1},
-	"put_user":           {1, 2, WithErasure}, // 2 keeps one administrator; WithErasure also its password
+	// Version 2 requires that one administrator remains. WithErasure also requires that this
+	// administrator has a password.
+	"put_user":           {1, 2, WithErasure},
 	"put_setting":        {1},
 	"begin_load":         {1},
 	"stage_segment":      {1},
@@ -163,9 +169,9 @@ var commands = map[protoreflect.Name][]uint32{
 	"update_locks":       {WithLocks},
 }
 
-// fields maps each field added to a released message to the version that a command needs if the
-// field is set. 0 marks fields that Apply stores without interpreting, which older voters preserve
-// too.
+// fields lists the protobuf fields that were added to a message after its release. The value is the
+// command version required to set the field. It is 0 if Apply stores the field without interpreting
+// it, because older voters preserve unknown fields.
 var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.Command.owner":                    WithPrivileges,
 	"alluvium.v1.Manifest.guarded":                 WithPrivileges,
@@ -331,7 +337,8 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.Partition.purged_index":       WithErasure,
 	"alluvium.v1.Partition.staged_from_micros": WithErasure,
 
-	// commit_writes ignores the hashes unless it has version WithCommitKeys, so proposers need no gate.
+	// Proposers may always set these two fields, because commit_writes ignores them unless the
+	// command has version WithCommitKeys.
 	"alluvium.v1.WriteBlock.key_hashes":      0,
 	"alluvium.v1.CommitInfo.read_keys":       0,
 	"alluvium.v1.SnapshotRecord.commit_keys": WithCommitKeys,
@@ -410,7 +417,8 @@ func versionForValues(cmd *pb.Command) uint32 {
 	if whole := cmd.GetJoinParts(); whole != nil {
 		return whole.Version
 	}
-	if strings.HasPrefix(cmd.GetPutSetting().GetKey(), audit.SettingPrefix) { // causes record_audit commands
+	// Enabling auditing makes nodes propose record_audit commands, which every voter must support.
+	if strings.HasPrefix(cmd.GetPutSetting().GetKey(), audit.SettingPrefix) {
 		return WithAudit
 	}
 	if cmd.GetBeginJob().GetJob().GetKind() == clusterstate.JobWipe {
@@ -488,7 +496,7 @@ func findVersioned() map[protoreflect.FullName]bool {
 
 // NewerError indicates that a log entry or snapshot requires a newer release.
 type NewerError struct {
-	// Index is the log entry's, or the snapshot's.
+	// Index is the log index of the entry or snapshot.
 	Index uint64
 	// Needs is the required command version, or 0 if unknown.
 	Needs uint32

@@ -34,10 +34,9 @@ func TestEveryCommandHasAVersion(t *testing.T) {
 	}
 }
 
-// TestEveryFieldHasAVersion fails for a field that was added to a message which
-// released versions know. testdata/fields.txt lists the fields of the last
-// release; the fields of messages that are new since need no version, as the
-// command that holds them has one.
+// TestEveryFieldHasAVersion checks that every field added to an already released message is listed
+// in the fields map. testdata/fields.txt lists the fields of the last release. Fields of new
+// messages need no version, because the command that contains them has one.
 func TestEveryFieldHasAVersion(t *testing.T) {
 	raw, err := os.ReadFile("testdata/fields.txt")
 	if err != nil {

@@ -37,10 +37,12 @@ func (l *Log) Entities(yield func(*pb.Change) bool) bool {
 	return true
 }
 
-// AddRun stores a run and indexes its tokens and tables.
+// AddRun stores a run of archived commits, and indexes its idempotency tokens and the tables that
+// it changed.
 func (l *Log) AddRun(r *pb.CommitRun) {
 	l.runs.Set(sortedmap.Key64(r.GetLast()), r)
-	if r.GetLast() > l.head { // otherwise the commits of the run have been added
+	// If the log already had the run's commits, their definitions were added with them.
+	if r.GetLast() > l.head {
 		l.addDefinitions(r.Definitions)
 	}
 	l.head = max(l.head, r.GetLast())
@@ -54,7 +56,7 @@ func (l *Log) AddRun(r *pb.CommitRun) {
 	}
 }
 
-// RunsFrom returns the runs that end at or after a commit, in order.
+// RunsFrom returns, in order, the runs of archived commits that end at or after the given commit.
 func (l *Log) RunsFrom(number uint64) (runs []*pb.CommitRun) {
 	for _, r := range sortedmap.From(l.runs, sortedmap.Key64(number)) {
 		runs = append(runs, r)
@@ -111,7 +113,7 @@ func (l *Log) OldCommits(n, keep int) (before []byte, list []*pb.Commit) {
 	return last.GetHash(), list
 }
 
-// Archive replaces the oldest commits with a run.
+// Archive replaces the oldest commits with a run, their compact archived form.
 func (l *Log) Archive(e logentry.Entry, c *pb.ArchiveCommits) (proto.Message, error) {
 	r := c.GetRun()
 	if old, ok := l.runs.Get(sortedmap.Key64(r.GetLast())); ok && old.First == r.First {
@@ -141,7 +143,8 @@ func (l *Log) Archive(e logentry.Entry, c *pb.ArchiveCommits) (proto.Message, er
 	return nil, nil
 }
 
-// Snapshot emits the key hashes and the inline records of runs. The rest of the log is in Entities.
+// Snapshot emits the key hashes, and those archived commit records that are stored in the state
+// instead of the deep store. Entities yields the rest of the log.
 func (l *Log) Snapshot(put func(*pb.SnapshotRecord) bool) {
 	for k := range sortedmap.Values(l.keys, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CommitKeys{CommitKeys: k}})

@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// RecordsDefinitions reports whether the chain holds the definition of an existing object.
+// RecordsDefinitions reports whether the commit hash chain has recorded the catalog definition of
+// any object that still exists.
 func (l *Log) RecordsDefinitions() bool { return len(l.definitions) > 0 }
 
 // addDefinitions updates the recorded definitions. Earlier states share the map, so it is copied.

@@ -41,7 +41,9 @@ func (l *Log) recordKeys(e logentry.Entry, c *pb.Commit) {
 			continue
 		}
 		if i > 0 && c.Tables[i-1].TableId == t.TableId {
-			continue // the hashes cover all buckets
+			// c.Tables has one entry per bucket, but the hashes stored for the first entry cover
+			// the whole table.
+			continue
 		}
 		if hashes := writtenKeys(e.Command.GetCommitWrites(), t.TableId); len(hashes) > 0 {
 			l.AddKeys(&pb.CommitKeys{TableId: t.TableId, Commit: c.Number, Hashes: hashes})
@@ -78,9 +80,10 @@ func writtenKeys(c *pb.CommitWrites, table uint32) (hashes []uint32) {
 
 // CheckReads fails if a commit may have changed what a transaction read from temporal tables.
 //
-// A commit from a stream (streamed) does not conflict with rows from that stream. The offset check
-// orders the records of one partition, and different partitions have no order. Otherwise feeders would
-// reject each other's commits whenever one of them has too many keys to list.
+// streamed is true if the transaction commits stream records. It then does not conflict with other
+// rows from the stream: the offset check orders the records of one partition, and different
+// partitions have no order. Otherwise the servers that ingest the stream would abort each other's
+// commits whenever a commit has too many keys to list.
 func (l *Log) CheckReads(e logentry.Entry, info *pb.CommitInfo, streamed bool, table func(id uint32) *pb.Table) error {
 	const message = "table %q was modified concurrently by commit %d"
 	for _, id := range info.Reads {

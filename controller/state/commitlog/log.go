@@ -92,9 +92,9 @@ func (l *Log) Add(c *pb.Commit) {
 	}
 }
 
-// onlyExpires reports whether a commit only expired history. RETAIN does that in the background, so
-// it must not conflict with transactions. An erasure must, because a transaction could write the
-// erased data back.
+// onlyExpires reports whether a commit did nothing but expire history. Expiry runs in the
+// background, so it must not conflict with transactions. An ERASE commit does conflict, because a
+// concurrent transaction could write the erased data back.
 func onlyExpires(t *pb.TableCommit) bool {
 	r := t.GetRemoval()
 	return r != nil && !r.Erased && t.FirstSeq == t.EndSeq && t.Rollback == 0
@@ -108,9 +108,10 @@ func (l *Log) IsRetryOf(e logentry.Entry, number uint64, is []*pb.TableCommit) b
 	return bytes.Equal(l.contentOf(number), clusterstate.CommitContent(is))
 }
 
-// adoptLegacyDigests copies a digest from was to is if their lengths differ, so that only row
-// counts are compared. Such digests come from different releases, and a retry during a rolling
-// upgrade must not fail because of that.
+// adoptLegacyDigests makes a retried commit (is) comparable with the original commit (was) across a
+// rolling upgrade. Block digests of different lengths were computed by different releases and can
+// never match, so it copies the original's digest into the retry. For such blocks, only the row
+// counts are compared.
 func adoptLegacyDigests(was, is []*pb.TableCommit) {
 	for _, tab := range is {
 		i := slices.IndexFunc(was, func(x *pb.TableCommit) bool {

@@ -65,7 +65,8 @@ func (m *Locks) Update(e logentry.Entry, c *pb.UpdateLocks, checkRows func([]*pb
 // setSessionLocks replaces the locks of a session in lease, and grants all wanted locks or none.
 func (m *Locks) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks, checkRows func([]*pb.Lock) error) (pb.LockOutcome, error) {
 	at := slices.IndexFunc(lease.Sessions, func(s *pb.SessionLocks) bool { return s.Session == c.Session.Session })
-	// A session without a record may have been removed by a renewal that overtook this command.
+	// Reject a command that arrives out of order. If the session has no record, a newer lease
+	// renewal may have removed it, so compare with that renewal's sequence number.
 	if at >= 0 && c.Sequence < lease.Sessions[at].Sequence || at < 0 && c.Sequence < lease.RenewedSequence {
 		return pb.LockOutcome_LOCK_STALE, nil
 	}
@@ -127,8 +128,8 @@ func (m *Locks) blocked(owner lockOwner, wanted []*pb.Lock) bool {
 	return false
 }
 
-// waitsFor reports whether a session that wants some locks waits for target, directly or through
-// other waiting sessions.
+// waitsFor reports whether a session that requests the given locks would wait for the session
+// target, directly or through other waiting sessions. It is used to detect deadlocks.
 func (m *Locks) waitsFor(waiter lockOwner, wanted []*pb.Lock, target lockOwner, visited map[lockOwner]bool) bool {
 	visited[waiter] = true
 	for owner, other := range m.otherSessions(waiter) {

@@ -23,9 +23,9 @@ func commitKey(tableID uint32, firstSeq uint64) string {
 // retry.
 const MaxRecentKeys = 1 << 17
 
-// Check returns a conflict if a concurrent commit may have inserted one of the new keys
-// or referenced one of the deleted keys. p is the partition of bucket 0. written is the number of
-// rows in all buckets, of which the same log entry has added own.
+// Check returns a conflict if a concurrent commit may have inserted one of the new keys or
+// referenced one of the deleted keys. p is the partition of bucket 0. written is the table's row
+// count over all buckets, and own is how many of those rows the current log entry has added.
 func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, written, own uint64) error {
 	if w == nil {
 		return nil

@@ -1,5 +1,6 @@
-// Package delivery holds the parts of the cluster state that make a command take effect once and as
-// a whole, although proposers retry commands and split large ones.
+// Package delivery holds the parts of the cluster state that make each command take effect
+// atomically and at most once, even though proposers retry commands and split large commands into
+// several log entries.
 package delivery
 
 import (

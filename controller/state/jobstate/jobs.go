@@ -1,5 +1,6 @@
-// Package jobstate holds the records of long-running work in the cluster state: jobs, and loads, which
-// include the attempts at the subtasks of a job. The segments of a load belong to package state.
+// Package jobstate holds the records of long-running work in the cluster state: jobs and loads.
+// Each attempt at a job's subtask is also recorded as a load. The segments of a load are stored by
+// package state.
 package jobstate
 
 import (

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
-// loadKey returns a key of loadKeys.
+// loadKey returns the key under which Tracker.loadKeys indexes a load's idempotency key.
 func loadKey(tableID uint32, key string) string { return sortedmap.Key32(tableID) + key }
 
 // Load returns the load with that id, nil if there is none.
@@ -42,7 +42,7 @@ func (w *Tracker) TableLoads(tableID uint32) iter.Seq[*pb.Load] {
 	}
 }
 
-// LoadOfKey returns the latest load of a key, nil if there is none.
+// LoadOfKey returns the latest load with the given idempotency key, or nil if there is none.
 func (w *Tracker) LoadOfKey(tableID uint32, key string) *pb.Load {
 	id, ok := w.loadKeys.Get(loadKey(tableID, key))
 	if !ok {
@@ -74,7 +74,8 @@ func (w *Tracker) DropLoadsOf(tableID uint32) {
 	}
 }
 
-// dropSwaps deletes a finished job's attempts that have been cleaned up.
+// dropSwaps deletes the records of a finished job's subtask attempts, provided that their leftover
+// files have been cleaned up.
 func (w *Tracker) dropSwaps(j *pb.Job) {
 	for _, l := range slices.Collect(w.JobLoads(j.Number)) {
 		if l.Tidied {

@@ -1,4 +1,5 @@
-// Package logentry declares what the components of the cluster state know about the current command.
+// Package logentry defines the context that components of the cluster state receive for the command
+// being applied.
 package logentry
 
 import "github.com/alluviumdb/alluvium/api/pb"

@@ -25,8 +25,8 @@ import (
 type Map struct {
 	byKey  treemap.Map[segmentKey, entry]
 	byName treemap.Map[sortedmap.Key, position]
-	// held indexes positions by assigned or serving server. numbers interns server IDs and is local
-	// to this process.
+	// held indexes segment positions by the servers that are assigned or serve them. numbers maps
+	// server IDs to small integers, which are valid only within this process.
 	held    treemap.Map[holderKey, struct{}]
 	numbers treemap.Map[sortedmap.Key, uint32]
 	// pending indexes the non-durable segments, and retired the retired ones.
@@ -35,10 +35,11 @@ type Map struct {
 	loading *segmentLoad
 }
 
-// MaxUnpacked is how many segments are kept as messages. Tests lower it.
+// MaxUnpacked is how many segments are stored as decoded protobuf messages before further segments
+// are stored serialized. Tests lower it.
 var MaxUnpacked = 50_000
 
-// position orders segments.
+// position is the sort key of a segment: its table, partition and sequence number.
 type position struct {
 	table, partition uint32
 	sequence         uint64
@@ -71,7 +72,7 @@ func (h holderKey) Compare(o holderKey) int {
 	return cmp.Or(cmp.Compare(h.server, o.server), h.compare(o.position))
 }
 
-// entry stores a segment either as a message or packed.
+// entry stores a segment either as a decoded message or in serialized (packed) form.
 type entry struct {
 	msg    *pb.Segment
 	packed string
@@ -101,7 +102,7 @@ func pack(seg *pb.Segment) string {
 	return string(append(out, seg.ColumnStats...))
 }
 
-// open returns the message of an entry.
+// open returns the entry's segment, decoding it if it is stored serialized.
 func (e entry) open(name string) *pb.Segment {
 	if e.msg != nil {
 		return e.msg
@@ -136,7 +137,8 @@ func (m *Map) Get(name string) *pb.Segment {
 	return e.open(name)
 }
 
-// from iterates over the segments from first while more returns true.
+// from iterates over the segments in order, starting at first and continuing while the predicate
+// more returns true.
 func (m *Map) from(first position, more func(position) bool) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		for p, e := range treemap.From(m.byKey, segmentKey{position: first}) {
@@ -179,7 +181,7 @@ func (m *Map) entryOf(seg *pb.Segment, others int) entry {
 	return entry{msg: seg}
 }
 
-// mark adds at to the set or removes it.
+// mark adds a segment key to the set or removes it.
 func mark(set treemap.Map[segmentKey, struct{}], at segmentKey, in bool) treemap.Map[segmentKey, struct{}] {
 	switch _, is := treemap.Get(set, at); {
 	case is == in:
@@ -222,8 +224,8 @@ func sameHolders(a, b *pb.Segment) bool {
 	return slices.Equal(a.Replicas, b.Replicas) && slices.Equal(a.Serving, b.Serving)
 }
 
-// unindexHolders removes the held entries of servers that no longer have any segment at old's
-// position.
+// unindexHolders updates the per-server index after the segment old has changed. It removes the
+// entries of servers that no longer have any segment at old's position.
 func (m *Map) unindexHolders(old, now *pb.Segment) {
 	for _, id := range holders(old) {
 		if slices.Contains(holders(now), id) {
@@ -322,7 +324,7 @@ func (m *Map) ChangedSegments(before *Map) iter.Seq2[*pb.Segment, *pb.Segment] {
 	}
 }
 
-// ChangedTables returns the sorted IDs of the tables with ChangedSegments.
+// ChangedTables returns the sorted IDs of the tables for which ChangedSegments yields a segment.
 func (m *Map) ChangedTables(before *Map) (ids []uint32) {
 	for p := range treemap.Diff(before.byKey, m.byKey) {
 		if len(ids) == 0 || ids[len(ids)-1] != p.table {
@@ -332,8 +334,8 @@ func (m *Map) ChangedTables(before *Map) (ids []uint32) {
 	return ids
 }
 
-// Consumes reports whether a server holds a segment of the partition of seg that is
-// not in the deep store yet.
+// Consumes reports whether server is ingesting seg's partition, meaning that it holds a segment of
+// that partition that is not in the deep store yet.
 func (m *Map) Consumes(server string, seg *pb.Segment) bool {
 	for p := range treemap.From(m.pending, segmentKey{position: position{table: seg.TableId, partition: seg.Partition}}) {
 		if p.table != seg.TableId || p.partition != seg.Partition {

@@ -20,14 +20,15 @@ type Held struct {
 	Bytes             int64
 }
 
-// Held returns an instance's totals for a table, or for all tables if tableID is 0. They are
-// maintained incrementally, so that placement need not scan segments.
+// Held returns the totals of a table's segments that are assigned to an instance. tableID 0 means
+// all tables. The totals are maintained incrementally, so that placement need not scan segments.
 func (t *Totals) Held(tableID uint32, instance string) Held {
 	h, _ := t.held.Get(sortedmap.Key32(tableID) + instance)
 	return h
 }
 
-// Holds iterates over a table's totals per instance, in ID order.
+// Holds iterates, in ID order, over the instances that hold segments of a table, with the totals of
+// those segments.
 func (t *Totals) Holds(tableID uint32) iter.Seq2[string, Held] {
 	return func(yield func(string, Held) bool) {
 		key := sortedmap.Key32(tableID)
@@ -51,7 +52,7 @@ func (t *Totals) Unsettled(segments *Map) iter.Seq[*pb.Segment] {
 	}
 }
 
-// NumUnsettled returns how many Unsettled yields.
+// NumUnsettled returns the number of segments that Unsettled yields.
 func (t *Totals) NumUnsettled() int { return t.unsettled.Len() }
 
 func isUnsettled(seg *pb.Segment) bool {

@@ -72,7 +72,7 @@ func All[V any](t Map[V], prefix string) iter.Seq2[string, V] {
 	}
 }
 
-// Values is All without the keys.
+// Values is like All, but yields only the values.
 func Values[V any](t Map[V], prefix string) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		for _, v := range All(t, prefix) {

@@ -90,7 +90,8 @@ func (x *Objects) drop(e logentry.Entry, o *pb.SQLObject) {
 	x.DropDependents(e, o.Id)
 }
 
-// droppedWith reports whether o is dropped automatically with its dependency to.
+// droppedWith reports whether o is dropped automatically when the given object that it depends on
+// is dropped.
 func droppedWith(o *pb.SQLObject, to uint32) bool {
 	if o.Kind == access.KindPolicy {
 		return slices.Index(o.Uses, to) == 0
@@ -110,7 +111,7 @@ func (x *Objects) CheckUnused(id uint32, what string) error {
 
 // DropDependents drops the objects owned by a table or object.
 func (x *Objects) DropDependents(e logentry.Entry, id uint32) {
-	for o := range x.All() { // safe to modify: the map is persistent
+	for o := range x.All() { // the map is copy-on-write, so the loop may modify it
 		if droppedWith(o, id) && slices.Contains(o.Uses, id) {
 			x.drop(e, o)
 		}

@@ -73,7 +73,8 @@ func (f *BrokerFilter) pass(c *pb.Change) bool {
 	return true
 }
 
-// SyncTables yields newly assigned tables, and stubs for tables that have lingered long enough. All
+// SyncTables yields the tables that were newly assigned to the broker. For an unassigned table
+// whose grace period has ended, it yields a stub that marks the table as served elsewhere. All
 // changes up to s must have been filtered. It returns false if yield does.
 func (f *BrokerFilter) SyncTables(s State, now time.Time, linger time.Duration, yield func(*pb.Change) bool) bool {
 	in := f.in(s)
@@ -123,7 +124,9 @@ func (f *BrokerFilter) syncTable(s State, in *pb.Instance, halves []*pb.Table, n
 			f.lingering[t.Id] = now
 		}
 	}
-	for _, t := range fresh { // clear partial contents from an interrupted watch
+	// Send a stub first, to clear any partial table contents that an interrupted watch left on the
+	// broker.
+	for _, t := range fresh {
 		if !yield(tableStub(t)) {
 			return false
 		}

@@ -27,9 +27,10 @@ type State interface {
 
 // Interest filters the state for a watcher. The zero value passes everything.
 type Interest struct {
-	// Server, if set, limits durable segments to that server's own and those of the partitions that
-	// it consumes. Segments that are not durable yet go to all servers, which need them to see
-	// where a partition continues and whether a local copy may be the last.
+	// Server, if set, is the ID of the watching server. Of the durable segments, the server
+	// receives only its own and those of the partitions that it consumes. All servers receive the
+	// segments that are not durable yet, in order to see where a partition continues and whether a
+	// local copy may be the only one left.
 	Server string
 	// Broker, if set, limits the watch to the tables that a broker serves.
 	Broker *BrokerFilter
@@ -62,9 +63,10 @@ func (i Interest) Filter(s State, c *pb.Change, before *pb.Segment) []*pb.Change
 	return nil
 }
 
-// backlog returns the blocks and earlier segments of a partition that a server starts to consume.
-// It returns nil if seg was just opened and the server holds its predecessor. For a reassigned
-// segment, holding the predecessor does not imply that the server is up to date.
+// backlog returns the blocks and earlier segments that a server needs when it starts to consume
+// seg's partition. It returns nil if seg was just opened and the server holds the preceding
+// segment, because the server then has them already. That shortcut does not apply if seg was
+// reassigned to the server.
 func (i Interest) backlog(s State, seg *pb.Segment, opened bool) (out []*pb.Change) {
 	for last := range s.SegmentIndex().At(seg.TableId, seg.Partition, seg.Sequence-1) {
 		if opened && segindex.Holds(last, i.Server) {

@@ -151,7 +151,7 @@ func (s *Scanner) escape(b []byte, i int) int {
 	return i + 12
 }
 
-// hex4 reads four hexadecimal digits at i, -1 when they are not there.
+// hex4 parses four hexadecimal digits at position i. It returns -1 if they are missing or invalid.
 func hex4(b []byte, i int) rune {
 	if i+4 > len(b) {
 		return -1
@@ -457,7 +457,8 @@ func (s *Scanner) Members(b []byte, i int, f func(key, value []byte) bool) int {
 	}
 }
 
-// EachElement calls f with the text of each element of a valid array, until f returns a reason.
+// EachElement calls f with the text of each element of a valid array. It stops when f returns a
+// non-empty rejection reason.
 func (s *Scanner) EachElement(array []byte, f func(value []byte) string) string {
 	for i := SkipSpace(array, 1); array[i] != ']'; {
 		end := s.Skip(array, i, 1)

@@ -8,7 +8,8 @@ import "github.com/alluviumdb/alluvium/internal/hive"
 type FileInfo struct {
 	// Row is the type of a row, or nil if the file is JSON itself.
 	Row *ValueType
-	// Partitions supply the columns for which a record has no key.
+	// Partitions are the key=value directories in the file's path. They supply values for columns
+	// that are missing from a record.
 	Partitions []hive.Partition
 }
 
@@ -20,7 +21,7 @@ type ValueKind uint8
 const (
 	PlainValue     ValueKind = iota // no type beyond the JSON type
 	TextValue                       // a string
-	CellValue                       // a string that is a cell of CSV
+	CellValue                       // a string that holds a CSV cell
 	DocumentValue                   // a string that contains JSON
 	BinaryValue                     // a string of \x and hexadecimal digits
 	UUIDValue                       // a string in the standard form
@@ -37,8 +38,8 @@ type ValueType struct {
 	Fields []FieldType // set for a struct
 	Elem   *ValueType  // element type of a list
 	Values *ValueType  // value type of a map
-	// Unreadable, if set, explains why records omit the value. The records are rejected if a column
-	// needs the value.
+	// Unreadable, if set, is the reason why the value could not be read from the file and is
+	// omitted from the records. A table that needs the value rejects these records.
 	Unreadable error
 }
 

@@ -35,11 +35,13 @@ type Partition struct {
 // Position is an offset qualified by its stream. An offset is meaningless in any other stream,
 // including a recreated one with the same name.
 type Position struct {
-	// Stream is the identity that the offset belongs to, "" for any.
+	// Stream identifies the stream that Offset belongs to (see Partition.Stream). "" matches any
+	// stream.
 	Stream string
 	Offset Offset
-	// Mark is the fingerprint of a record before Offset (see RawBatch.Mark), or "" if unknown. It
-	// detects the recreation of a stream that has no identity.
+	// Mark is the fingerprint of a record before Offset (see RawBatch.Mark), or "" if unknown. If
+	// the source has no stream IDs, the reader uses it to detect that the stream was deleted and
+	// recreated.
 	Mark string
 }
 
@@ -111,11 +113,10 @@ const (
 	GlueFrameBytes = 18
 )
 
-// RawBatch is a run of consecutive records of one partition.
+// RawBatch holds consecutive undecoded records of one partition.
 type RawBatch struct {
 	Records []Record
-	// Offset returns the offset of record i; it may allocate and is for error
-	// reports and marks, not for hot loops.
+	// Offset returns the offset of record i. It may allocate, so avoid it in hot loops.
 	Offset func(i int) Offset
 	// Next is the offset that follows the batch. It may be ahead even when
 	// Records is empty (transaction markers, compaction).
@@ -125,8 +126,8 @@ type RawBatch struct {
 	HighWatermark Offset
 	Lag           int64
 	LagMillis     int64
-	// Mark is the fingerprint of the last record, for Position.Mark. It is "" if the stream has an
-	// identity.
+	// Mark is the fingerprint of the last record, to be passed back in Position.Mark. It is "" if
+	// the source identifies streams by ID and so needs no fingerprint.
 	Mark string
 	// Origin is the file that the records come from, if any.
 	Origin string
@@ -200,8 +201,8 @@ func (e *ReplacedError) Error() string {
 	return fmt.Sprintf("the stream was recreated: its identity changed from %s to %s", e.Was, e.Is)
 }
 
-// OutOfRangeError is returned by Fetch when the wanted offset is no longer (or
-// not yet) in the stream.
+// OutOfRangeError is returned by Fetch when the requested offset is no longer (or not yet) in the
+// stream.
 type OutOfRangeError struct {
 	Wanted, Earliest, Latest Offset
 	// Missing is the number of lost records, -1 if unknown.
@@ -227,7 +228,7 @@ type Source interface {
 	Partitions(ctx context.Context) ([]Partition, error)
 	// Resolve turns a start position into an offset of a partition.
 	Resolve(ctx context.Context, partition uint32, start Start) (Offset, error)
-	// Bounds returns the earliest offset still held and the end of a partition.
+	// Bounds returns the earliest retained offset and the end offset of a partition.
 	Bounds(ctx context.Context, partition uint32) (earliest, end Offset, err error)
 	// Open starts reading a partition. If the position belongs to a different stream, Open or the
 	// first Fetch returns a *ReplacedError.
@@ -237,7 +238,7 @@ type Source interface {
 	ParseOffset(s string) (Offset, error)
 	// Distance returns the number of offsets in [from, to), -1 if unknown.
 	Distance(from, to Offset) int64
-	// RetentionMillis returns how long the stream keeps records, -1 unknown.
+	// RetentionMillis returns the stream's retention period, or -1 if it is unknown.
 	RetentionMillis(ctx context.Context) (int64, error)
 	Close() error
 }
@@ -259,7 +260,7 @@ type Reader interface {
 type Events interface {
 	// FetchRetry is called when a fetch has failed and will be retried after a backoff.
 	FetchRetry(partition uint32, attempt int, err error)
-	// PartitionsChanged is called when the set of partitions was seen to change.
+	// PartitionsChanged is called when the source notices that the set of partitions has changed.
 	PartitionsChanged(count int)
 	// Throttled is called when a request exceeds the stream's rate limit.
 	Throttled(partition uint32)
@@ -300,7 +301,7 @@ const (
 	ChangeTruncate // decoded as one row without values
 )
 
-// Change describes a record that is a change event of a database.
+// Change holds the metadata of a change data capture (CDC) event.
 type Change struct {
 	Op ChangeOp
 	// Time is the commit time in the source, in µs since 1970, or else the record's timestamp.
@@ -317,7 +318,8 @@ const MaxRepeatedBytes = 64 << 20
 type Rejected struct {
 	Record int    // index in the batch
 	Reason string // names the field and what was wrong
-	// Unreadable is set if a column needs a value of a file that cannot be read (see ValueType).
+	// Unreadable is set if the record is a row of a file and the table needs a column that could
+	// not be read from that file (see ValueType.Unreadable).
 	Unreadable error
 }
 

@@ -11,7 +11,7 @@ type Usage struct {
 	Stream string
 	// Billing is how the stream is paid for: PROVISIONED, ON_DEMAND, "" if not known.
 	Billing string
-	// Consumer is the registered consumer to which records are pushed, "" for none.
+	// Consumer is the enhanced fan-out consumer in use, or "" if there is none.
 	Consumer string
 	Since    time.Time
 	// PushedShards and PolledShards count the shards currently read by subscription and by polling.

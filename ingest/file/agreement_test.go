@@ -48,8 +48,9 @@ func writeBelow(t *testing.T, name string, data []byte) string {
 	return root
 }
 
-// readEveryWay reads a file as a load does and as an S3 source does. It fails the test unless both
-// return the same rows or the same kind of error.
+// readEveryWay reads a file through both code paths: as columns (batch loads) and as JSON records
+// (S3 stream sources). It fails the test unless both return the same rows or the same kind of
+// error.
 func readEveryWay(t *testing.T, name string, data []byte, fields ...schema.Field) (string, error) {
 	t.Helper()
 	s, root := &schema.Schema{Name: "t", Fields: fields}, writeBelow(t, name, data)
@@ -103,7 +104,9 @@ func TestConversionsAgree(t *testing.T) {
 				if column.Type.List && typ.ID != schema.TypeText && typ.ID != schema.TypeJSON || name == "a.json" {
 					continue
 				}
-				_, _ = readEveryWay(t, name, data, schema.Field{Name: column.Name, Type: typ}) // Many pairs are errors.
+				// Many of these conversions fail. The test only requires that both code paths
+				// agree.
+				_, _ = readEveryWay(t, name, data, schema.Field{Name: column.Name, Type: typ})
 			}
 		}
 	}
@@ -155,7 +158,8 @@ func TestPartitionDirectories(t *testing.T) {
 		{Name: "part", Type: schema.Int32}, {Name: "_n", Type: schema.Int32},
 	}
 	for name, data := range testFiles(testRows(2)) {
-		// The files have the column id, so its directory is not even parsed.
+		// The files contain the column id, so the invalid value in the directory id=x is never
+		// parsed.
 		got, err := readEveryWay(t, "Region=a%2Fb/id=x/part=5/_n=__HIVE_DEFAULT_PARTITION__/"+name, data, fields...)
 		if want := "-500|a/b|5|NULL 999503|a/b|5|NULL"; got != want || err != nil {
 			t.Errorf("%s: %q, want %q (%v)", name, got, want, err)
@@ -179,7 +183,8 @@ func TestFileValuesPrecedeDirectories(t *testing.T) {
 	}
 }
 
-// Only the directory values that a load uses affect the type of a column.
+// The value of a partition directory such as day=x affects the inferred type of a column only if a
+// load would use the value, that is, if the file lacks the column.
 func TestInferredPartitionTypes(t *testing.T) {
 	parquet := string(buildParquet(1, []thriftValue{groupElement("root", 1), int32Element("day")}, int32Chunk("", "", 1)))
 	for _, tc := range []struct {

@@ -39,7 +39,7 @@ type avroReader struct {
 	blockBytes int // the memory reserved for a decompressed block
 }
 
-// avroNode is the decoding plan for one position in a record.
+// avroNode maps one value of a possibly nested Avro record to the table fields that read it.
 type avroNode struct {
 	fields   []int                // indexes of the table fields that receive the value
 	children map[string]*avroNode // fields of a nested record
@@ -204,13 +204,16 @@ func (r *avroReader) makePlan() error {
 	return r.rows.anyFound()
 }
 
-// errPathIntoMap is returned by openAvro for a schema that needs a recordReader.
+// errPathIntoMap is returned by openAvro if a field's path points into an Avro map. Such a file
+// must be read with the slower recordReader.
 var errPathIntoMap = errors.New("a field path points into an Avro map")
 
-// avroPlanner lists the values that fields can take, with their dotted names.
+// avroPlanner walks an Avro schema and lists, by dotted name, the values that a table field can
+// read.
 type avroPlanner struct {
-	// prefixes are the records that some path leads into, in lower case. Each is expanded only
-	// once, since a recursive type has an exponential number of paths.
+	// prefixes holds the lowercase dotted names of the nested records that some field's path goes
+	// through. Each is expanded only once, since a recursive type has an exponential number of
+	// paths.
 	prefixes map[string]bool
 	names    []string
 	nodes    []*avroNode
@@ -338,8 +341,9 @@ func (r *avroReader) nextBlock() error {
 	return err
 }
 
-// unpack decompresses a block. A block does not declare its size, so unpack reserves memory for a
-// guess and raises the guess, for the rest of the file, until the block fits.
+// unpack decompresses a block. Avro does not store the decompressed size, so unpack reserves memory
+// for an estimate and quadruples the estimate until the block fits. Later blocks start from the
+// larger estimate.
 func (r *avroReader) unpack(b []byte) ([]byte, error) {
 	for r.blockBytes = max(r.blockBytes, windowBytes, len(b)); ; r.blockBytes *= 4 {
 		limit := min(r.blockBytes, r.in.recordLimit())
@@ -403,7 +407,7 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 	return out, nil
 }
 
-// record reads the fields of a record into the fields of the schema.
+// record decodes one Avro record and appends its values to the table fields that n maps them to.
 func (r *avroReader) record(t *avroschema.Type, n *avroNode, depth int) error {
 	for i := range t.Fields {
 		kid := n.children[t.Fields[i].Name]

@@ -113,7 +113,7 @@ func (s *vfsFile) Close() error { return s.f.Close() }
 type s3Object struct {
 	store  objstore.Store
 	key    string
-	shared bool // store is owned by Stores
+	shared bool // store belongs to Options.Stores, which closes it
 }
 
 func (o *s3Object) ReadAt(ctx context.Context, p []byte, off int64) error {

@@ -19,9 +19,10 @@ func fieldPath(f *schema.Field) string {
 	return strings.Join(keys, ".")
 }
 
-// columnIndex finds the column of a file that a dotted name refers to, by the rule of the record
-// decoders: an exact match wins, and otherwise a name that SQL may have folded matches in any case.
-// A column that some field names exactly belongs to that field. Of equal candidates the first wins.
+// columnIndex maps a field's dotted name to a column of a file, with the same rules as the record
+// decoders. An exact match wins. Otherwise, a name that SQL may have folded to lower case matches
+// case-insensitively, except for columns that another field matches exactly. If several columns
+// match, the first wins.
 type columnIndex struct {
 	names  []string
 	exact  map[string]int
@@ -86,14 +87,15 @@ func keyPath(keys []string) (string, bool) {
 	return b.String(), true
 }
 
-// maxInferredName bounds the names that are proposed, in bytes.
+// maxInferredName is the length in bytes to which an inferred field name is truncated.
 const maxInferredName = 200
 
 // namer derives field names from column names, avoiding reserved names and case-insensitive
 // duplicates.
 type namer struct{ taken map[string]bool }
 
-// name returns the field's name of column number i.
+// name returns a unique, valid field name for a file column. If nothing usable remains of the
+// column's name, it derives a name from the column's index i.
 func (n *namer) name(column string, i int) string {
 	name := strings.TrimLeft(strings.ReplaceAll(column, ".", "_"), "$")
 	if schema.ReservedName(name) {

@@ -190,10 +190,14 @@ func (r *csvReader) record() (bool, error) {
 		}
 		switch {
 		case status == csvtext.TextAfterQuote && r.BackslashQuote && r.Escape == 0 && r.opt.Escape == 0 && !r.BackslashPair:
-			r.Escape = '\\' // Switching the escape character now changes no earlier row.
+			// The file turns out to use backslash escapes. Switching now is safe because the
+			// earlier rows would have been parsed the same way.
+			r.Escape = '\\'
 			continue
 		case (status == csvtext.TextAfterQuote || status == csvtext.Incomplete && r.at < len(r.buf)) && r.Delimiter == '\t' && !r.NoQuotes && !r.sawQuotes:
-			r.NoQuotes = true // Disabling quotes now changes no earlier row.
+			// The file turns out not to use quoting. Switching now is safe because no earlier row
+			// had a quoted cell.
+			r.NoQuotes = true
 			continue
 		case status == csvtext.TooManyFields:
 			return false, &Error{Path: r.in.Path, Row: r.rows.row, Err: fmt.Errorf("%w: more than %d fields in a row", fileerr.ErrUnsupported, maxCells)}

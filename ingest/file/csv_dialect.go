@@ -156,10 +156,12 @@ func (d dialect) columns(head []byte, want int) int {
 	return n
 }
 
-// maxCells bounds the cells of a record, each of which takes more memory than its delimiter.
+// maxCells limits the number of cells in a record. A parsed cell takes more memory than its
+// one-byte delimiter, so limiting the record's size in bytes is not enough.
 const maxCells = 1 << 17
 
-// csvSplitter adds doubled and trailing delimiters to the tokenizer.
+// csvSplitter extends the CSV tokenizer to handle doubled delimiters (a||b) and a delimiter at the
+// end of a line.
 type csvSplitter struct {
 	*csvtext.Tokenizer
 	doubled bool

@@ -68,7 +68,8 @@ func TestParquetMismatch(t *testing.T) {
 	if _, err = readAll(path, s, Options{}); !errors.Is(err, fileerr.ErrMismatch) {
 		t.Fatalf("%v", err)
 	}
-	// Types that differ are converted as JSON's are.
+	// If the file's type differs from the field's, values are converted by the same rules as JSON
+	// values.
 	s.Fields[0] = schema.Field{Name: "day", Type: schema.Text}
 	b, err := readAll(path, s, Options{})
 	if err != nil || string(b.Cols[0].Bytes(1)) != dayText(19_001) {

@@ -116,7 +116,7 @@ type Options struct {
 	TempDir string
 	// S3 configures access to s3:// paths.
 	S3 objstore.Options
-	// Stores, if set, are shared by all inputs of S3.
+	// Stores, if set, provides S3 clients that all inputs share.
 	Stores *Stores
 	// FS, if set, is used to read local files, e.g. to decrypt them.
 	FS vfs.FS
@@ -136,8 +136,8 @@ type Input struct {
 	Path   string
 	Format Format
 	Bytes  int64
-	// Version changes when the content does: the entity tag of an object, the
-	// modification time of a local file. ModifiedMicros is the latter in µs.
+	// Version changes whenever the content does. It is the ETag of an S3 object or the modification
+	// time of a local file. ModifiedMicros is the modification time in µs.
 	Version        string
 	ModifiedMicros int64
 	// Partitions are the key=value directories between the path that was searched and the file.

@@ -46,7 +46,7 @@ var testSchema = &schema.Schema{Name: "t", Fields: []schema.Field{
 	{Name: "missing", Type: schema.Int32},
 }}
 
-// row is one row of testSchema in text form; a nil member is NULL.
+// row is one row of testSchema. A nil member is NULL.
 type row struct {
 	id    *int64
 	name  *string

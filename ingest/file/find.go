@@ -92,9 +92,9 @@ func find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
 	return f.list, nil
 }
 
-// PartitionsBelow returns the partition directories of a file that Find found for the searched
-// path: those below a directory, or from the first wildcard of a glob on. A file that was named
-// itself has none.
+// PartitionsBelow returns the key=value partition directories in the path of file. searched is the
+// path that was passed to Find. Only directories below searched count or, if searched is a glob,
+// directories from its first wildcard on. The result is nil if searched is the file itself.
 func PartitionsBelow(searched, file string) []hive.Partition {
 	if !strings.HasPrefix(searched, "s3://") {
 		searched, file = filepath.ToSlash(filepath.Clean(searched)), filepath.ToSlash(filepath.Clean(file))
@@ -127,7 +127,8 @@ func (f *finder) skipArchives(from int) {
 	f.list = f.list[:from+len(kept)]
 }
 
-// path adds the inputs that p matches. For named, see add.
+// path adds the inputs that the path or glob p matches. If named is true, a file of unknown format
+// is an error instead of being skipped.
 func (f *finder) path(ctx context.Context, p string, named bool) error {
 	if strings.HasPrefix(p, "s3://") {
 		return f.bucket(ctx, p)
@@ -248,7 +249,7 @@ func (f *finder) add(in Input, named bool) error {
 	return nil
 }
 
-// bucket adds objects of S3: one key, a glob, or all below a prefix.
+// bucket adds the S3 objects that uri matches. The URI can be a single key, a glob or a prefix.
 func (f *finder) bucket(ctx context.Context, uri string) error {
 	base, key, err := splitURI(uri)
 	if err != nil {
@@ -307,7 +308,8 @@ func splitURI(uri string) (base, key string, err error) {
 	if bucket == "" {
 		return "", "", fmt.Errorf("%s has no bucket", uri)
 	}
-	if strings.Contains(bucket, "?") { // objstore would take an endpoint or a role from there
+	if strings.Contains(bucket, "?") {
+		// Reject a query string, because objstore would read an endpoint or an IAM role from it.
 		return "", "", fmt.Errorf("%s: options after the bucket are not supported", uri)
 	}
 	return "s3://" + bucket, key, nil

@@ -95,7 +95,7 @@ func TestPrefetch(t *testing.T) {
 	other := stores.Prefetch(t.Context(), inputs[:3])
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{Name: "id", Type: schema.Int64}}}
 	for i, in := range inputs[:2*prefetchFiles] {
-		for range 1 + i%2 { // some are read twice
+		for range 1 + i%2 { // every other object is read twice
 			r, err := Open(t.Context(), in, s, Options{Stores: stores})
 			if err != nil {
 				t.Fatal(err)

@@ -34,8 +34,8 @@ func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vec
 
 // keyCounts counts the top-level names in the sample of one file.
 type keyCounts struct {
-	records int            // the sampled JSON objects, or 1 for a schema or header
-	byName  map[string]int // in lower case
+	records int            // number of sampled JSON objects; 1 if the names come from a schema or CSV header
+	byName  map[string]int // keyed by lowercase name
 }
 
 func (k *keyCounts) add(name string) {
@@ -45,11 +45,12 @@ func (k *keyCounts) add(name string) {
 	k.byName[strings.ToLower(name)]++
 }
 
-// lacks reports whether some sampled row of the file does not have a name.
+// lacks reports whether the named column is missing from any sampled row of the file.
 func (k *keyCounts) lacks(name string) bool { return k.byName[strings.ToLower(name)] < k.records }
 
-// samplePartitions records the directory values that a load would use, and adds a column for each
-// key that no file has. sampled describes the first inputs.
+// samplePartitions feeds the values of key=value directories into type inference, but only where a
+// load would use them. It adds a column for each key that no file contains. sampled[i] holds the
+// column names found in inputs[i]; later inputs were not sampled.
 func (f *inferrer) samplePartitions(inputs []Input, sampled []keyCounts) {
 	inFiles, lacking := map[string]bool{}, map[string]bool{}
 	for _, keys := range sampled {
@@ -86,8 +87,8 @@ func (f *inferrer) samplePartitions(inputs []Input, sampled []keyCounts) {
 	}
 }
 
-// partition records the value of a partition directory, which is nil for NULL. A type that files
-// declare is kept if it accepts the value.
+// partition records the value of a partition directory, which is nil for NULL. If the files declare
+// a type for the column, that type is kept as long as the value converts to it.
 func (g *typeGuess) partition(value []byte) {
 	switch {
 	case value == nil:

@@ -27,16 +27,16 @@ type InferOptions struct {
 	// Stream holds the streamConfigs of the proposed table if the inputs were sampled from a
 	// stream.
 	Stream map[string]string
-	// All takes the types from all values of all files, not from a sample.
+	// All infers types from every value of every file instead of from a sample.
 	All bool
 }
 
-// Inferred is a proposal for a table.
+// Inferred is the table definition that Infer proposes.
 type Inferred struct {
 	Schema *schema.Schema
-	// SchemaJSON and TableJSON are Pinot's documents: the schema, and a table
-	// config with the proposed time column, sorted column and indexes, OFFLINE
-	// unless there is a stream.
+	// SchemaJSON and TableJSON are the schema and the table config in Pinot's JSON format. The
+	// config contains the proposed time column, sorted column and indexes. The table is OFFLINE
+	// unless InferOptions.Stream is set.
 	SchemaJSON, TableJSON json.RawMessage
 	// Notes explain the inferred choices to the user.
 	Notes []string
@@ -69,7 +69,7 @@ type inferrer struct {
 	index   map[string]*sourceColumn
 	fields  []*sourceColumn // source of each schema field
 	rows    int             // sampled CSV and JSON rows
-	keys    keyCounts       // of the file being sampled
+	keys    keyCounts       // column names seen in the file being sampled
 	notes   []string
 	skipped []string
 }

@@ -25,17 +25,19 @@ const (
 	// maxScannedValues is the cardinality up to which a scattered column is not indexed, because a SIMD
 	// scan of one-byte ids is nearly as fast.
 	maxScannedValues = 256
-	// columnsPerIndex keeps the indexes of scattered columns in proportion to the table's size.
+	// columnsPerIndex limits inverted indexes on scattered columns to one per this many table
+	// columns, which keeps their size in proportion to the table's.
 	columnsPerIndex = 4
 )
 
 // candidate is a column that may get an inverted index.
 type candidate struct {
-	field, rank int // the lowest rank is first
+	field, rank int // candidates with a lower rank are preferred
 	why         string
 }
 
-// lowCardinalityRank follows the rank of repeated keys. maxLookupIndexes does not apply to it.
+// lowCardinalityRank is the rank of low-cardinality columns, second only to key columns with
+// repeated values. Columns of this rank do not count against maxLookupIndexes.
 const lowCardinalityRank = 1
 
 // inverted returns the columns that should get inverted indexes, in schema order, and records the
@@ -55,7 +57,9 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 	for _, c := range all {
 		name, st := s.Fields[c.field].Name, &stats[c.field]
 		other, same := by[st.firsts]
-		// Index size is irrelevant for small files, and the first records of a stream understate cardinalities.
+		// A scattered column, whose equal values are rarely adjacent, is expensive to index. Ignore
+		// that for small files, where index size is irrelevant, and for streams, whose first
+		// records understate cardinalities.
 		scattered := st.runs >= minScatteredRuns && st.rows >= minLookupRows && f.opt.Stream == nil
 		switch {
 		case scattered && len(st.distinct) <= maxScannedValues:

@@ -104,7 +104,8 @@ func valueHash(x column.Value) uint64 {
 	return xxhash.Sum64(b[:])
 }
 
-// propose decides on roles and indexes and writes the documents.
+// propose chooses field roles, the time column and indexes, and builds the schema and table config
+// JSON.
 func (f *inferrer) propose(s *schema.Schema, stats []columnStats) (*Inferred, error) {
 	for i := range s.Fields {
 		f.role(&s.Fields[i], &stats[i])

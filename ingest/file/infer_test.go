@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
-// describe prints the proposal: name, type and role of each field, then what
-// the table config says.
+// describe formats an inferred table: the name, type and role of each field, followed by the time
+// column, sorted column and inverted indexes.
 func describe(t *testing.T, inf *Inferred) string {
 	t.Helper()
 	s, _, err := pinotconf.ParsePinotSchema(inf.SchemaJSON)

@@ -47,7 +47,8 @@ func (g *typeGuess) declare(t schema.Type) {
 	g.declared = t
 }
 
-// shapeOf is the shape of a declared type, for files that disagree.
+// shapeOf returns the value category of a declared type. It is used to find a common type when
+// files declare different types for a column.
 func shapeOf(t schema.Type) shape {
 	switch {
 	case t.IsInteger():
@@ -188,7 +189,7 @@ func (s shape) typ() schema.Type {
 	return schema.Text
 }
 
-// parquetFieldType is the type of a field for a Parquet column that can be read.
+// parquetFieldType returns the field type to infer for a supported Parquet column.
 func parquetFieldType(n *parquetfmt.Node) schema.Type {
 	switch l := n.ColumnLeaf(); {
 	case l == nil: // maps, and lists of lists or structs
@@ -246,7 +247,7 @@ func parquetScalarType(l *parquetfmt.Leaf) schema.Type {
 	return schema.Type{}
 }
 
-// avroFieldType is the type of a field for values of an Avro type.
+// avroFieldType returns the field type to infer for an Avro type.
 func avroFieldType(t *avroschema.Type) schema.Type {
 	switch t.Kind {
 	case avroschema.Union:

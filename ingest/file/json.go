@@ -25,12 +25,12 @@ type jsonReader struct {
 	decoder ingest.Decoder
 	records []ingest.Record
 	todo    []ingest.Record // suffix of records not yet decoded
-	fitted  int             // recent batch size that was not TooLarge
+	fitted  int             // recent batch size for which the decoder did not report TooLarge
 	out     ingest.Decoded
 	state   jsonState
 	rows    int64 // records before the current batch
 
-	rejected func(*Error) // as in Options
+	rejected func(*Error) // Options.Rejected
 }
 
 func openJSON(ctx context.Context, in Input, s *schema.Schema, opt Options) (*jsonReader, error) {
@@ -64,8 +64,8 @@ func newJSONReader(in Input, s *schema.Schema, opt Options) (*jsonReader, error)
 	return &jsonReader{path: in.Path, decoder: d, fitted: batchRows, rejected: opt.Rejected}, nil
 }
 
-// withoutArrival returns a schema whose fields all come from the file: files
-// have no arrival time.
+// withoutArrival returns a copy of s with FromArrival cleared on every field, because the rows of a
+// file, unlike stream records, have no arrival time.
 func withoutArrival(s *schema.Schema) *schema.Schema {
 	c := *s
 	c.Fields = append([]schema.Field(nil), s.Fields...)

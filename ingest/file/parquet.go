@@ -15,15 +15,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ParquetFile reads a Parquet file column by column: any column of any row
-// group, in the encoded form that the file has it in. It is safe for
-// concurrent use.
+// ParquetFile provides random access to the columns and row groups of a Parquet file, preserving
+// dictionary encoding. It is safe for concurrent use.
 type ParquetFile struct {
 	in     Input
 	blob   blob
 	file   *parquetfmt.File
 	schema *schema.Schema
-	cols   []parquetColumn // by field
+	cols   []parquetColumn // indexed like schema.Fields
 	states sync.Pool       // *chunkReader
 	opt    Options
 }
@@ -32,8 +31,9 @@ type ParquetFile struct {
 type parquetColumn struct {
 	defaultValue *column.Vector   // one row that replaces NULLs, or nil
 	node         *parquetfmt.Node // nil if the field is not read from the file
-	// leaf is set if the field is decoded straight from one column chunk. Otherwise node is
-	// assembled, and mapKeys is the rest of the field's path within it.
+	// leaf is set if the field is decoded directly from one column chunk. Otherwise the nested
+	// value at node is rebuilt as JSON, and mapKeys is the remainder of the field's path within
+	// that value.
 	leaf    *parquetfmt.Leaf
 	mapKeys []string
 }
@@ -134,7 +134,8 @@ func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
 	return has
 }
 
-// locate finds the node that a field's path leads to, or the map that it leads into.
+// locate resolves a field's path to a node of the Parquet schema. If the path points into a map, it
+// returns the map's node and the remaining keys.
 func locate(f *schema.Field, columns *columnIndex, nodes []*parquetfmt.Node) parquetColumn {
 	if i := columns.find(fieldPath(f)); i >= 0 {
 		c := parquetColumn{node: nodes[i]}
@@ -186,8 +187,8 @@ func (p *ParquetFile) Groups() []int64 { return p.file.Groups }
 // Close releases the file.
 func (p *ParquetFile) Close() error { return p.blob.Close() }
 
-// ReadColumn calls f with consecutive runs of a field's values for rows [from, to) of a row group.
-// A run is valid until f returns, and its dictionary until ReadColumn returns.
+// ReadColumn passes a field's values for rows [from, to) of a row group to f, in consecutive
+// batches (runs). A run is valid until f returns, and its dictionary until ReadColumn returns.
 func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to int64, f func(*column.Encoded) error) error {
 	memory := filemem.NewReservation(ctx, p.opt.pool)
 	defer memory.Release()

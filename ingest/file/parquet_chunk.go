@@ -19,7 +19,7 @@ type chunkReader struct {
 	pages parquetfmt.PageDecoder
 
 	group    int
-	row      int64 // the row group's row that the next page begins with
+	row      int64 // first row of the next page, relative to the row group
 	from, to int64
 	emit     func(*column.Encoded) error
 	reject   rejectFunc
@@ -113,7 +113,8 @@ func (r *chunkReader) flat() error {
 	return r.emit(sliceRun(&e, int(lo), int(hi)))
 }
 
-// checkNulls rejects NULLs of a required field in rows [lo, hi) of a run that starts at row first.
+// checkNulls rejects the rows in [lo, hi) that are NULL although the field is required. first is
+// the row number, within the row group, of bit 0 of nulls.
 func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) error {
 	if nulls == nil || r.conv.required == "" || r.col.defaultValue != nil {
 		return nil

@@ -73,7 +73,8 @@ func (c *converter) convert(v *column.Vector) (*column.Vector, []badValue, error
 			appendZero(c.filler)
 		}
 	}
-	// The result may be a dictionary that outlives this page, so replace the filler.
+	// The result shares the filler's memory and may be a dictionary that outlives this page, so
+	// later pages need a new filler.
 	out := *c.filler.Finish()
 	out.Nulls = nil
 	if err := c.resetFiller(); err != nil {

@@ -33,8 +33,9 @@ func fillNulls(value *column.Vector, f func(*column.Encoded) error) func(*column
 		if !nulls.Any() {
 			return f(e)
 		}
-		// Readers expect lists without a dictionary. A dictionary that is larger than the run is not
-		// copied for every page either, unless expanding the run would take too much memory.
+		// The code below copies the dictionary and appends the default to it. Expand the rows
+		// instead for lists, which readers expect without a dictionary, and when the dictionary has
+		// at least as many entries as there are rows, unless expanding would take too much memory.
 		if value.Type.List || e.Values.N >= e.N && expandedBytes(e) <= targetBatchBytes {
 			return f(expandWithDefault(e, nulls, value))
 		}

@@ -68,13 +68,15 @@ type testChunk struct {
 	pages  []byte
 }
 
-// plainPage is a version 1 page with a checksum. size is what its body decompresses to.
+// plainPage builds a version 1 data page with a checksum. size is the uncompressed size of its
+// body.
 func plainPage(values, size int, body []byte) []byte {
 	header := encodeThrift(1, pageTypeData, 2, size, 3, len(body), 4, int(int32(crc32.ChecksumIEEE(body))), 5, encodeThrift(1, values, 2, 0, 3, 3, 4, 3))
 	return append(header, body...)
 }
 
-// int32Chunk is an uncompressed chunk of one page. Each string has one byte for each level.
+// int32Chunk builds an uncompressed column chunk with one page. reps and defs are the repetition
+// and definition levels, one digit each.
 func int32Chunk(reps, defs string, values ...int32) testChunk {
 	var body []byte
 	for _, levels := range []string{reps, defs} {
@@ -82,7 +84,7 @@ func int32Chunk(reps, defs string, values ...int32) testChunk {
 			body = binary.LittleEndian.AppendUint32(body, uint32(2*len(levels)))
 		}
 		for _, level := range []byte(levels) {
-			body = append(body, 2, level-'0') // a run of one
+			body = append(body, 2, level-'0') // an RLE run of length 1
 		}
 	}
 	for _, v := range values {

@@ -57,8 +57,8 @@ func nestedRows(t testing.TB, times int, groupRows int64) []byte {
 	return buf.Bytes()
 }
 
-// TestNestedParquet checks that groups, maps and lists of them become documents
-// or lists of documents, and that they are proposed as such.
+// TestNestedParquet checks that structs, maps and lists of them are read as JSON values or lists of
+// JSON values, and that Infer proposes JSON types for them.
 func TestNestedParquet(t *testing.T) {
 	path := writeTemp(t, "a.parquet", nestedParquet(t))
 	f := func(field schema.Field, want string) {
@@ -127,7 +127,8 @@ func TestNestedParquetInBatches(t *testing.T) {
 	}
 }
 
-// A group without levels is readable, and a grossly overstated row count fails fast.
+// A required struct, which stores no definition or repetition levels, is readable. A grossly
+// overstated row count is promptly reported as corruption.
 func TestNestedParquetRowCount(t *testing.T) {
 	s := arrow.NewSchema([]arrow.Field{{Name: "st", Type: arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64})}}, nil)
 	rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, s, strings.NewReader(`[{"st":{"a":1}},{"st":{"a":2}}]`))
@@ -174,7 +175,7 @@ func TestLoadOfFlippedNestedParquet(t *testing.T) {
 	}
 }
 
-// TestLZ4Parquet checks the forms that LZ4 has in Parquet files.
+// TestLZ4Parquet checks the variants of LZ4 compression that occur in Parquet files.
 func TestLZ4Parquet(t *testing.T) {
 	got, err := texts("testdata/lz4raw.parquet", Options{})
 	if err != nil || !strings.HasPrefix(got, "0|t0\n1|t1\n") || strings.Count(got, "\n") != 299 {

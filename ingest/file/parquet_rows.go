@@ -17,12 +17,12 @@ import (
 type parquetRows struct {
 	p      *ParquetFile
 	group  int   // the row group to read next
-	next   int64 // its first row that has not been read
+	next   int64 // first unread row of that row group
 	cols   []*column.Vector
 	at, n  int // rows of cols already returned, and their total
 	rows   int64
 	batch  column.Batch
-	memory *filemem.Reservation // accounts for cols
+	memory *filemem.Reservation // the memory reserved for cols
 }
 
 func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Options) (*parquetRows, error) {
@@ -80,7 +80,8 @@ func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (
 
 func (p *ParquetFile) readFittingRows(ctx context.Context, memory *filemem.Reservation, group int, from, to int64) (b *column.Batch, end int64, err error) {
 	limit := p.in.decodedLimit()
-	// Fixed-width values alone may fill half of the limit.
+	// Start with a row count at which fixed-width values fill at most half of the limit, and reduce
+	// it until the batch fits.
 	for n := min(to-from, max(int64(limit/(2*valueBytes*len(p.cols))), 1)); ; n = max(n/4, 1) {
 		if b, err = p.readRows(ctx, memory, group, from, from+n, limit); !errors.Is(err, errBatchTooLarge) {
 			return b, from + n, err
@@ -93,7 +94,7 @@ func (p *ParquetFile) readFittingRows(ctx context.Context, memory *filemem.Reser
 
 var errBatchTooLarge = errors.New("batch too large")
 
-// expandedBytes estimates the memory that a run takes once its dictionary is resolved.
+// expandedBytes estimates the size of e after replacing its dictionary IDs with values.
 func expandedBytes(e *column.Encoded) int {
 	if e.IDs == nil {
 		return heldBytes(e.Values)
@@ -175,7 +176,8 @@ func withDefaults(v *column.Vector, rows map[int]bool, defaultValue *column.Vect
 	return out
 }
 
-// The rows are already in memory, so these limits only bound the consumer's cost per batch.
+// Batch size limits, in rows and bytes. The rows are already in memory, so the limits only bound
+// the caller's cost per batch.
 const (
 	largeBatch      = 64 << 10
 	largeBatchBytes = 8 << 20

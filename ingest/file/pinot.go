@@ -179,7 +179,8 @@ func (r *pinotReader) reserve(n int) error {
 	return r.charge(n)
 }
 
-// charge waits until the cursors may hold total bytes.
+// charge reserves total bytes for the column cursors, waiting for memory if necessary. It fails if
+// total exceeds maxHeldBytes.
 func (r *pinotReader) charge(total int) error {
 	if int64(total) > maxHeldBytes {
 		return errHeld
@@ -267,7 +268,9 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	}
 	f, reason := r.rows.fillers[c.field], ""
 	switch {
-	case null && f.Null() == "": // a required field instead gets the default that Pinot stored
+	case null && f.Null() == "":
+		// NULL has been appended. A required field rejects NULL and instead receives, in the cases
+		// below, the default value that Pinot stored.
 	case size > maxRecordBytes:
 		reason = fmt.Sprintf("value exceeds %d bytes", maxRecordBytes)
 	case c.List:

@@ -28,7 +28,7 @@ type recordReader struct {
 	*jsonReader
 	nextRecord func() (ingest.Record, bool)
 	stop       func()
-	err        error // why the records ended
+	err        error // the error that ended the iteration over records
 	values     []byte
 }
 

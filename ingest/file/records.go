@@ -15,7 +15,7 @@ import (
 
 // Content supplies the bytes of a file to Records.
 type Content interface {
-	// ReadAt fills p from an offset on.
+	// ReadAt fills p with the bytes starting at offset off.
 	ReadAt(ctx context.Context, p []byte, off int64) error
 	// Stream reads from the start.
 	Stream(ctx context.Context) (io.ReadCloser, error)

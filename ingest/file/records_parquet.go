@@ -43,7 +43,8 @@ func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.
 		if columns[i], readable = nil, readable-1; readable == 0 || !errors.Is(cause, fileerr.ErrUnsupported) {
 			return cause
 		}
-		fields := slices.Clone(info.Row.Fields) // Earlier records still refer to info.
+		// Copy before modifying, because records that were already emitted still refer to info.
+		fields := slices.Clone(info.Row.Fields)
 		fields[i].Type = &ingest.ValueType{Unreadable: cause}
 		info = &ingest.FileInfo{Row: &ingest.ValueType{Fields: fields}, Partitions: info.Partitions}
 		return nil

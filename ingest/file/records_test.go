@@ -33,7 +33,7 @@ func recordsOf(name string, data []byte, opt Options) (out []string) {
 	return out
 }
 
-// The records of each format are decoded to the rows that were written.
+// For every format, decoding the output of Records yields the rows that were written.
 func TestRecordsOfFormats(t *testing.T) {
 	rows := testRows(testutil.Scale(100, batchRows+100))
 	scalars := &schema.Schema{Name: "t", Fields: testSchema.Fields[:7]}

@@ -42,7 +42,7 @@ func TestRejectedRows(t *testing.T) {
 				}
 				expected := wantBatch(want)
 				if opt.Lenient {
-					expected.Cols[7].SetNull(7) // the tags with a NUL
+					expected.Cols[7].SetNull(7) // lenient mode stores NULL for the tags value that contains a NUL
 				}
 				sameBatch(t, got, expected, s)
 			}

@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// batchRows is the number of rows of a batch of a format that is read row by
-// row.
+// batchRows is the batch size, in rows, for formats that are read row by row.
 const batchRows = 8192
 
 // rowFiller builds column batches for readers that decode row by row.
@@ -23,7 +22,7 @@ type rowFiller struct {
 	batch   column.Batch
 	row     int64 // current row of the file, 1-based
 
-	rejected func(*Error) // as in Options
+	rejected func(*Error) // Options.Rejected
 	skipRow  bool         // the current row has been rejected
 }
 
@@ -61,7 +60,8 @@ func (r *rowFiller) finish() (*column.Batch, error) {
 	return &r.batch, nil
 }
 
-// fillAbsent gives a field that the file lacks the value of its partition directory, or else NULL.
+// fillAbsent fills a field that is missing from the file with the value of the matching key=value
+// directory, or with NULL if there is none.
 func (r *rowFiller) fillAbsent(field int) error {
 	partition, err := r.in.partitionValue(&r.schema.Fields[field], r.opt)
 	if err != nil {

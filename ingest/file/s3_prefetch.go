@@ -158,7 +158,8 @@ func (s *Stores) blob(ctx context.Context, in Input) (blob, error) {
 		if f.err == nil {
 			return memoryBlob(f.data), nil
 		}
-		// The prefetch may only have been canceled, so read directly. A real error will recur.
+		// The prefetch failed, possibly just because it was canceled. Fall back to a direct read,
+		// which reports any real error again.
 	}
 	return s.openDirect(ctx, in)
 }

@@ -110,7 +110,9 @@ func (s *stream) fill() bool {
 	if !s.compressed {
 		window = int(min(windowBytes, max(2*s.in.Bytes, 4096))) // a small file needs no more
 	}
-	want := min(max(window, rest), s.in.recordLimit()-rest) // double, because a long record is rescanned
+	// Double the buffered data each time, because an incomplete record is rescanned from its start
+	// after every fill.
+	want := min(max(window, rest), s.in.recordLimit()-rest)
 	if cap(s.buf)-rest < want {
 		if err := s.memory.Reserve(filemem.Row, 2*(rest+want)); err != nil {
 			s.err = &Error{Path: s.in.Path, Err: err}
@@ -141,7 +143,7 @@ func (s *stream) close() {
 	s.closer()
 	s.memory.Release()
 	if s.src != nil {
-		_ = s.src.Close() // opened for reading
+		_ = s.src.Close() // read-only, so a close error cannot lose data
 	}
 	_ = s.blob.Close()
 }

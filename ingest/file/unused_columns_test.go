@@ -36,7 +36,7 @@ func TestUnusedColumnsAreReported(t *testing.T) {
 	f("a.csv", []byte("id,b\n1,2\n"), `column "b"`)
 	f("a.json", []byte(strings.Repeat(`{"id":1}`, 30_000)+`{"id":2,"late":{"id":3}}`), `column "late"`)
 
-	// These columns store the other fields.
+	// A catch-all column stores all other fields of a record, so none is reported as unused.
 	for _, path := range []string{schema.WholeRecordPath, schema.UnknownFieldsPath} {
 		s.Fields = append(s.Fields[:1], schema.Field{Name: "rest", Type: schema.JSONB, Path: path})
 		f("a.json", []byte(`{"id":1,"b":2}`), "")

@@ -49,7 +49,9 @@ func (z *zstdFrameReader) peekHeader() error {
 	case err != nil && !errors.Is(err, io.EOF):
 		return err
 	case len(head) < zstdBlockHeaderBytes, !z.inFrame && z.frame.Decode(head) != nil:
-		z.left = math.MaxInt64 // The stream has ended, or the decoder is about to reject it.
+		// Pass the rest through unchecked: either the stream has ended, or the header is invalid
+		// and the decoder will reject it.
+		z.left = math.MaxInt64
 	case z.inFrame:
 		z.beginBlock(int64(head[0]) | int64(head[1])<<8 | int64(head[2])<<16)
 	case z.frame.Skippable:

@@ -15,15 +15,16 @@ import (
 )
 
 const (
-	// A fetch may decompress to maxExpansion times the configured fetch size, and to at least
-	// minDecompressedBytes.
+	// The limit on the decompressed size of a fetch is maxExpansion times the configured fetch
+	// size, but at least minDecompressedBytes.
 	maxExpansion         = 8
 	minDecompressedBytes = 64 << 20
-	// minAllowance is the smallest size to which a fetch may decompress without a lease. It
-	// covers the window that zstd producers declare even for a small batch.
+	// minAllowance is the lower bound on the decompressed size that a fetch may reach without
+	// leasing memory from the decode pool. It covers the window that zstd producers declare even
+	// for a small batch.
 	minAllowance = 8 << 20
-	// minRecordCost is what a record is charged at least. It bounds the number of records, each of
-	// which takes far more memory in the client than the few bytes that encode it.
+	// minRecordCost is the minimum number of bytes charged per record. It bounds the number of
+	// records, each of which takes far more memory in the client than the few bytes that encode it.
 	minRecordCost = 64
 )
 
@@ -43,8 +44,9 @@ func decompressedLimit(fetchBytes int32) int {
 // hold as well. Memory beyond that is leased from the decode pool. If the pool is exhausted, the
 // response ends early; only a first batch that exceeds the fetch size on its own waits for memory.
 type fetchDecompressor struct {
-	// The size of a batch is not known in advance. small and large reject a batch above allowance
-	// and limit before they allocate it.
+	// The decompressed size of a batch is not known in advance, so there are two decompressors:
+	// small rejects a batch larger than allowance, and large one larger than limit. Both do so
+	// before they allocate.
 	small, large     kgo.Decompressor
 	allowance, limit int64
 	pool             *resource.DecodePool
@@ -59,7 +61,7 @@ type fetchDecompressor struct {
 	polled     []*resource.Lease
 }
 
-// responseMemory is the memory of one fetch response.
+// responseMemory tracks the memory charged for one fetch response.
 type responseMemory struct {
 	used  atomic.Int64
 	lease *resource.Lease
@@ -79,7 +81,8 @@ func newFetchDecompressor(allowance, limit int, pool *resource.DecodePool) (*fet
 }
 
 func newBatchDecompressor(limit int) (kgo.Decompressor, error) {
-	// kgo builds a decompressor with a limit only for a client. This client never connects.
+	// kgo has no constructor for a size-limited decompressor, so take one from a throwaway client
+	// that never connects.
 	cl, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(limit))
 	if err != nil {
 		return nil, err

@@ -94,7 +94,8 @@ func TestReadersShareTheDecodePool(t *testing.T) {
 	first.setBatchInUse(false)
 	expect(t, "a response after the other's batch", fill(second), allowance+poolBytes)
 
-	// One large batch overdraws the pool. A second one waits, until its reader is closed.
+	// One large batch may exceed the pool's capacity. A second large batch has to wait, and the
+	// wait fails when its reader is closed.
 	if err := decompress(first, limit); err != nil {
 		t.Fatal(err)
 	}

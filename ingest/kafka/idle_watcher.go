@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// idleFetchBytes limits the records that a watch receives. The reader fetches the rest itself.
+// idleFetchBytes limits the size of the records that the idleWatcher fetches for a partition. The
+// partition's reader then fetches the rest with its own client.
 const idleFetchBytes = 256 << 10
 
 // idleWatcher waits for records on many idle partitions with one long poll per broker.
@@ -110,9 +111,10 @@ func (iw *idleWatcher) poll(broker int32, watches []*watch) error {
 		return err
 	}
 	if resp.ThrottleMillis > 0 && len(resp.Topics) == 0 {
-		return nil // the client delays the next request
+		return nil // throttled; the Kafka client delays the next request by itself
 	}
-	at := sent.Add(min(time.Since(sent), fetchMaxWait)) // see reader.OnBrokerRead
+	// Backdate a slow response, because any time beyond fetchMaxWait was spent in transit.
+	at := sent.Add(min(time.Since(sent), fetchMaxWait))
 	topics := make(map[topicKey][]kmsg.FetchResponseTopicPartition, len(resp.Topics))
 	for _, t := range resp.Topics {
 		topics[topicKey{t.Topic, t.TopicID}] = t.Partitions
@@ -170,7 +172,8 @@ func (iw *idleWatcher) deliver(w *watch, p *kmsg.FetchResponseTopicPartition, at
 	}
 	switch {
 	case p.ErrorCode == 0 && len(p.RecordBatches) > 0:
-		// A copy keeps readers independent, and a stalled reader does not retain the whole response.
+		// Copy the partition's data, so that readers share no memory and a stalled reader does not
+		// retain the whole response.
 		own := *p
 		own.RecordBatches, own.AbortedTransactions = slices.Clone(p.RecordBatches), slices.Clone(p.AbortedTransactions)
 		w.records.Store(&own)

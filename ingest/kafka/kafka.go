@@ -26,7 +26,7 @@ import (
 type Source struct {
 	*sharedClient
 	closeOnce  sync.Once
-	parkAfter  time.Duration // initial idle time after which a reader parks
+	parkAfter  time.Duration // initial idle time after which a reader closes its client (see reader.poll)
 	topic      string
 	committed  bool  // isolation level read_committed
 	metadata   bool  // include record headers
@@ -136,7 +136,7 @@ func (s *Source) listed(l kadm.ListedOffsets, err error, partition uint32) (inge
 	return encodeOffset(o.Offset), nil
 }
 
-// Bounds returns the first offset still held and the end of a partition.
+// Bounds returns the earliest retained offset and the end offset of a partition.
 func (s *Source) Bounds(ctx context.Context, partition uint32) (earliest, end ingest.Offset, err error) {
 	if earliest, err = s.Resolve(ctx, partition, ingest.Start{Kind: ingest.StartEarliest}); err != nil {
 		return "", "", err
@@ -174,7 +174,7 @@ func decodeOffset(o ingest.Offset) (int64, error) {
 	return int64(binary.BigEndian.Uint64([]byte(o))), nil
 }
 
-// FormatOffset prints the offset as a number.
+// FormatOffset formats an offset as a decimal number.
 func (s *Source) FormatOffset(o ingest.Offset) string {
 	n, err := decodeOffset(o)
 	if err != nil {
@@ -183,7 +183,7 @@ func (s *Source) FormatOffset(o ingest.Offset) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// ParseOffset reads a number.
+// ParseOffset parses an offset written as a decimal number.
 func (s *Source) ParseOffset(text string) (ingest.Offset, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {

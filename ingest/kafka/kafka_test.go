@@ -105,8 +105,7 @@ func (b *fixture) reader(from int64) ingest.Reader {
 	return r
 }
 
-// read fetches until n records came, and returns their values and the last
-// batch's position.
+// read fetches at least n records. It returns their values and the offset after the last batch.
 func (b *fixture) read(r ingest.Reader, n int) (values []string, next int64) {
 	b.t.Helper()
 	for len(values) < n {
@@ -384,10 +383,10 @@ func TestTransactions(t *testing.T) { testTransactions(newFixture(t, 1, nil)) }
 
 func testTransactions(b *fixture) {
 	b.produce(0, 2)                  // offsets 0, 1
-	b.transact(2, 3, kgo.TryCommit)  // 2..4, marker 5
-	b.transact(100, 4, kgo.TryAbort) // 6..9, marker 10
-	b.produce(5, 1)                  // 11
-	b.transact(200, 2, kgo.TryAbort) // 12, 13, marker 14: the end of the log
+	b.transact(2, 3, kgo.TryCommit)  // offsets 2..4, commit marker at 5
+	b.transact(100, 4, kgo.TryAbort) // offsets 6..9, abort marker at 10
+	b.produce(5, 1)                  // offset 11
+	b.transact(200, 2, kgo.TryAbort) // offsets 12, 13, abort marker at 14 (end of the log)
 	r := b.reader(0)
 	values, next := b.read(r, 6)
 	expect(b.t, "values", values, numbers(0, 6))

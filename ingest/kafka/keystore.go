@@ -26,7 +26,8 @@ type store struct {
 }
 
 const (
-	// maxStoreBytes is many times the size of Java's own trust store.
+	// maxStoreBytes limits the size of a key store or trust store. Java's default trust store is
+	// many times smaller.
 	maxStoreBytes = 4 << 20
 	jksMagic      = "\xfe\xed\xfe\xed"
 	// javaPassword is the password of Java's default trust store. Configs that use a copy usually
@@ -103,7 +104,7 @@ func (s *store) roots() (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// trusted returns the certificates of one of Java's trust stores as PEM.
+// trusted returns the certificates of a JKS or PKCS12 trust store as PEM.
 func (s *store) trusted(password string) (text []byte, _ error) {
 	if !s.isJKS() {
 		certs, err := pkcs12.DecodeTrustStore(s.content, password)

@@ -19,7 +19,8 @@ import (
 type properties struct {
 	values map[string]string
 	used   map[string]bool
-	// warnings concern ignored options within a property's value.
+	// warnings describes options that are ignored inside a property's value, such as the tuning
+	// options in sasl.jaas.config.
 	warnings []string
 }
 

@@ -26,13 +26,14 @@ import (
 // would appear to lag forever.
 type reader struct {
 	src          *Source
-	client       *kgo.Client // nil while parked
+	client       *kgo.Client // nil while the partition is idle and the idleWatcher polls it instead
 	decompressor *fetchDecompressor
 	partition    int32
 	next         int64
-	// stream is the ID of the topic that next belongs to, or "" if unknown. If the brokers have no
-	// topic IDs, noTopicID is set and mark identifies the topic. verified is set once identify has
-	// succeeded.
+	// stream is the ID of the topic that the offset next belongs to, or "" if unknown. If the
+	// brokers do not support topic IDs, noTopicID is set, and mark, the fingerprint of a consumed
+	// record, identifies the topic. verified is set once identify has confirmed that the topic was
+	// not recreated.
 	stream, mark        string
 	noTopicID, verified bool
 	records             []ingest.Record
@@ -45,8 +46,9 @@ type reader struct {
 	// monotonic reading and is immune to clock adjustments.
 	lastResponse atomic.Pointer[time.Time]
 
-	watch *watch // set while the reader is parked or about to park
-	// idleFor is the time spent waiting since the last record. The reader parks at parkAfter.
+	watch *watch // registration with the idleWatcher; nil while the partition is active
+	// idleFor is the time spent waiting since the last record. When it reaches parkAfter, the
+	// reader parks: it closes its client and waits on the idleWatcher.
 	idleFor, parkAfter time.Duration
 	parkedAt           time.Time
 }
@@ -183,8 +185,9 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		// errFetchFull surfaces if all batches before the limit were aborted. The client has moved
-		// past them, and a new client would not.
+		// Ignore errFetchFull. It gets here only if every batch that fit in the decompression limit
+		// was aborted. The current client has moved past these batches, whereas the new client that
+		// recover might create would fetch them again.
 		if err := fetchError(fetches); err != nil && !errors.Is(err, errFetchFull) {
 			if err := r.recover(ctx, r.src.explain(fetchRequest, r.decompressor.explainTooLarge(err))); err != nil {
 				return nil, err

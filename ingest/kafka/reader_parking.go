@@ -9,8 +9,8 @@ import (
 )
 
 // A reader parks when its partition has been idle for a while: it closes its client and waits on
-// the shared idleWatcher. The delay doubles whenever records end a short stay, so a partition with
-// sparse records does not reconnect for each of them.
+// the shared idleWatcher. If records arrive soon after parking, the required idle time doubles, so
+// that a partition with sparse records does not reconnect for each of them.
 const (
 	defaultParkAfter = 5 * time.Second
 	maxParkAfter     = 2 * time.Minute
@@ -27,7 +27,8 @@ func (r *reader) poll(ctx context.Context) (kgo.Fetches, error) {
 	if r.client == nil {
 		return r.pollParked(ctx)
 	}
-	// The client keeps fetching until the watch is established, so parking delays no record.
+	// The reader's own client keeps fetching until the idleWatcher has received its first response,
+	// so that no record is delayed during the handover.
 	if r.watch != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
@@ -108,8 +109,9 @@ func (r *reader) pollParked(ctx context.Context) (kgo.Fetches, error) {
 	return kgo.Fetches{{Topics: []kgo.FetchTopic{{Topic: r.src.topic, Partitions: []kgo.FetchPartition{p}}}}}, nil
 }
 
-// decodeWatched decodes a prefix of the records of the ended watch. It ignores errors, because the
-// reader's next client fetches the remaining records again and reports their errors.
+// decodeWatched decodes as many as it can of the records that the idleWatcher received for the
+// reader. It ignores errors, because the reader's next client fetches the remaining records again
+// and reports their errors.
 func (r *reader) decodeWatched() kgo.FetchPartition {
 	raw := r.watch.records.Load()
 	if raw == nil {

@@ -88,7 +88,7 @@ func clientCertificate(p *properties, conf *tls.Config) error {
 	return nil
 }
 
-// loginModules are the classes of sasl.jaas.config that fit each mechanism.
+// loginModules maps each SASL mechanism to the login module class that sasl.jaas.config must name.
 var loginModules = map[string]string{
 	"PLAIN": "PlainLoginModule", "SCRAM-SHA-256": "ScramLoginModule", "SCRAM-SHA-512": "ScramLoginModule",
 }
@@ -136,8 +136,8 @@ var (
 	unescape   = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
 )
 
-// jaasOptions returns the options of sasl.jaas.config, whose login module must be
-// the one of the mechanism.
+// jaasOptions returns the options in sasl.jaas.config. The login module must match the SASL
+// mechanism.
 func jaasOptions(jaas, module string) (map[string]string, error) {
 	if m := jaasModule.FindStringSubmatch(jaas); m != nil && m[1] != module {
 		return nil, fmt.Errorf("kafka: sasl.jaas.config specifies login module %s, but sasl.mechanism requires %s", m[1], module)
@@ -149,7 +149,7 @@ func jaasOptions(jaas, module string) (map[string]string, error) {
 	return options, nil
 }
 
-// credentials takes user and password out of sasl.jaas.config.
+// credentials extracts the user name and password from sasl.jaas.config.
 func credentials(jaas, module string) (user, pass string, err error) {
 	options, err := jaasOptions(jaas, module)
 	if err == nil && options["username"] == "" {

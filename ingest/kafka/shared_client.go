@@ -28,7 +28,8 @@ var sharedClients = struct {
 	byKey map[clientKey]*sharedClient
 }{byKey: map[clientKey]*sharedClient{}}
 
-// clientKeyOf includes the contents of key stores, so that a rotated file yields a new client.
+// clientKeyOf returns the key under which a client is shared. The key covers the contents of key
+// stores, so that a rotated file yields a new client.
 func clientKeyOf(values map[string]string) (clientKey, error) {
 	p, h := &properties{values: values, used: map[string]bool{}}, sha256.New()
 	for _, name := range propertyNames {

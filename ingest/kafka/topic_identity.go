@@ -136,8 +136,9 @@ func parseMark(text string) (m mark, ok bool) {
 	return m, err == nil && n == 3
 }
 
-// checkMark returns a ReplacedError if the topic contradicts the reader's mark. If the marked
-// record has expired, the topic is assumed to be the same.
+// checkMark compares the fingerprint of a consumed record (the mark) with the topic's current
+// content, and returns a ReplacedError if the topic must have been recreated. If that record has
+// expired, the topic is assumed to be the same.
 func (r *reader) checkMark(ctx context.Context) error {
 	m, ok := parseMark(r.mark)
 	if !ok {
@@ -149,14 +150,19 @@ func (r *reader) checkMark(ctx context.Context) error {
 	}
 	same := false
 	switch {
-	case first == end: // empty: restarting cannot duplicate records
+	case first == end:
+		// Treat an empty partition as recreated. Restarting from its beginning cannot duplicate
+		// records.
 	case m.offset < end:
 		rec, err := r.src.recordAt(ctx, r.partition, m.offset)
 		if err != nil {
 			return err
 		}
-		same = rec.Offset != m.offset || markOf(rec) == m // compaction leaves holes
-	default: // ends before the mark: truncated, or recreated if its first record is newer
+		// A missing record proves nothing, because log compaction may have removed it.
+		same = rec.Offset != m.offset || markOf(rec) == m
+	default:
+		// The partition ends before the marked record. It was recreated if its first record is
+		// newer than the marked one, and merely truncated otherwise.
 		rec, err := r.src.recordAt(ctx, r.partition, first)
 		if err != nil {
 			return err

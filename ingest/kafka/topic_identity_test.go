@@ -119,7 +119,8 @@ func TestTopicWithoutIdentity(t *testing.T) {
 	values, _ := b.read(b.at(0, at), 5)
 	expect(t, "the same topic", values, numbers(10, 5))
 
-	for _, n := range []int{0, 3, 40} { // empty, shorter and longer than what was read
+	// The recreated topic is empty, or has fewer or more records than the reader had consumed.
+	for _, n := range []int{0, 3, 40} {
 		b.drop()
 		b.recreate(1)
 		b.produce(100, n)

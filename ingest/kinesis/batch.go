@@ -41,7 +41,7 @@ const batchRecords = 16384
 // aggregate through unchanged for the decoder to reject.
 type batcher struct {
 	response          // the unconsumed records
-	from     position // may point inside the first aggregate
+	from     position // where reading starts; may point inside the first KPL aggregate
 	to       position // after the last record
 	hashKeys *hashRange
 
@@ -162,5 +162,5 @@ func (h *hashRange) contains(r *kpl.Record) bool {
 	return h.lowest.Cmp(&key) <= 0 && key.Cmp(&h.highest) <= 0
 }
 
-// maxHashKeyDigits is the length of 2^128.
+// maxHashKeyDigits is the number of decimal digits of 2^128.
 const maxHashKeyDigits = 39

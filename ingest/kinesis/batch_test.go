@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/kpl"
 )
 
-// aggregate packs values, each under the key "k" and its value.
+// aggregate packs values into one KPL aggregate. The partition key of value v is "k" + v.
 func aggregate(values ...string) string {
 	records := make([]kpl.Record, len(values))
 	for i, v := range values {
@@ -44,7 +44,8 @@ func TestDeaggregation(t *testing.T) {
 				expect(t, text, values, numbers(i, 8-i))
 			}
 			expect(t, "sub-sequence numbers", strings.Join(tails, ","), ",,:1,:2,,,,:1")
-			// Earlier releases stored the plain "+" offset after an aggregate.
+			// Earlier releases stored the position after a KPL aggregate with the suffix "+"
+			// instead of ":end". Reading must resume correctly from both.
 			b.delay("8", b.follow(src, batch.Next), b.follow(src, b.at(src.FormatOffset(batch.Offset(6))+"+")))
 		})
 	}

@@ -82,7 +82,8 @@ func (c *client) close() {
 	c.pushes.CloseIdleConnections()
 }
 
-// done counts a call and explains its error.
+// done records a finished API call in the usage meter and converts its error to an actionable
+// message.
 func (c *client) done(err error, resource string) error {
 	c.meter.called(isThrottle(err))
 	return awsconf.Explain(err, resource)

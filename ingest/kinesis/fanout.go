@@ -38,15 +38,15 @@ type fanOut struct {
 const (
 	// subscribeEvery is the minimum interval that Kinesis requires between subscriptions.
 	subscribeEvery = 5*time.Second + 100*time.Millisecond
-	// shortLife is the lifetime below which a takeover is suspected. A subscription normally lasts
-	// five minutes.
+	// shortLife is the lifetime below which a subscription is suspected to have been taken over by
+	// another server. A subscription normally lasts five minutes.
 	shortLife = time.Minute
 	// yieldFor is how long to poll after another server takes over the subscription.
 	yieldFor = 5 * time.Minute
 	// setUpTime is how long a reader waits for a subscription before it polls.
 	setUpTime = 2 * time.Second
-	// A subscription without readers is kept for the next segment of its table for
-	// reservedFor, and ended after lingerFor.
+	// A table briefly has no reader when it starts a new segment. A subscription without readers is
+	// therefore not replaced until reservedFor has passed, and is closed only after lingerFor.
 	reservedFor = time.Second
 	lingerFor   = 15 * time.Second
 )
@@ -217,12 +217,16 @@ func (t *fanOut) end(s *subscription, err error) {
 	case errors.Is(err, errTaken):
 		wait = yieldFor + rand.N(yieldFor/5)
 	case hasCode(err, codeInUse):
-		err, wait = errTaken, subscribeEvery // possibly this server's own subscription from before a restart
+		// Retry soon, because the conflicting subscription may be this server's own from before a
+		// restart.
+		err, wait = errTaken, subscribeEvery
 	case errors.Is(err, errNotActive), errors.Is(err, errEnded):
 		wait = searchEvery
 	default:
 		t.failures++
-		wait = backoff(t.failures + 3) // Kinesis allows one call per second
+		// Skip the shortest delays, because Kinesis allows only one SubscribeToShard call per
+		// second.
+		wait = backoff(t.failures + 3)
 	}
 	t.fallbackErr = fmt.Errorf("shard %s is falling back from enhanced fan-out to polling: %w", t.shard.id, err)
 	if at := time.Now().Add(wait); at.After(t.notBefore) {

@@ -32,7 +32,8 @@ func (b *fixture) pushed(props map[string]string) *Source {
 	return b.table(all)
 }
 
-// follow reads shard 0 with a stream identity, as a table does.
+// follow opens a reader of shard 0. Like a table, and unlike a preview, it passes the stream's
+// identity, which fan-out requires.
 func (b *fixture) follow(src *Source, at ingest.Offset) ingest.Reader {
 	b.t.Helper()
 	parts, err := src.Partitions(b.ctx)
@@ -171,7 +172,8 @@ func TestSlowTableDoesNotBlockFanOut(t *testing.T) {
 	})
 }
 
-// A backlog is pushed within the consumer's throughput limit and no faster than it is read.
+// Enhanced fan-out delivers a backlog within the consumer's throughput limit and no faster than the
+// reader fetches it.
 func TestBacklogIsPushedWithinBounds(t *testing.T) {
 	testutil.Slow(t)
 	inBubble(t, 1, func(b *fixture) {
@@ -213,7 +215,9 @@ func TestSubscriptionErrors(t *testing.T) {
 				b.quiet(15*time.Second, r)
 				expect(t, "delay", b.delay("pushed", r), "0s")
 				if b.fake.FailAlways(operation, code); operation != "SubscribeToShard" {
-					return // only SubscribeToShard is called again after it has succeeded
+					// The other operations are not called again once they have succeeded, so they
+					// cannot fail a second time.
+					return
 				}
 			}
 		})
@@ -272,7 +276,8 @@ func TestEndsArePushed(t *testing.T) {
 	}, func(err error) bool { return errors.As(err, new(*ingest.ReplacedError)) })
 }
 
-// Neither a preview nor a process outside a cluster registers a consumer.
+// No enhanced fan-out consumer is registered for sampling a stream, or by a process outside a
+// cluster.
 func TestPreviewRegistersNoConsumer(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
 		b.putOne("x")
@@ -290,7 +295,8 @@ func TestPreviewRegistersNoConsumer(t *testing.T) {
 	})
 }
 
-// Many shards are pushed concurrently over real HTTP/2 connections, which the fake requires.
+// Enhanced fan-out reads many shards concurrently over real HTTP/2 connections, which the fake
+// requires.
 func TestShardsArePushedOverHTTP2(t *testing.T) {
 	const shards, records = 8, 400
 	b := newFixture(t, shards)
@@ -334,8 +340,8 @@ func TestHTTP2IsNegotiatedOverTLS(t *testing.T) {
 	expect(t, "values", values, "[0]")
 }
 
-// The cluster's consumer is deregistered with its last table. A user-specified consumer is
-// retained.
+// The cluster's fan-out consumer is deregistered when the last table stops using it. A
+// user-specified consumer is retained.
 func TestDeregister(t *testing.T) {
 	b := newFixture(t, 1)
 	b.register("alluvium-c1")

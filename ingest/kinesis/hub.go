@@ -40,15 +40,15 @@ func (h *Hub) Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.
 	if s.stream, err = h.enter(ctx, opt, s); err != nil {
 		return nil, nil, err
 	}
-	// There is no default consumer outside a cluster, so that a preview leaves no billable resource
-	// behind.
+	// Outside a cluster there is no default fan-out consumer, so that previewing a stream leaves no
+	// billable AWS resource behind.
 	if name := opt.consumer(ctx); name != "" {
 		s.consumer = s.stream.consumer(name)
 	}
 	return s, warnings, nil
 }
 
-// consumer returns the name or ARN of the consumer to which records are pushed, "" for none.
+// consumer returns the name or ARN of the enhanced fan-out consumer to use, or "" if there is none.
 func (o options) consumer(ctx context.Context) string {
 	if !o.fanOut {
 		return ""
@@ -91,7 +91,7 @@ func (h *Hub) Deregister(ctx context.Context, removed *schema.StreamConfig, rema
 	if err == nil && stream != nil {
 		err = c.deregisterStreamConsumer(ctx, aws.ToString(stream.StreamARN), name)
 	}
-	if hasCode(err, codeNotFound) { // another server was faster, or the stream is gone
+	if hasCode(err, codeNotFound) { // another server has already deregistered it, or the stream was deleted
 		return nil
 	}
 	return err
@@ -214,7 +214,8 @@ func (st *stream) shard(id string) *shard {
 	return sh
 }
 
-// consumer returns the consumer of a name or ARN.
+// consumer returns the shared state of the enhanced fan-out consumer with the given name or ARN,
+// creating the state if necessary.
 func (st *stream) consumer(name string) *consumer {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -117,7 +117,8 @@ func TestRealRetention(t *testing.T) {
 	expect(t, "shards", len(b.partitions()), 2)
 }
 
-// Aggregates are pushed by a stream that is named by its ARN, up to the end of the shard.
+// TestRealFanOut opens a stream by its ARN and reads KPL aggregates through enhanced fan-out until
+// the shard ends.
 func TestRealFanOut(t *testing.T) {
 	b := realFixture(t, 1)
 	b.putOne(aggregate("0", "1", "2"))
@@ -143,7 +144,9 @@ func TestRealFanOut(t *testing.T) {
 	expect(t, "from inside of the aggregate", values, numbers(2, 3))
 	b.split("shardId-000000000000")
 	b.awaitActive()
-	_, err = src.Partitions(b.ctx) // kinesis-local does not push the end, but lists the shard as closed
+	// kinesis-local sends no event when a shard ends. Refresh the shard list, which shows the shard
+	// as closed.
+	_, err = src.Partitions(b.ctx)
 	for err == nil {
 		_, err = r.Fetch(b.ctx)
 	}

@@ -126,7 +126,7 @@ func (s *Source) isClosed(partition uint32) bool {
 	return isClosed(&sh)
 }
 
-// hashKeys returns the hash keys of a shard.
+// hashKeys returns the hash key range of a shard.
 func (s *Source) hashKeys(ctx context.Context, partition uint32) (*hashRange, error) {
 	sh, ok := s.listed(partition)
 	if !ok {
@@ -248,7 +248,7 @@ func (s *Source) FormatOffset(o ingest.Offset) string {
 	return p.String()
 }
 
-// ParseOffset reads what FormatOffset prints.
+// ParseOffset parses the output of FormatOffset.
 func (s *Source) ParseOffset(text string) (ingest.Offset, error) {
 	p, err := parsePosition(text)
 	if err != nil {

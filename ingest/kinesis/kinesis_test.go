@@ -92,8 +92,8 @@ func (b *fixture) create(shards int) {
 	b.must(err)
 }
 
-// put adds records named first..first+n-1 to the shard of the lowest hash keys,
-// one each second, and returns their sequence numbers.
+// put adds the records first..first+n-1 to the shard that owns hash key 0, one second apart, and
+// returns their sequence numbers.
 func (b *fixture) put(first, n int) []string {
 	b.t.Helper()
 	var seqs []string
@@ -128,7 +128,7 @@ func (b *fixture) at(text string) ingest.Offset {
 	return o
 }
 
-// read fetches until n records came.
+// read fetches until it has received n records.
 func (b *fixture) read(r ingest.Reader, n int) (values []string, last *ingest.RawBatch) {
 	b.t.Helper()
 	for len(values) < n {
@@ -147,7 +147,7 @@ func (b *fixture) read(r ingest.Reader, n int) (values []string, last *ingest.Ra
 	return values, last
 }
 
-// lost expects the next fetch to find records missing, and returns the error.
+// lost expects the next fetch to report data loss, and returns the error.
 func (b *fixture) lost(r ingest.Reader) *ingest.OutOfRangeError {
 	b.t.Helper()
 	batch, err := r.Fetch(b.ctx)
@@ -166,7 +166,7 @@ type recorder struct {
 	mu                  sync.Mutex
 	retries, throttled  int
 	partitionsChangedTo []int
-	fault               error // the last one
+	fault               error // the last reported error
 }
 
 func (r *recorder) FetchRetry(_ uint32, _ int, err error) {

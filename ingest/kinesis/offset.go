@@ -35,7 +35,7 @@ const (
 	subBytes   = 4
 	seenBytes  = 4
 	tailBytes  = subBytes + seenBytes
-	// maxSeqBytes is the size of a number of 129 digits, the most that Kinesis'
+	// maxSeqBytes is the binary size of a 129-digit sequence number, the longest that the Kinesis
 	// protocol allows.
 	maxSeqBytes = 54
 	endMark     = 255 // replaces the length byte
@@ -57,7 +57,7 @@ var (
 type kind uint8
 
 const (
-	atHorizon kind = iota // the oldest record still held
+	atHorizon kind = iota // the trim horizon: the oldest retained record
 	atTime
 	atRecord
 	atEnd // the end of an expired shard
@@ -66,8 +66,8 @@ const (
 // position is a decoded offset.
 type position struct {
 	kind   kind
-	millis int64    // atTime
-	seq    *big.Int // atRecord
+	millis int64    // set if the kind is atTime
+	seq    *big.Int // set if the kind is atRecord
 	sub    uint32
 	seen   uint32
 }
@@ -90,7 +90,8 @@ func (p position) index() uint32 {
 	return p.sub - 1
 }
 
-// within returns the position of a user record in the position's record.
+// within returns the position of the user record with the given index inside the KPL aggregate at
+// p.
 func (p position) within(index uint32) position {
 	if p.sub = 0; index > 0 {
 		p.sub = index + 1
@@ -98,7 +99,8 @@ func (p position) within(index uint32) position {
 	return p
 }
 
-// whole returns the position at Kinesis record granularity, without the user record index and seen.
+// whole returns the position at the granularity of Kinesis records, without the index into a KPL
+// aggregate and without the timestamp in the seen field.
 func (p position) whole() position {
 	w := position{kind: p.kind, millis: p.millis, seq: p.seq}
 	if p.isAfter() {
@@ -136,7 +138,8 @@ func (p position) offset() ingest.Offset {
 	return ingest.Offset(binary.BigEndian.AppendUint32(b, p.seen))
 }
 
-// place appends the first part of the offset.
+// place appends the first part of the encoded offset: the trim horizon, timestamp, sequence number
+// or shard end.
 func (p position) place(b []byte) []byte {
 	switch p.kind {
 	case atTime:
@@ -178,7 +181,8 @@ func decodeOffset(o ingest.Offset) (position, error) {
 	return p, err
 }
 
-// decodePlace decodes a place from its leading number and the remaining bytes.
+// decodePlace decodes the first part of an offset, as written by place, from its leading number and
+// the remaining bytes.
 func decodePlace(n *big.Int, more []byte) (position, error) {
 	switch {
 	case n.Cmp(smallMark) == 0 && len(more) == wordBytes:

@@ -8,7 +8,7 @@ import (
 )
 
 func TestOffsetsRoundTripAndOrder(t *testing.T) {
-	// In the order of the stream.
+	// The offsets are listed in stream order.
 	texts := []string{
 		"TRIM_HORIZON", "TRIM_HORIZON@2026-01-01T00:00:00Z", "2026-01-01T00:00:00.000Z", "2026-01-01T00:00:00.001Z",
 		"2026-01-01T00:00:00.001Z@2026-01-01T00:00:00Z",

@@ -50,7 +50,7 @@ func (p position) String() string {
 	return text
 }
 
-// parsePosition reads what String prints.
+// parsePosition parses the output of position.String.
 func parsePosition(text string) (position, error) {
 	place, seen, hasSeen := strings.Cut(text, seenMark)
 	p, err := parsePlace(place)

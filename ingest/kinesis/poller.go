@@ -62,8 +62,8 @@ type poller struct {
 	expected *big.Int
 	skip     bool
 
-	// responseAt is the time that the latest response describes. lastResponse is that of the latest
-	// response whose records have all been delivered.
+	// responseAt is the time as of which the latest response is known to be current. lastResponse
+	// is the same time for the latest response whose records have all been delivered.
 	responseAt   time.Time
 	lastResponse atomic.Pointer[time.Time]
 
@@ -237,7 +237,7 @@ func (p *poller) reaches(r *types.Record) bool {
 	case atRecord:
 		at, err := sequencePosition(aws.ToString(r.SequenceNumber))
 		if err != nil {
-			return true // handleResponse validates sequence numbers
+			return true // keep the record, so that handleResponse reports the invalid sequence number
 		}
 		order := at.seq.Cmp(p.at.seq)
 		return order > 0 || order == 0 && !p.at.isAfter()
@@ -298,7 +298,9 @@ func (p *poller) isOld() bool { return p.age() >= minRetention }
 func (p *poller) age() time.Duration {
 	known := p.at.readUntil()
 	if known == 0 && p.at.kind == atHorizon {
-		return 0 // a plain trim horizon accepts whatever is retained
+		// A trim horizon without a timestamp means "whatever is retained", so it never becomes too
+		// old.
+		return 0
 	}
 	return p.src.now().Sub(time.Unix(known, 0)) + clockSlack
 }
@@ -360,7 +362,7 @@ func (p *poller) missing(ctx context.Context, err error) error {
 	return fmt.Errorf("kinesis: shard %s: %w: %w", p.shard.id, ingest.ErrUnknownPartition, err)
 }
 
-// first returns the position of the oldest record still held.
+// first returns the position of the oldest retained record.
 func (p *poller) first(ctx context.Context) (position, error) {
 	it, err := p.shard.stream.getShardIterator(ctx, p.shard.id, position{})
 	if err != nil {

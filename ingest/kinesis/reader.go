@@ -40,8 +40,8 @@ func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position)
 	r := &reader{results: make(chan result), cancel: cancel, done: make(chan struct{})}
 	p := &poller{src: s, partition: partition, shard: s.stream.shard(s.shardID(partition)), identity: from.Stream, at: at, ended: at.kind == atEnd}
 	r.lastResponse = &p.lastResponse
-	// A position without a stream identity is a preview, such as a sample, and does not use
-	// fan-out.
+	// Only previews, such as ingest.Sample, open a position without a stream identity. They do not
+	// use fan-out.
 	if s.consumer != nil && from.Stream != "" {
 		p.fanOut = s.consumer.fanOut(p.shard)
 	}
@@ -140,7 +140,8 @@ func (p *poller) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 
 const (
 	minPause = 100 * time.Millisecond
-	// maxPause is short so that a persistent error is reported continuously.
+	// maxPause caps the retry backoff. It is short so that a persistent error is reported
+	// continuously.
 	maxPause = 4 * time.Second
 )
 

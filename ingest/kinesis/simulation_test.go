@@ -56,7 +56,9 @@ func TestRandomStreamHistories(t *testing.T) {
 	for seed := range uint64(testutil.ScaleFlag("lives", 2, *lives)) {
 		inBubble(t, 1+int(seed%3), func(b *fixture) {
 			p := &simulation{fixture: b, rnd: rand.New(rand.NewPCG(seed, 0))}
-			b.src.Close() // its rate limit would apply to all sources
+			// Close the fixture's default source, because its rate limit would apply to all sources
+			// of the stream.
+			b.src.Close()
 			for range 1 + p.rnd.IntN(3) {
 				src := b.table(map[string]string{"requests_per_second_limit": "0.05", "maxRecordsToFetch": strconv.Itoa(1 + p.rnd.IntN(9)),
 					"fanOut": strconv.FormatBool(seed%2 == 1 && p.rnd.IntN(4) > 0)})

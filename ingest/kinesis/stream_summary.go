@@ -24,7 +24,7 @@ type summary struct {
 type summaryCache struct {
 	lock        fifoMutex // guards the other fields and serializes requests
 	last        summary
-	requestedAt time.Time // when last was requested
+	requestedAt time.Time // when the cached summary was requested
 }
 
 // summary returns a stream summary that was requested no earlier than since.

@@ -206,7 +206,9 @@ func (f *tailer) read(ctx context.Context) (more bool) {
 		return true
 	}
 	if err != nil {
-		return errors.Is(ctx.Err(), context.Canceled) // let run park a canceled tailer
+		// If the tailer was canceled, return true so that run saves its position for a later
+		// rejoin.
+		return errors.Is(ctx.Err(), context.Canceled)
 	}
 	f.iterator = out.NextShardIterator
 	return f.send(out) && f.iterator != nil

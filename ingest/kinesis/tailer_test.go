@@ -43,7 +43,7 @@ func (b *fixture) table(props map[string]string) *Source {
 	return src
 }
 
-// from opens a reader of a table.
+// from opens a reader of the given source at a position.
 func (b *fixture) from(src *Source, partition uint32, at ingest.Position) ingest.Reader {
 	b.t.Helper()
 	r, err := src.Open(b.ctx, partition, at)
@@ -89,7 +89,8 @@ func TestTablesShareTheReadsOfAShard(t *testing.T) {
 	})
 }
 
-// Starting the next segment does not request a new iterator.
+// A table opens a new reader for each segment. A reader that resumes where the previous one stopped
+// must not request a new shard iterator.
 func TestNextSegmentCostsNoCalls(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
 		at := ingest.Position{Offset: trimHorizon}
@@ -300,7 +301,8 @@ func TestEmulatorStreamRecreated(t *testing.T) {
 	})
 }
 
-// A delayed response describes the end of the shard as of its request, not as of its arrival.
+// A delayed response proves only that the reader was caught up when the request was sent, not when
+// the response arrived.
 func TestLastResponseIsRequestTime(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
 		start, err := b.src.Resolve(b.ctx, 0, ingest.Start{})

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// price is what reading costs, in dollars.
+// price holds the AWS rates for reading a stream, in US dollars.
 type price struct{ polledGB, pushedGB, shardHour float64 }
 
 // prices are the AWS list prices for us-east-1. Polling a provisioned stream costs nothing extra.

@@ -35,7 +35,7 @@ func TestUnpack(t *testing.T) {
 	}
 	f(theirs, `[{ann 7 {"n":1}} {bob 42 } {ann 7 {"n":3}}]`)
 	f(sealed(""), "[]")
-	f(sealed("\x1a\x05\x08\x00\x1a\x01x\x0a\x01k"), "[{k  x}]")                 // the table comes last
+	f(sealed("\x1a\x05\x08\x00\x1a\x01x\x0a\x01k"), "[{k  x}]")                 // the key table follows the records
 	f(sealed("\x0a\x01k\x1a\x07\x08\x00\x1a\x01x\x22\x00\x28\x01"), "[{k  x}]") // tags and an unknown field
 	f([]byte("{}"), "too short")
 	f(theirs[:len(theirs)-1], "checksum")

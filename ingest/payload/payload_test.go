@@ -25,7 +25,8 @@ func gzipped(s string) string {
 	return b.String()
 }
 
-// checker returns a function that unwraps a value. A want that starts with ! is part of a rejection.
+// checker returns a function that unwraps value and compares the result with want. If want starts
+// with "!", the record must be rejected with a reason that contains the rest of want.
 func checker(t *testing.T, format schema.RecordFormat) func(value, want string) {
 	var got recorder
 	d := NewDecoder(&got, format, 4096)

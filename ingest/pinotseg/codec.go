@@ -21,13 +21,14 @@ const (
 	snappyCodec
 	zstdCodec
 	lz4Codec
-	lz4WithLength // the length before the block, little-endian
+	lz4WithLength // an LZ4 block prefixed with its little-endian length
 	gzipCodec     // despite the name, a zlib stream followed by the length
 	deltaCodec
 	deltaDeltaCodec
 )
 
-// maxChunkBytes bounds a chunk once it is decompressed. Pinot's are of 1 MB unless one value is larger.
+// maxChunkBytes limits the decompressed size of a chunk. Pinot writes chunks of 1 MB unless a
+// single value is larger.
 const maxChunkBytes = 256 << 20
 
 // maxRatio exceeds the best compression ratio of LZ4 and Snappy. It keeps a tiny chunk from causing
@@ -44,7 +45,7 @@ type codec struct {
 	reserveErr error             // kept apart from other errors, because it does not mean corruption
 }
 
-// grow is slices.Grow with a reservation.
+// grow is like slices.Grow but first reserves the memory.
 func (c *codec) grow(dst []byte, n int) ([]byte, error) {
 	if len(dst)+n > cap(dst) {
 		if c.reserveErr = c.reserve(len(dst) + n); c.reserveErr != nil {
@@ -112,7 +113,8 @@ func (c *codec) appendLZ4(dst, src []byte, bound int64) ([]byte, error) {
 	return dst[:len(dst)+n], nil
 }
 
-// decodeZstd decodes a chunk into a buffer of the size that its frame declares, or else of bound.
+// decodeZstd decompresses a chunk. The buffer has the size that the zstd frame declares, or bound
+// bytes if the frame declares none.
 func (c *codec) decodeZstd(src []byte, bound int64) ([]byte, error) {
 	size := uint64(min(bound, maxChunkBytes))
 	if h := new(zstd.Header); h.Decode(src) == nil && h.HasFCS {

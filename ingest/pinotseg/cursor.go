@@ -8,7 +8,8 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 )
 
-// Cursor reads the rows of one column in their order. It holds the column's dictionary, or one chunk.
+// Cursor reads the rows of one column in order. It keeps either the column's dictionary or one
+// chunk of raw values in memory.
 type Cursor struct {
 	col    Column
 	row    uint32
@@ -28,7 +29,7 @@ func (s *Segment) Cursor(col Column) (*Cursor, error) {
 		return nil, unsupported("columns of type %s", col.Type)
 	}
 	c := &Cursor{col: col}
-	if s.Rows == 0 { // such a segment has no indexes
+	if s.Rows == 0 { // an empty segment has no indexes
 		return c, nil
 	}
 	nulls, err := s.index(col.Name, nullIndex)

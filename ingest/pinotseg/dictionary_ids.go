@@ -16,7 +16,8 @@ type idReader interface {
 	next() ([]uint32, error)
 }
 
-// idReader opens a forward index, which may be nil, of a column whose dictionary has n values.
+// idReader returns a reader for the forward index of a column whose dictionary has n values. The
+// index may be nil.
 func (s *Segment) idReader(col Column, forward *io.SectionReader, n int) (idReader, error) {
 	switch {
 	case forward == nil && col.List:
@@ -213,7 +214,8 @@ func (s *Segment) invert(col Column, n int) (*invertedIDs, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The offsets count from the start of the index or, in some releases, of the bitmaps.
+	// The offsets are relative to the start of the index or, in some Pinot releases, to the start
+	// of the bitmaps.
 	shift, total := int64(len(offsets))-word(offsets, 0), uint64(0)
 	postings := make([]*roaring.Bitmap, n)
 	for id := range postings {
@@ -228,9 +230,10 @@ func (s *Segment) invert(col Column, n int) (*invertedIDs, error) {
 	if err := s.Reserve(4 * s.Rows); err != nil {
 		return nil, err
 	}
-	ids := slices.Repeat([]uint32{math.MaxUint32}, s.Rows) // an uncovered row fails the dictionary lookup
+	// A row that appears in no bitmap keeps this invalid ID, and later fails the dictionary lookup.
+	ids := slices.Repeat([]uint32{math.MaxUint32}, s.Rows)
 	for id, rows := range postings {
-		for row := range rows.Iterate { // roaring.Values panics at a container without runs
+		for row := range rows.Iterate { // roaring.Values would panic on an empty run container
 			if int(row) < len(ids) {
 				ids[row] = uint32(id)
 			}

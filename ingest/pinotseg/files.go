@@ -79,7 +79,7 @@ func OpenDir(dir string) (*Segment, error) {
 	return open(found, closeAll)
 }
 
-// maxUnpackedBytes and maxFiles bound what an archive may put on the disk and into memory.
+// maxUnpackedBytes and maxFiles limit the disk space and memory that unpacking an archive may use.
 const (
 	maxUnpackedBytes = 32 << 30
 	maxFiles         = 1 << 18

@@ -9,7 +9,8 @@ import (
 // properties holds the entries of a Java properties file. Pinot writes one entry per line.
 type properties map[string]string
 
-// maxPropertiesBytes is enough for some ten thousand columns.
+// maxPropertiesBytes limits the size of a properties file. It is enough for roughly ten thousand
+// columns.
 const maxPropertiesBytes = 64 << 20
 
 // readProperties returns the entries of a file, and its keys in their order.

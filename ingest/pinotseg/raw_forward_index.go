@@ -24,7 +24,7 @@ type chunkReader struct {
 	col     Column
 	version int64
 	codec   codec
-	bySize  bool  // the target size layout
+	bySize  bool  // chunks have a target size instead of a fixed row count
 	step    int   // bytes per value; 0 for variable length
 	rows    int   // rows per chunk, unless bySize
 	bound   int64 // maximum decompressed chunk size

@@ -94,7 +94,7 @@ const (
 func open(f files, closeFiles func() error) (*Segment, error) {
 	s := &Segment{files: f, close: closeFiles, Reserve: func(int) error { return nil }}
 	if err := s.readMetadata(); err != nil {
-		_ = closeFiles() // they were only read
+		_ = closeFiles() // read-only files, so a close error cannot lose data
 		return nil, err
 	}
 	return s, nil

@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// The values of the segments in testdata are compared in ingest/file, which gives them their types.
+// The values in the testdata segments are checked by the tests of ingest/file, which converts them
+// to typed columns.
 
 func archive(t testing.TB, name string) []byte {
 	t.Helper()
@@ -48,7 +49,7 @@ func sample(t testing.TB, name string) *Segment {
 	return s
 }
 
-// parts returns the three files of a segment of v3.
+// parts returns the three files that make up a v3 segment.
 func parts(t testing.TB, name string) (out [3][]byte) {
 	s := sample(t, name)
 	for i, file := range []string{"v3/" + metadataFile, indexMapFile, indexesFile} {
@@ -206,7 +207,7 @@ func TestChunksAreReserved(t *testing.T) {
 		codecs[c.chunks.codec.id] = true
 		calls := 0
 		c.chunks.codec.reserve = func(int) error {
-			if calls++; calls == 1 { // the compressed chunk
+			if calls++; calls == 1 { // allow the first reservation, which is for the compressed chunk
 				return nil
 			}
 			return denied

@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// maxDecimalBytes bounds the digits of a BIG_DECIMAL, whose printing takes more than linear time.
+// maxDecimalBytes limits the size of a BIG_DECIMAL, because formatting one takes superlinear time.
 const maxDecimalBytes = 1 << 12
 
 // AppendDecimal appends a BIG_DECIMAL as a JSON number. The encoding is a 2-byte scale followed by

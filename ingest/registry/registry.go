@@ -185,7 +185,7 @@ func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if wanted, pending = c.resolveCached(records, now); pending == nil && len(wanted) > 0 { // timed out or evicted
+	if wanted, pending = c.resolveCached(records, now); pending == nil && len(wanted) > 0 { // a fetched schema has already expired or been evicted
 		return fmt.Errorf("schema registry: schema %s is no longer cached and must be fetched again", wanted[0])
 	}
 	return pending

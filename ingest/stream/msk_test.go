@@ -103,7 +103,7 @@ func newMSK(t *testing.T, login string) *msk {
 	return m
 }
 
-// makeStores writes one self-signed certificate in all kinds of stores.
+// makeStores writes one self-signed certificate in every key store and trust store format.
 func (m *msk) makeStores() {
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	tmpl := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
@@ -163,7 +163,7 @@ func (m *msk) iam(req kmsg.Request) (kmsg.Response, error, bool) {
 	return nil, nil, false
 }
 
-// signer returns the access key of a login whose signature is right, else "".
+// signer returns the access key that signed a login, or "" if the signature is invalid.
 func signer(login []byte) string {
 	var v map[string]string
 	must(0, json.Unmarshal(login, &v))
@@ -217,7 +217,8 @@ func (m *msk) open(heading string, more ...string) (ingest.Source, error) {
 	return src, err
 }
 
-// reads expects the record, or an error that contains want.
+// reads samples the stream with the example config under a documentation heading, and checks that
+// the sampled record or the error contains want.
 func (m *msk) reads(want, heading string, more ...string) {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)

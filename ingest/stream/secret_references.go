@@ -34,10 +34,11 @@ type References struct {
 
 var referenceText = regexp.MustCompile(`\$\{(env|file):([^{}]*)\}`)
 
-// maxSecretBytes bounds the file of a secret.
+// maxSecretBytes limits the size of a secret file.
 const maxSecretBytes = 64 << 10
 
-// Producer opens a topic of Kafka for writing, with references in its properties replaced as by Open.
+// Producer opens a Kafka topic for writing. Like Open, it first expands secret references in the
+// properties.
 func (r *References) Producer(ctx context.Context, topic string, properties map[string]string) (*kafka.Producer, error) {
 	cfg := &schema.StreamConfig{Kind: "kafka", Topic: topic, Properties: map[string]string{}}
 	var secrets []string
@@ -72,8 +73,8 @@ func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev inge
 	return src, warnings, redactError(err, secrets)
 }
 
-// Deregister deletes the cluster's Kinesis fan-out consumers for a config that is no longer read,
-// except those that others still use.
+// Deregister deletes the cluster's Kinesis fan-out consumers for the stream config left, which is
+// no longer read. It retains consumers that a config in others still uses.
 func (r *References) Deregister(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error {
 	if !isKinesis(left) {
 		return nil
@@ -100,7 +101,7 @@ func (r *References) Deregister(ctx context.Context, left *schema.StreamConfig, 
 
 func isKinesis(cfg *schema.StreamConfig) bool { return strings.EqualFold(cfg.Kind, "kinesis") }
 
-// resolve returns a config with references replaced, and its secrets.
+// resolve returns the config with its secret references expanded, and the values of the secrets.
 func (r *References) resolve(cfg *schema.StreamConfig) (_ *schema.StreamConfig, secrets []string, _ error) {
 	var errs []error
 	expand := func(key, value string) string {

@@ -43,7 +43,8 @@ const DefaultRegion = "us-east-1"
 const (
 	// roleLife is AWS's maximum session duration for role chaining.
 	roleLife = time.Hour
-	// renewAhead allows for STS outages and clock skew.
+	// renewAhead is how long before its expiry a role session is renewed. The margin allows for STS
+	// outages and clock skew.
 	renewAhead = 10 * time.Minute
 )
 
@@ -102,9 +103,9 @@ func Load(ctx context.Context, a Access) (aws.Config, *http.Client, error) {
 	return cfg, client, nil
 }
 
-// closable returns a client with the settings of the SDK's own (which carries
-// AWS_CA_BUNDLE) whose connections can be closed. Its Transport is an
-// *http.Transport. Redirects are not followed, as in the SDK.
+// closable returns an HTTP client whose idle connections can be closed. It copies the settings of
+// the SDK's client, including AWS_CA_BUNDLE, and likewise does not follow redirects. Its Transport
+// is an *http.Transport.
 func closable(loaded aws.HTTPClient) *http.Client {
 	b, ok := loaded.(*awshttp.BuildableClient)
 	if !ok {

@@ -136,7 +136,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// early responds before reading the request body's EOF.
+// early is a fake HTTP client that responds before it has read the request body to EOF.
 type early struct{ body io.Reader }
 
 func (e *early) RoundTrip(r *http.Request) (*http.Response, error) {

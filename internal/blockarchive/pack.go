@@ -52,7 +52,8 @@ func fingerprint(store objstore.Store, blocks []*pb.WriteBlock) uint64 {
 	return xxhash.Sum64String(blocks[0].Id + "\x00" + blocks[len(blocks)-1].Id + "\x00" + store.ClusterKey())
 }
 
-// listPacks returns the packs of the clusters by table ID. tableDir is "" for all tables.
+// listPacks lists the pack objects of the given clusters, keyed by table ID. If tableDir is "", it
+// lists all tables.
 func listPacks(ctx context.Context, store objstore.Store, clusters []string, tableDir string) (map[uint32][]pack, error) {
 	packs := map[uint32][]pack{}
 	for _, cluster := range clusters {

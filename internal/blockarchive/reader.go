@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// ErrNotArchived is returned for a block of which no pack has an intact copy.
+// ErrNotArchived is returned if the deep store has no intact copy of a block.
 var ErrNotArchived = errors.New("block is not in the deep store")
 
 // Reader reads archived blocks of one table from the packs that existed when it was opened. It
@@ -24,7 +24,8 @@ type Reader struct {
 	cached map[string][]byte // by block ID
 }
 
-// OpenReader lists the packs that a cluster and its predecessors have for a table.
+// OpenReader returns a reader for a table's archived blocks. It lists the pack objects written by
+// cluster and by its predecessors.
 func OpenReader(ctx context.Context, store objstore.Store, cluster string, predecessors []string, table uint32) (*Reader, error) {
 	packs, err := listPacks(ctx, store, append([]string{cluster}, predecessors...), fmt.Sprintf("%d/", table))
 	if err != nil {
@@ -33,8 +34,8 @@ func OpenReader(ctx context.Context, store objstore.Store, cluster string, prede
 	return &Reader{store: store, packs: packs[table]}, nil
 }
 
-// Read returns the verified data of a committed block. Any error other than ErrNotArchived leaves
-// open whether the deep store has the block.
+// Read returns the verified data of a committed block. After any error other than ErrNotArchived,
+// it is unknown whether the deep store has the block.
 func (r *Reader) Read(ctx context.Context, b *pb.WriteBlock) ([]byte, error) {
 	if data := r.cached[b.Id]; Matches(b, data) {
 		return data, nil
@@ -46,7 +47,8 @@ func (r *Reader) Read(ctx context.Context, b *pb.WriteBlock) ([]byte, error) {
 		}
 		switch err := r.load(ctx, r.packs[i]); {
 		case errors.Is(err, objstore.ErrNotFound), errors.Is(err, segment.ErrCorrupt):
-			r.packs = slices.Delete(slices.Clone(r.packs), i, i+1) // the Writer shares the slice
+			// Clone first, because the slice may be shared with a Writer.
+			r.packs = slices.Delete(slices.Clone(r.packs), i, i+1)
 			i--
 		case err != nil:
 			failure = err

@@ -62,7 +62,8 @@ func OpenWriter(ctx context.Context, store objstore.Store, cluster string, prede
 	return &Writer{store: store, cluster: cluster, packs: packs}, nil
 }
 
-// extent is a run of consecutive blocks that has one pack, or is about to get one.
+// extent is a sequence of consecutive blocks that is stored, or about to be stored, as one pack
+// object.
 type extent struct {
 	blocks []*pb.WriteBlock
 	pack   pack // pack.bytes is an upper bound until the pack is stored

@@ -115,7 +115,7 @@ func TestUploadBatchesNewBlocks(t *testing.T) {
 	if n := f.sync(); n != 0 {
 		t.Errorf("no new blocks took %d requests", n)
 	}
-	f.open("c1") // a new leader
+	f.open("c1") // simulate a leader change
 	f.commit("d")
 	if n := f.sync(); n != 1 {
 		t.Errorf("a new writer took %d requests for one block, want 1", n)
@@ -123,7 +123,8 @@ func TestUploadBatchesNewBlocks(t *testing.T) {
 	f.check("c1", "[[a b c] [d]]")
 }
 
-// Erasure relies on this: no pack keeps a block that the state has released.
+// Once a block has been removed from the cluster state, no archived pack may contain it. Otherwise
+// erased rows would survive in the deep store.
 func TestReleasedBlocksAreDeleted(t *testing.T) {
 	f := newFixture(t)
 	f.commit("a", "b", "c", "d", "e")

@@ -21,7 +21,7 @@ func (v *View) Superuser(p *auth.Principal) bool {
 	return access.Superuser(func(name string) *pb.User { return users[name] }, p)
 }
 
-// Role returns a user or another role, nil for none.
+// Role returns the named user or role, or nil if it does not exist.
 func (v *View) Role(name string) *pb.User { return v.State().Users[name] }
 
 // Disabled implements auth.Accounts.

@@ -10,19 +10,22 @@ import (
 // A cloned or restored temporal table inherits the commits of its ancestors, each up to the point
 // of the copy. Commits outlive their table, so they are referenced instead of copied.
 
-// ancestor holds a table's commits, of which those up to last are inherited.
+// ancestor holds the commits of a table from which another table was cloned or restored. The copy
+// inherits the commits numbered up to last.
 type ancestor struct {
 	tableCommits
 	last uint64
 }
 
-// commitHistory holds a bucket's inherited and own commits.
+// commitHistory holds the commits of one write bucket of a table, including those inherited from
+// the tables that it was cloned or restored from.
 type commitHistory struct {
-	parts []ancestor // the oldest first, and last the table itself
+	parts []ancestor // oldest ancestor first; the final element is the table itself
 	commitEvents
 }
 
-// link rebuilds the commit history of t, which the builder must own.
+// link rebuilds the commit history of t, including inherited commits. t must be the builder's
+// mutable copy.
 func (b *builder) link(t *Table) {
 	t.past = make([]commitHistory, clusterstate.Buckets(t.msg))
 	for bucket := range clusterstate.Buckets(t.msg) {
@@ -64,7 +67,8 @@ func (b *builder) relink() {
 	}
 }
 
-// OwnCommit is clusterstate.OwnCommit for the table.
+// OwnCommit reports whether a commit to table id is part of t's history: either id is t itself, or
+// t was copied from that table after the commit.
 func (t *Table) OwnCommit(id uint32, commit uint64) bool {
 	return clusterstate.OwnCommit(t.msg, id, commit)
 }

@@ -13,7 +13,7 @@ type Past struct {
 	// Cut maps each partition whose segments may contain later rows to the first sequence number to
 	// exclude.
 	Cut map[uint32]uint64
-	// Dead is the log index of the last delete up to then, or 0.
+	// Dead is the log index of the last delete at or before the requested index, or 0.
 	Dead uint64
 }
 
@@ -52,8 +52,9 @@ func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 	return p
 }
 
-// wasVisible reports whether seg belongs to the snapshot. Ingested segments are matched by sequence
-// number, not by index, because the server that read the rows may have been ahead of the broker.
+// wasVisible reports whether seg was visible at the given log index. Ingested segments are instead
+// compared with the row sequence numbers in ends, because the server that read the rows may have
+// been ahead of the broker.
 func wasVisible(seg *pb.Segment, index uint64, ends map[uint32]uint64) bool {
 	if seg.Staged || seg.RetiredMicros != 0 && seg.RetiredIndex <= index {
 		return false

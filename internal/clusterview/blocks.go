@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// blocks holds a table's committed blocks that are not in a durable segment yet, by first row.
-// Among servers, only the replicas of their bucket receive them.
+// blocks holds a table's committed write blocks (rows written with SQL) that are not yet in a
+// durable segment, keyed by first row. A server receives only the blocks of the buckets that it
+// replicates.
 type blocks struct {
 	m treemap.Map[seq, *pb.WriteBlock]
 }
@@ -49,7 +50,8 @@ func (t *Table) Written() (rows uint64) {
 	return rows
 }
 
-// HeldBytes returns the size of the inline blocks of t, which may be nil.
+// HeldBytes returns the total size of t's write blocks whose data is stored inline in the cluster
+// state. t may be nil.
 func (t *Table) HeldBytes() (n uint64) {
 	for b := range t.Buckets() {
 		n += b.Partition().GetHeldBytes()
@@ -57,7 +59,8 @@ func (t *Table) HeldBytes() (n uint64) {
 	return n
 }
 
-// noteWrites keeps t.writes up to date with a changed segment.
+// noteWrites updates t.writes, the consuming segment of each write bucket, after seg has changed
+// or, if gone is true, been deleted.
 func (t *Table) noteWrites(seg *pb.Segment, gone bool) {
 	if !schema.IsWritePartition(seg.Partition) {
 		return

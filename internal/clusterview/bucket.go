@@ -73,7 +73,7 @@ func (b Bucket) Segment() *pb.Segment {
 	return ofBucket(b.table.writes, b.ID)
 }
 
-// Blocks iterates over the bucket's blocks from a row on.
+// Blocks iterates over the bucket's write blocks, starting at the given row sequence number.
 func (b Bucket) Blocks(from uint64) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
 		if b.table == nil {
@@ -96,7 +96,8 @@ func (b Bucket) past() *commitHistory {
 	return &b.table.past[b.ID]
 }
 
-// RowsAt returns the next sequence number of a temporal table's bucket as of a commit.
+// RowsAt returns the sequence number one past the last row that had been written to the bucket as
+// of commit. It applies to temporal tables.
 func (b Bucket) RowsAt(commit uint64) uint64 {
 	if c, ok := b.nextCommit(commit); ok {
 		return c.FirstSeq

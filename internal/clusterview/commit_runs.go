@@ -9,14 +9,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/treemap"
 )
 
-// tableRun holds one table's part of a run of archived commits.
+// tableRun holds one table's part of a pb.CommitRun, the compact form in which consecutive old
+// commits are archived.
 type tableRun struct {
 	*pb.TableRun
 	rows  clusterstate.RowIndex
-	times clusterstate.TimeIndex // of the whole run
+	times clusterstate.TimeIndex // commit times of the whole CommitRun, not only of this table
 }
 
-// addRun replaces commits with their archived run.
+// addRun adds a run of archived commits to the index and removes the individual commits that the
+// run replaces.
 func (b *builder) addRun(r *pb.CommitRun) {
 	n := b.editCommits(r.Last)
 	n.addDefinitions(r.Definitions)

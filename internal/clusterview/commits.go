@@ -45,12 +45,13 @@ func byIndex(c, wanted commitKey) bool  { return c.index >= wanted.index }
 func byTime(c, wanted commitKey) bool   { return c.micros >= wanted.micros }
 func byRow(c, wanted commitKey) bool    { return c.end >= wanted.end }
 
-// commits indexes commits globally and per table. Archived commits are in runs.
+// commits indexes commits globally and per table. Recent commits are stored individually. Older
+// commits are archived in a compact form, in runs of consecutive commits.
 type commits struct {
 	runs  []*pb.CommitRun          // ascending
-	times []clusterstate.TimeIndex // of each run
+	times []clusterstate.TimeIndex // commit times, parallel to runs
 	all   treemap.Map[commitKey, *pb.Commit]
-	head  uint64                    // the number of the latest, 0 for none
+	head  uint64                    // number of the latest commit, or 0
 	of    map[uint32][]tableCommits // by table and bucket
 	// inherited is the highest commit that any table has inherited.
 	inherited uint64
@@ -90,7 +91,8 @@ func keyOfCommit(c *pb.Commit) commitKey {
 	return commitKey{number: c.Number, index: c.Index, micros: c.TimeMicros}
 }
 
-// addCommit indexes a commit. Tables that arrive later are linked to it then.
+// addCommit adds a commit to the index. If one of its tables has not been received yet, the table
+// is linked to the commit when it arrives.
 func (b *builder) addCommit(c *pb.Commit) {
 	n := b.editCommits(c.Number)
 	n.addDefinitions(c.Definitions)
@@ -170,7 +172,8 @@ func (t *tableCommits) recordEvents(m *pb.CommitMark) {
 // Head returns the number of the latest commit, 0 for none.
 func (s *State) Head() uint64 { return s.commits.head }
 
-// Commit returns a commit by its number, nil if there is none or it is in a run.
+// Commit returns the commit with the given number, or nil if it does not exist or has been archived
+// (see OldCommits).
 func (s *State) Commit(number uint64) *pb.Commit {
 	c, _ := treemap.Get(s.commits.all, commitKey{number: number})
 	return c
@@ -201,12 +204,12 @@ func (s *State) before(key commitKey) uint64 {
 	return s.Head()
 }
 
-// CommitAt returns the latest commit up to a time in µs, 0 for none.
+// CommitAt returns the latest commit at or before a time in µs, or 0 if there is none.
 func (s *State) CommitAt(micros int64) uint64 {
 	return s.before(commitKey{micros: micros + 1, from: byTime})
 }
 
-// CommitAsOf returns the latest commit up to an entry of the log, 0 for none.
+// CommitAsOf returns the latest commit at or before a Raft log index, or 0 if there is none.
 func (s *State) CommitAsOf(index uint64) uint64 {
 	return s.before(commitKey{index: index + 1, from: byIndex})
 }
@@ -274,7 +277,8 @@ const firstSchema = 1
 
 // SchemaAt returns the schema version of a temporal table at a commit.
 func (t *Table) SchemaAt(commit uint64) uint32 {
-	for _, c := range slices.Backward(t.Bucket(0).past().schemas) { // every bucket records a schema change
+	// Schema changes are recorded in every bucket, so checking bucket 0 is enough.
+	for _, c := range slices.Backward(t.Bucket(0).past().schemas) {
 		if c.commit <= commit {
 			return c.version
 		}
@@ -305,7 +309,8 @@ func (t *Table) OnlyAppendedSince(commit uint64) bool {
 			return false
 		}
 	}
-	rollbacks := t.Bucket(0).Rollbacks() // every bucket records a rollback
+	// Rollbacks are recorded in every bucket, so checking bucket 0 is enough.
+	rollbacks := t.Bucket(0).Rollbacks()
 	return (len(rollbacks) == 0 || rollbacks[len(rollbacks)-1].Commit <= commit) && len(t.Erasures(commit)) == 0 &&
 		t.SchemaAt(commit) == t.SchemaAt(math.MaxUint64)
 }

@@ -17,7 +17,7 @@ func TestCommits(t *testing.T) {
 		st := newState().apply(&pb.WatchEvent{Index: 1, Changes: []*pb.Change{{Entity: &pb.Change_Table{Table: &pb.Table{Id: 7}}}}})
 		written, seen := uint64(0), [][]uint64{nil} // visible rows at each commit
 		owner := []uint64{}
-		var whole []*pb.Commit // unarchived
+		var whole []*pb.Commit // commits that have not been archived yet
 		runs := []*pb.Change{}
 		table := &pb.Table{Id: 7}
 		for n := uint64(1); n <= 40; n++ {
@@ -36,7 +36,7 @@ func TestCommits(t *testing.T) {
 				}
 				now = slices.Clone(seen[tc.Rollback])
 			case 1:
-				tc.TableId = 8 // another table's
+				tc.TableId = 8 // a commit to another table
 			}
 			if tc.TableId == table.Id {
 				for range rng.IntN(4) {
@@ -67,7 +67,9 @@ func TestCommits(t *testing.T) {
 			runs = append(runs, &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: r}})
 			st = st.apply(&pb.WatchEvent{Index: 10*n + 1, Changes: runs[len(runs)-1:]})
 		}
-		if seed%4 == 3 { // a late watcher sees only the runs
+		if seed%4 == 3 {
+			// Simulate a view that starts watching late, and so receives the old commits only in
+			// their archived form.
 			for _, c := range whole {
 				runs = append(runs, &pb.Change{Entity: &pb.Change_Commit{Commit: c}})
 			}
@@ -123,7 +125,8 @@ func TestCommitsBeforeTable(t *testing.T) {
 	}
 }
 
-// TestLongRuns looks up every commit and row of runs that have many index entries.
+// TestLongRuns looks up every commit and row in runs of archived commits that are long enough to
+// have many index entries.
 func TestLongRuns(t *testing.T) {
 	changes := []*pb.Change{{Entity: &pb.Change_Table{Table: &pb.Table{Id: 7}}}}
 	var commits []*pb.Commit

@@ -7,8 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// addDefinitions appends the changes of a commit or a run. A run repeats the changes of the commits
-// that it replaces, which are skipped.
+// addDefinitions appends the definition changes of a commit or of a run of archived commits. A run
+// repeats the changes of the commits that it replaces, so changes that are already recorded are
+// skipped.
 func (c *commits) addDefinitions(changes []*pb.Definition) {
 	if n := len(c.definitions); n > 0 {
 		changes = changes[len(definitionsUpTo(changes, c.definitions[n-1].Commit)):]

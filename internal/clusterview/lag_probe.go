@@ -43,7 +43,8 @@ func (v *View) RunLagProbe(ctx context.Context, c api.Controller) {
 	}
 }
 
-// probeUntil sends one probe in each period but the first, until the view has reached index.
+// probeUntil blocks until the view has reached index. After an initial wait of lagProbePeriod, it
+// probes the leader once per period.
 func (v *View) probeUntil(ctx context.Context, c api.Controller, index uint64) {
 	reached := func(st *State) bool { return st.Index >= index }
 	for first := true; ctx.Err() == nil && !reached(v.State()); first = false {

@@ -58,7 +58,8 @@ func probedView(t *testing.T, controllers ...*idleController) *View {
 	v := New("Server_h_1", quiet())
 	go v.Run(t.Context(), client)
 	go v.RunLagProbe(t.Context(), client)
-	time.Sleep(300 * time.Millisecond) // the failover then just misses a keepalive
+	// Time the failover so that it just misses a keepalive of the watch.
+	time.Sleep(300 * time.Millisecond)
 	return v
 }
 
@@ -66,7 +67,8 @@ func TestLagProbeLeavesIsolatedController(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		v := probedView(t, &idleController{index: 5, isolated: true}, &idleController{index: 9})
 		v.NoteCommitted(9)
-		time.Sleep(2900 * time.Millisecond) // a query waits for three seconds
+		// The view must catch up within the three seconds that a query waits for a lagging server.
+		time.Sleep(2900 * time.Millisecond)
 		if got := v.State().Index; got != 9 {
 			t.Errorf("the view is at index %d, want 9", got)
 		}

@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// model maps each existing entity to its snapshot change.
+// model is a naive cluster state. It maps each existing entity to the change that represents it in
+// a snapshot.
 type model map[string]*pb.Change
 
 // put records a change and returns it.
@@ -68,7 +69,7 @@ func (m model) table(id uint32, deleted bool) []*pb.Change {
 	return out
 }
 
-// random makes some changes that a cluster may see in one step.
+// random generates the random changes of one watch event.
 func (m model) random(t *rapid.T) []*pb.Change {
 	id := rapid.Uint32Range(1, 3).Draw(t, "table")
 	n := rapid.Uint32Range(0, 3).Draw(t, "n")
@@ -93,7 +94,7 @@ func (m model) random(t *rapid.T) []*pb.Change {
 	return []*pb.Change{m.gap(id, fmt.Sprint(n), there)}
 }
 
-// snapshot returns the model as events of a snapshot, in any order and parts.
+// snapshot returns the model as a snapshot, shuffled and split into watch events of random size.
 func (m model) snapshot(index uint64, rng *rand.Rand) []*pb.WatchEvent {
 	changes := slices.Collect(maps.Values(m))
 	rng.Shuffle(len(changes), func(i, j int) { changes[i], changes[j] = changes[j], changes[i] })

@@ -56,7 +56,7 @@ func (t *Table) Segments(yield func(string, *pb.Segment) bool) {
 	}
 }
 
-// Segment returns a segment by name, nil if there is none, or no table.
+// Segment returns the named segment, or nil if it does not exist or t is nil.
 func (t *Table) Segment(segment string) *pb.Segment {
 	if t == nil {
 		return nil
@@ -86,7 +86,7 @@ func (t *Table) With(segs ...*pb.Segment) *Table {
 	return &out
 }
 
-// From iterates over the segments of a partition from a sequence on.
+// From iterates over the segments of a partition, starting at the given segment sequence number.
 func (t *Table) From(partition uint32, sequence uint64) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		for p, seg := range treemap.From(t.segments.byPosition, position{partition: partition, sequence: sequence}) {

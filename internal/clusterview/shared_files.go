@@ -5,8 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// NameShared sets the name and table ID in the metadata of a newly opened file if seg shares the
-// file with the segment for which it was written.
+// NameShared fixes up the metadata of a newly opened segment file. If seg reuses the file of
+// another segment (seg.FileOf), the file contains that segment's name and table ID, and NameShared
+// replaces them with seg's.
 func NameShared(m *segment.Metadata, seg *pb.Segment) {
 	if seg.FileOf != "" && m.Name == seg.FileOf {
 		m.Name, m.TableID = seg.Name, seg.TableId

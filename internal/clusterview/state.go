@@ -36,7 +36,8 @@ type Table struct {
 	past     []commitHistory // by bucket; set only for temporal tables
 }
 
-// Lineage returns clusterstate.Lineage of the table.
+// Lineage returns an ID that survives renames and restores, and that the table shares with its
+// clones, branches and backups.
 func (t *Table) Lineage() string { return clusterstate.Lineage(t.msg) }
 
 // DeadIndex returns the log index of the table's last delete, or 0.
@@ -99,10 +100,10 @@ type State struct {
 	Jobs     map[uint64]*pb.Job // by number
 	// Objects holds the SQL objects other than tables, by ID.
 	Objects map[uint32]*pb.SQLObject
-	// Synced is false until the first snapshot was received whole.
+	// Synced is false until the first complete snapshot has been received.
 	Synced bool
-	// Steady is the index of the last change other than a row write. Writes are frequent and need
-	// no reconciliation.
+	// Steady is the log index of the last change other than a row write. Row writes are excluded
+	// because they are frequent and need no reconciliation.
 	Steady uint64
 
 	commits commits
@@ -121,9 +122,9 @@ func (t *Table) Boundary() *pb.TimeBoundary {
 	return t.msg.GetBoundary()
 }
 
-// TableByName returns the table of that name (raw, or with _REALTIME or
-// _OFFLINE): the exact name, else the only one that differs by case. The raw name
-// of a hybrid table is that of its REALTIME half.
+// TableByName looks up a table by name, with or without the suffix _REALTIME or _OFFLINE. An exact
+// match of the suffixed name wins; otherwise case is ignored. For a hybrid table, the name without
+// a suffix selects the REALTIME table.
 func (s *State) TableByName(name string) *Table {
 	var fold *Table
 	for _, t := range s.Tables {
@@ -221,7 +222,7 @@ func (b *builder) change(c *pb.Change) {
 		}
 	case *pb.Change_TableVersion:
 		if t := b.tableFor(e.TableVersion.TableId, c.Deleted); t != nil {
-			t.Versions = maps.Clone(t.Versions) // they change rarely
+			t.Versions = maps.Clone(t.Versions) // rarely changes, so clone on every change
 			if t.Versions == nil {
 				t.Versions = map[uint32]*pb.TableVersion{}
 			}
@@ -233,13 +234,13 @@ func (b *builder) change(c *pb.Change) {
 		}
 		put(b.Instances, e.Instance.Id, e.Instance, c.Deleted)
 	case *pb.Change_User:
-		b.TablesVersion++ // plans depend on privileges
+		b.TablesVersion++ // invalidates cached plans, which depend on privileges
 		if !b.ownUser {
 			b.Users, b.ownUser = maps.Clone(b.Users), true
 		}
 		put(b.Users, e.User.Name, e.User, c.Deleted)
 	case *pb.Change_Setting:
-		b.Settings = maps.Clone(b.Settings) // they change rarely
+		b.Settings = maps.Clone(b.Settings) // rarely changes, so clone on every change
 		if b.Settings == nil {
 			b.Settings = map[string]string{}
 		}
@@ -247,14 +248,14 @@ func (b *builder) change(c *pb.Change) {
 		b.Rules = resource.ParseRules(b.Settings)
 		b.Audit = audit.PolicyOf(func(name string) string { return b.Settings[name] })
 	case *pb.Change_Job:
-		b.Jobs = maps.Clone(b.Jobs) // there are few
+		b.Jobs = maps.Clone(b.Jobs) // small, so clone on every change
 		if b.Jobs == nil {
 			b.Jobs = map[uint64]*pb.Job{}
 		}
 		put(b.Jobs, e.Job.Number, e.Job, c.Deleted)
 	case *pb.Change_Object:
 		b.TablesVersion++
-		b.Objects = maps.Clone(b.Objects) // they change rarely
+		b.Objects = maps.Clone(b.Objects) // rarely changes, so clone on every change
 		if b.Objects == nil {
 			b.Objects = map[uint32]*pb.SQLObject{}
 		}
@@ -290,8 +291,8 @@ func put[K comparable, V any](m map[K]V, k K, v V, deleted bool) {
 	m[k] = v
 }
 
-// tableFor returns the table that a change belongs to, nil for a deletion in a
-// table that is itself gone.
+// tableFor returns a mutable copy of the table that a change applies to. It returns nil if the
+// change is a deletion and the table has already been deleted.
 func (b *builder) tableFor(id uint32, deleted bool) *Table {
 	if deleted && b.Tables[id] == nil {
 		return nil
@@ -331,7 +332,7 @@ func (b *builder) updateStub(p *pb.Table, hidden bool) {
 	if _, was := b.Elsewhere[p.Id]; !was && !hidden {
 		return
 	}
-	b.Elsewhere = maps.Clone(b.Elsewhere) // they change rarely
+	b.Elsewhere = maps.Clone(b.Elsewhere) // rarely changes, so clone on every change
 	if b.Elsewhere == nil {
 		b.Elsewhere = map[uint32]*pb.Table{}
 	}
@@ -344,7 +345,8 @@ func (b *builder) tableChanged(p *pb.Table, deleted bool) {
 		if b.tableFor(p.Id, true) != nil {
 			delete(b.Tables, p.Id)
 		}
-		// Drop the table's gaps. The controller resends them if the table becomes visible again.
+		// Drop the table's ingestion gaps (skipped ranges of stream offsets). The controller
+		// resends them if the table becomes visible again.
 		of := func(g *pb.Gap) bool { return g.TableId == p.Id }
 		if slices.ContainsFunc(b.Gaps, of) {
 			b.Gaps, b.ownGaps = slices.DeleteFunc(slices.Clone(b.Gaps), of), true

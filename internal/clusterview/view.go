@@ -64,7 +64,8 @@ func (v *View) Expect(id string) { v.cluster = id }
 // WantSecrets requests stream credentials with tables. Call it before Run.
 func (v *View) WantSecrets() { v.secrets = true }
 
-// WantOwn omits the durable segments that this server does not need. Call it before Run.
+// WantOwn makes the watch omit the durable segments that this server does not need. Call it before
+// Run.
 func (v *View) WantOwn() { v.own = true }
 
 // WantServedTables omits the tables that broker does not serve. Call it before Run.
@@ -138,8 +139,8 @@ func (v *View) notify() {
 	}
 }
 
-// WaitFor waits until the view satisfies ok or ctx ends; it returns the state
-// that did, or the latest one with ctx's error.
+// WaitFor blocks until ok returns true for the view's state, and returns that state. If ctx is done
+// first, it returns the latest state and ctx's error.
 func (v *View) WaitFor(ctx context.Context, ok func(*State) bool) (*State, error) {
 	changed, cancel := v.Subscribe()
 	defer cancel()
@@ -155,7 +156,7 @@ func (v *View) WaitFor(ctx context.Context, ok func(*State) bool) (*State, error
 	}
 }
 
-// Backoff between watches that broke.
+// Bounds of the backoff before a failed watch is restarted.
 const (
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = 5 * time.Second
@@ -253,8 +254,9 @@ func (v *View) checkCluster(id string) error {
 	return fmt.Errorf("%w: this instance belongs to cluster %s, but the controller belongs to cluster %s", ErrOtherCluster, want, id)
 }
 
-// mayJoinRecovered reports whether st is the state of a cluster that has replaced the expected one
-// after a loss of quorum. A view that has shown a state never joins, since it could go back in time.
+// mayJoinRecovered reports whether the view may follow st because its cluster was recovered from
+// the expected cluster after a loss of quorum. A view that has already published a state must not,
+// because the recovered state could be older.
 func (v *View) mayJoinRecovered(st *State) bool {
 	return !v.State().Synced && slices.Contains(clusterstate.Predecessors(st.Settings[clusterstate.SettingRecoveredFrom]), v.cluster)
 }

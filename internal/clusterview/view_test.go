@@ -83,7 +83,8 @@ func (s *script) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 	return errors.New("connection broke")
 }
 
-// follow runs a view over watches and returns it once all have ended.
+// follow runs a view against the scripted watches and returns the view after the last watch has
+// ended.
 func follow(t *testing.T, prepare func(*View), watches ...[]*pb.WatchEvent) (*View, *script) {
 	t.Helper()
 	v, s := New("Server_h_1", quiet()), &script{watches: watches}
@@ -101,7 +102,7 @@ func follow(t *testing.T, prepare func(*View), watches ...[]*pb.WatchEvent) (*Vi
 func TestViewResumesWhereItBroke(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		v, s := follow(t, nil,
-			[]*pb.WatchEvent{snapshot(5, "c1", false, tableChange(1, "t", false))}, // never finished
+			[]*pb.WatchEvent{snapshot(5, "c1", false, tableChange(1, "t", false))}, // an incomplete snapshot
 			[]*pb.WatchEvent{snapshot(6, "c1", false, segmentChange(1, "s0", 0, false)), snapshot(6, "c1", true, tableChange(1, "t", false))},
 			[]*pb.WatchEvent{step(7, segmentChange(1, "s1", 1, false)), step(8, segmentChange(1, "s0", 0, true))},
 		)
@@ -176,8 +177,8 @@ func TestOnDeleted(t *testing.T) {
 	})
 }
 
-// TestGapsGoWithTheirTable checks that a broker drops the gaps of a table that moves to other
-// brokers, and has them again when the table returns.
+// TestGapsGoWithTheirTable checks that a broker drops a table's ingestion gaps when the table moves
+// to other brokers, and restores them when the table moves back.
 func TestGapsGoWithTheirTable(t *testing.T) {
 	gap := &pb.Change{Entity: &pb.Change_Gap{Gap: &pb.Gap{TableId: 1, FromOffset: []byte("a")}}}
 	other := &pb.Change{Entity: &pb.Change_Gap{Gap: &pb.Gap{TableId: 2, FromOffset: []byte("a")}}}
@@ -307,7 +308,8 @@ func TestTablesOfOtherBrokers(t *testing.T) {
 	})
 }
 
-// A recreated stream reuses offsets, so gaps of different generations can start at the same one.
+// A recreated stream reuses offsets, so two ingestion gaps from different generations of the stream
+// can start at the same offset.
 func TestGapDeletionMatchesGeneration(t *testing.T) {
 	gap := func(generation uint32, deleted bool) *pb.Change {
 		return &pb.Change{Deleted: deleted, Entity: &pb.Change_Gap{Gap: &pb.Gap{TableId: 1, Generation: generation, FromOffset: []byte("a")}}}

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Bitmap is a dense set of row positions, 64 per word, least significant bit
-// first. As the Nulls of a Vector a set bit means NULL; as a selection a set
-// bit means that the row is wanted. Bits at and beyond the length are zero.
+// Bitmap is a dense set of row positions, 64 per word, least significant bit first. In Vector.Nulls
+// a set bit means NULL; in a selection it means that the row is selected. Bits at and beyond the
+// length are zero.
 type Bitmap []uint64
 
 // Words returns the number of 64-bit words that n bits need.

@@ -54,7 +54,7 @@ func (a Int128) Mul(x int64) (p Int128, ok bool) {
 	return p, over == 0 && carry == 0 && hi>>63 == 0
 }
 
-// PowersOfTen are the powers of ten that an int64 holds, by their exponent.
+// PowersOfTen holds 10^i at index i, for all powers that fit an int64.
 var PowersOfTen = func() (t [19]int64) {
 	t[0] = 1
 	for i := range t[1:] {

@@ -20,7 +20,7 @@ const (
 	RoundCeiling
 )
 
-// isPlain reports whether d is neither special nor wide.
+// isPlain reports whether d is a finite number whose digits are stored inline.
 func (d Decimal) isPlain() bool { return d.Scale <= MaxDecimalScale }
 
 // DigitCount returns the number of decimal digits of a, 0 for zero.
@@ -63,8 +63,8 @@ func (d Decimal) Mul(o Decimal) (Decimal, bool) {
 		scale <= MaxDecimalScale && high.isZero() && low.fitsDecimal()
 }
 
-// Quo returns d/o rounded half away from zero at a scale, or false if that needs a Numeric or o is
-// zero.
+// Quo returns d/o rounded half away from zero to the given scale. It returns false if o is zero or
+// the operation needs arbitrary precision (Numeric).
 func (d Decimal) Quo(o Decimal, scale int) (Decimal, bool) {
 	up := scale + int(o.Scale) - int(d.Scale)
 	if !d.isPlain() || !o.isPlain() || scale < 0 || scale > MaxDecimalScale || up < 0 || up > 2*maxDigits {
@@ -81,7 +81,8 @@ func (d Decimal) Quo(o Decimal, scale int) (Decimal, bool) {
 	return Decimal{Coef: coef, Scale: uint8(scale)}, ok
 }
 
-// Round returns d at a scale, or false if that needs a Numeric.
+// Round rounds d to the given scale. It returns false if the operation needs arbitrary precision
+// (Numeric).
 func (d Decimal) Round(scale int, mode Rounding) (Decimal, bool) {
 	up := scale - int(d.Scale)
 	if !d.isPlain() || scale < 0 || scale > MaxDecimalScale || up < -maxDigits || up > maxDigits {
@@ -149,7 +150,7 @@ func (d Decimal) Sqrt(scale int) (Decimal, bool) {
 // NearestFloat64 returns the correctly rounded float64, whereas Float64 may round twice. d must not
 // be wide.
 func (d Decimal) NearestFloat64() float64 {
-	const exactPower = 22 // the largest power of ten that is a float64
+	const exactPower = 22 // 10^22 is the largest power of ten that a float64 represents exactly
 	u := d.Coef.abs()
 	switch {
 	case d.IsSpecial() || u.isZero() || u.hi == 0 && u.lo < 1<<53 && d.Scale <= exactPower:

@@ -43,7 +43,8 @@ func (n Numeric) Decimal() (Decimal, bool) {
 
 // Checked returns n, or ErrNumericOverflow if it has more than MaxWholeDigits before the point.
 func (n Numeric) Checked() (Numeric, error) {
-	const least = MaxWholeDigits * 3 // bits that surely fit
+	// 2^3 < 10, so a coefficient with fewer bits than this cannot have too many digits.
+	const least = MaxWholeDigits * 3
 	if n.IsSpecial() || n.Coef.BitLen() < least || n.WholeDigits() <= MaxWholeDigits {
 		return n, nil
 	}
@@ -59,7 +60,7 @@ func DigitCount(b *big.Int) int {
 	if b.IsInt64() {
 		return len(strings.TrimPrefix(strconv.FormatInt(b.Int64(), 10), "-"))
 	}
-	// log10(2) from below: the estimate is at most one too small.
+	// The factor is slightly below log10(2), so the estimate is either exact or one too small.
 	n := int(float64(b.BitLen()-1)*0.30102999566398114) + 1
 	if b.CmpAbs(Pow10(n)) >= 0 {
 		n++
@@ -156,7 +157,7 @@ func insertPoint(s string, scale int) string {
 	return s
 }
 
-// ParseNumeric reads a number as ParseDecimal does, of any length.
+// ParseNumeric is like ParseDecimal but is not limited to 38 digits.
 func ParseNumeric(s string) (Numeric, error) {
 	digits, scale, err := splitNumber(s)
 	switch {

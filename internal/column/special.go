@@ -24,8 +24,9 @@ func (n Numeric) IsSpecial() bool { return n.Coef == nil }
 // IsNaN reports whether n is NaN.
 func (n Numeric) IsNaN() bool { return n.Coef == nil && n.Infinity == 0 }
 
-// Special converts the result of float arithmetic on Sign values: NaN, an infinity or a small
-// integer.
+// Special converts NaN, an infinity or a small integer from float64 to Numeric. Arithmetic with NaN
+// or infinite operands is done on the floats that Numeric.Sign returns, and Special converts the
+// result back.
 func Special(f float64) Numeric {
 	switch {
 	case f != f:

@@ -48,7 +48,7 @@ func AppendType(dst []byte, t schema.Type) []byte {
 	return binary.AppendUvarint(dst, uint64(t.Length))
 }
 
-// DecodeType reads a type and returns the number of bytes it took.
+// DecodeType decodes a type and returns the number of bytes consumed.
 func DecodeType(src []byte) (schema.Type, int, error) {
 	if len(src) == 0 {
 		return schema.Type{}, 0, ErrValueCodec
@@ -78,8 +78,8 @@ func AppendValue(dst []byte, v Value) []byte {
 	return AppendValueOf(dst, v)
 }
 
-// DecodeValue reads what AppendValue wrote and returns the number of bytes it
-// took. The value shares no memory with src.
+// DecodeValue is the inverse of AppendValue, and also returns the number of bytes consumed. The
+// value shares no memory with src.
 func DecodeValue(src []byte) (Value, int, error) {
 	t, n, err := DecodeType(src)
 	if err != nil {

@@ -1,9 +1,8 @@
-// Package column holds typed vectors with null bitmaps: what ingestion
-// produces, segments store and queries work on. It imports only
-// internal/schema.
+// Package column provides typed vectors with null bitmaps, which ingestion produces, segments store
+// and queries process. It imports only internal/schema.
 //
-// A Vector has one storage kind; loops switch on the kind once per block and
-// then run over a typed slice. Nothing here is an interface per value.
+// A Vector has one storage kind. Loops switch on the kind once per block and then run over a typed
+// slice, so individual values are never boxed in interfaces.
 package column
 
 import (
@@ -337,7 +336,8 @@ func (v *Vector) Slice(from, to int) *Vector {
 	return &out
 }
 
-// narrow is separate from Slice so that Slice is inlined and a temporary view stays on the stack.
+// narrow restricts v in place to rows [from, to). It is separate from Slice so that Slice can be
+// inlined and a temporary view stays on the stack.
 func (v *Vector) narrow(from, to int) {
 	v.N = to - from
 	if v.Const {

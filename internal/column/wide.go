@@ -87,7 +87,8 @@ func CompareNumerics(a, b Value) int {
 	case b.D.IsSpecial():
 		return Decimal{}.Cmp(b.D)
 	}
-	// Decoding and rescaling allocate tens of kilobytes, so signs and magnitudes decide if they can.
+	// Compare signs and approximate magnitudes first, because decoding and rescaling very long
+	// numbers allocates tens of kilobytes.
 	signA, logA := a.magnitude()
 	signB, logB := b.magnitude()
 	switch {

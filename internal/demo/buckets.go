@@ -63,7 +63,7 @@ func (b *Buckets) list(w http.ResponseWriter, r *http.Request) {
 		if err != nil || d.IsDir() || !strings.HasPrefix(key, r.FormValue("prefix")) {
 			return err
 		}
-		if file, err := d.Info(); err == nil { // else it was deleted meanwhile
+		if file, err := d.Info(); err == nil { // an error means that the file was deleted concurrently
 			out.Contents = append(out.Contents, object{key, entityTag(file), file.Size(), file.ModTime().UTC()})
 		}
 		return nil
@@ -72,7 +72,7 @@ func (b *Buckets) list(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "<Error><Code>NoSuchBucket</Code></Error>", http.StatusNotFound)
 		return
 	}
-	_ = xml.NewEncoder(w).Encode(out) // fails when the client has gone
+	_ = xml.NewEncoder(w).Encode(out) // fails only if the client has disconnected
 }
 
 func (b *Buckets) get(w http.ResponseWriter, r *http.Request) {

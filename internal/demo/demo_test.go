@@ -101,7 +101,8 @@ func TestKeptPortIsStable(t *testing.T) {
 		t.Fatal(err)
 	}
 	if l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(first)); err == nil {
-		defer l.Close() // a second choice would now differ from the first
+		// Occupy the port, so that picking a free port again would give a different one.
+		defer l.Close()
 	}
 	if second, err := persistentPort(dir); err != nil || second != first {
 		t.Errorf("the port changed from %d to %d: %v", first, second, err)
@@ -179,7 +180,7 @@ func TestTrimDeletesOldRecords(t *testing.T) {
 	var sum, want int64 = 0, 100
 	starts.Each(func(o kadm.ListedOffset) {
 		if sum += o.Offset; o.Offset > 0 {
-			want-- // the last record of a partition stays
+			want-- // trimming keeps the last record of each partition
 		}
 	})
 	if sum != want {

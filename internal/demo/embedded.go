@@ -38,8 +38,8 @@ const (
 	partitions       = 2
 	defaultRate      = 3000
 	defaultRetention = 15 * time.Minute
-	// segmentBytes is the size of the log's files: old records are freed file
-	// by file.
+	// segmentBytes is the size of the Kafka log's segment files. Old records are freed one file at
+	// a time.
 	segmentBytes = "16777216"
 )
 
@@ -125,7 +125,7 @@ func persistentPort(dir string) (int, error) {
 	return port, os.WriteFile(file, []byte(strconv.Itoa(port)+"\n"), 0o640)
 }
 
-// freePort prefers Kafka's own port.
+// freePort returns a free port, preferring Kafka's default port.
 func freePort() (int, error) {
 	for _, addr := range []string{"127.0.0.1:9092", "127.0.0.1:0"} {
 		l, err := net.Listen("tcp", addr)

@@ -225,7 +225,7 @@ type Records struct {
 	Later string `yaml:"later"`
 }
 
-// selected reports whether Send includes the records, given its parameter only.
+// selected reports whether r is sent when Send is called with the filter only.
 func (r *Records) selected(only string) bool {
 	if r.Later != "" {
 		return only == r.Later

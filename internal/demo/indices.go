@@ -14,20 +14,20 @@ import (
 	benchmarkindices "github.com/alluviumdb/alluvium/examples/benchmark-indices"
 )
 
-// IndexFeed generates the records of the benchmark-indices example: a burst of indices with their
-// constituents, then the history of the index that the README follows. It is deterministic and not
-// safe for concurrent use.
+// IndexFeed generates the records of the benchmark-indices example: an initial burst of bond
+// indices with their constituents, then the change history of the one index that the README
+// discusses. It is deterministic and not safe for concurrent use.
 type IndexFeed struct {
 	rng   Generator // used only as a random source
-	n     int       // indices of the burst that are still to come
+	n     int       // bond indices of the initial burst that remain to be generated
 	index int
 	story []string
 }
 
-// Constituents is how many bonds an index of the burst has.
+// Constituents is the number of bonds in each generated bond index.
 const Constituents = 10
 
-// NewIndexFeed returns a feed whose burst has n indices.
+// NewIndexFeed returns a feed that starts with n generated bond indices.
 func NewIndexFeed(n int) *IndexFeed {
 	return &IndexFeed{rng: Generator{rng: 1}, n: n, story: benchmarkindices.Story()}
 }
@@ -39,7 +39,7 @@ func (f *IndexFeed) Batches(first, last int) *IndexFeed {
 	for _, line := range f.story {
 		var record struct{ Batch int }
 		if err := json.Unmarshal([]byte(line), &record); err != nil {
-			panic("the story of benchmark-indices: " + err.Error()) // the file is embedded
+			panic("the story of benchmark-indices: " + err.Error()) // the data is embedded in the binary, so this is a bug
 		}
 		if record.Batch > 0 { // commit markers have no batch number
 			batch = record.Batch

@@ -15,8 +15,8 @@ import (
 // process to be killed.
 const killedDir = "ALLUVIUM_DEMO_KILLED_DIR"
 
-// TestAcknowledgedEventsSurviveKill9 kills a process between two
-// acknowledgements and expects all acknowledged events in the next one.
+// TestAcknowledgedEventsSurviveKill9 kills a process while it produces events, and checks that all
+// acknowledged events are present after a restart.
 func TestAcknowledgedEventsSurviveKill9(t *testing.T) {
 	const filled = 500
 	if dir := os.Getenv(killedDir); dir != "" {
@@ -40,7 +40,8 @@ func TestAcknowledgedEventsSurviveKill9(t *testing.T) {
 	}
 }
 
-// runUntilKilled prints a line for each acknowledged fill.
+// runUntilKilled produces batches of n events forever, and prints a line when a batch has been
+// acknowledged.
 func runUntilKilled(t *testing.T, dir string, n int) {
 	s, err := Start(context.Background(), Options{DataDir: dir, Rate: -1, Logger: slog.Default()})
 	if err != nil {
@@ -54,8 +55,8 @@ func runUntilKilled(t *testing.T, dir string, n int) {
 	}
 }
 
-// fillAndKill runs a process over dir, kills it after some fills and returns the
-// number of events that it had acknowledged.
+// fillAndKill starts a child process with data directory dir, kills it after a few batches, and
+// returns the number of acknowledged events.
 func fillAndKill(t *testing.T, dir string) (acked int64) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")

@@ -14,12 +14,11 @@ const (
 	maxNesting    = 200
 )
 
-// Parse reads a query in Lucene's core syntax: words, "phrases", prefix*,
-// wild?cards, /regular expressions/ over whole words, AND, OR, NOT (also &&,
-// ||, !), +required, -excluded, parentheses, *:* for all. Clauses without an
-// operator between them are joined by OR. A backslash takes the next character
-// as it is. As in Lucene, AND makes both its sides required, and a query of
-// excluded clauses only matches nothing.
+// Parse parses a query in Lucene's core syntax: words, "phrases", prefix*, wild?cards, /regular
+// expressions/ over whole words, AND, OR, NOT (also &&, ||, !), +required, -excluded, parentheses,
+// and *:* to match everything. Clauses without an operator between them are joined by OR. A
+// backslash escapes the next character. As in Lucene, AND makes both operands required, and a query
+// that has only excluded clauses matches nothing.
 func Parse(s string) (*Query, error) {
 	if len(s) > maxQueryBytes {
 		return nil, fmt.Errorf("the query is longer than %d bytes", maxQueryBytes)

@@ -2,10 +2,11 @@ package fulltext
 
 import "regexp"
 
-// Occur says how a clause takes part in a boolean query.
+// Occur specifies whether a clause of a boolean query is optional, required or excluded, as in
+// Lucene.
 type Occur uint8
 
-// The occurrences.
+// Values of Occur.
 const (
 	Should  Occur = iota // at least one must match unless there is a Must clause
 	Must                 // all of these must match
@@ -17,9 +18,9 @@ const (
 type Query struct {
 	All     bool     // matches every text
 	Word    string   // one word
-	Phrase  []string // words one after the other, at least two
+	Phrase  []string // two or more consecutive words
 	Pattern *Pattern // a wildcard or regular expression
-	Clauses []Clause // a boolean query; none matches nothing
+	Clauses []Clause // a boolean query; an empty list matches nothing
 }
 
 // Clause is a part of a boolean query.

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// MaxWordBytes bounds a word; longer runs are cut into several.
+// MaxWordBytes is the maximum length of a word. A longer word is split into several.
 const MaxWordBytes = 255
 
 // EachWord calls f for the words of a text in order, until it returns false.

@@ -15,12 +15,12 @@ const MaxCellLevel = 24
 
 // H3Level returns the S2 level closest in area to an H3 resolution (0 to 15).
 func H3Level(resolution int) int {
-	const faces, areas = 85010937.0, 4357449.0 // square kilometres, of S2 at level 0 and of H3 at 0
+	const faces, areas = 85010937.0, 4357449.0 // average cell areas in km² at S2 level 0 and H3 resolution 0
 	level := (math.Log(faces/areas) + float64(resolution)*math.Log(7)) / math.Log(4)
 	return min(int(math.Round(level)), MaxCellLevel)
 }
 
-// MakeCell returns the cell of a position on the earth.
+// MakeCell returns the ID of the S2 cell at the given level that contains a position.
 func MakeCell(p Point, level int) uint64 {
 	return uint64(s2.CellIDFromLatLng(s2.LatLngFromDegrees(p.Y, p.X)).Parent(level))
 }
@@ -31,13 +31,13 @@ func ValidCell(id uint64, level int) bool {
 	return c.IsValid() && c.Level() == level
 }
 
-// Cells are ascending cells of one level.
+// Cells is a sorted list of S2 cell IDs, all of the same level.
 type Cells interface {
 	Len() int
 	At(i int) uint64
 }
 
-// Span is positions From to To-1 of Cells.
+// Span is the index range [From, To) in a Cells list.
 type Span struct{ From, To int }
 
 // coverBudget bounds the work (cells × edges) per region. Undecided cells count as partially

@@ -5,10 +5,9 @@ import (
 	"slices"
 )
 
-// Contains reports whether no point of b lies outside a, and some point of the
-// interior of b in the interior of a. Both are taken to lie in the plane, with
-// straight edges between positions, geographies too. A point on the boundary of
-// a polygon is not contained.
+// Contains reports whether no point of b is outside a and at least one interior point of b is in
+// the interior of a. Both are treated as planar with straight edges, even if they are geographies.
+// A point on the boundary of a polygon is not contained.
 func Contains(a, b *Geometry) (bool, error) {
 	if err := checkPair(a, b); err != nil {
 		return false, err
@@ -132,7 +131,8 @@ func areaContainsArea(a, b *Geometry) bool {
 	if !all {
 		return false
 	}
-	// An edge between two parts of a that touch each other may run through b.
+	// No edge of a may pass through the interior of b, except an edge that two adjacent polygons of
+	// a share.
 	eachPiece(a, b, func(mid Point, along bool) {
 		all = all && (along || b.Locate(mid) != Inside || sharedEdge(a, mid))
 	})
@@ -239,7 +239,7 @@ func eachCut(cuts []cut, a, b Point, f func(mid Point, along bool)) {
 	}
 }
 
-// appendCuts adds where edge c–d meets edge a–b.
+// appendCuts appends the positions along edge a–b at which edge c–d intersects it.
 func appendCuts(cuts []cut, a, b, c, d Point) []cut {
 	oc, od := orient(a, b, c), orient(a, b, d)
 	switch {

@@ -46,7 +46,8 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// element is the kind of the parts of a multi-form, 0 for other kinds.
+// element returns the kind of the parts of a multi-geometry, such as Point for MultiPoint, and 0
+// for other kinds.
 func (k Kind) element() Kind {
 	if k >= KindMultiPoint && k <= KindMultiPolygon {
 		return k - 3
@@ -57,7 +58,7 @@ func (k Kind) element() Kind {
 // Point is a position. In a geography, X is longitude and Y is latitude, in degrees.
 type Point struct{ X, Y float64 }
 
-// Geometry is a geometry of the plane or, as a geography, of the earth.
+// Geometry is a shape in the plane or, if Geography is set, on the earth's surface.
 type Geometry struct {
 	Kind      Kind
 	Geography bool

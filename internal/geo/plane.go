@@ -53,10 +53,10 @@ func segmentsMeet(a, b, c, d Point) bool {
 		o1 == 0 && between(a, b, c) || o2 == 0 && between(a, b, d) || o3 == 0 && between(c, d, a) || o4 == 0 && between(c, d, b)
 }
 
-// Place is where a point is in relation to a geometry.
+// Place is the location of a point relative to a geometry: inside, outside or on the boundary.
 type Place int8
 
-// The places.
+// Values of Place.
 const (
 	Outside Place = iota
 	OnBoundary
@@ -85,7 +85,7 @@ func locateInRing(ring []Point, p Point) Place {
 	return Outside
 }
 
-// locateInPolygon finds a point in a polygon with holes.
+// locateInPolygon returns the location of a point relative to a polygon, which may have holes.
 func locateInPolygon(g *Geometry, p Point) Place {
 	for i, ring := range g.Rings {
 		where := locateInRing(ring, p)

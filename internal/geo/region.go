@@ -32,7 +32,7 @@ func Near(p Point, geography bool, radius float64, beyond bool) *Region {
 	}
 }
 
-// Within returns the points that polygons contain, nil if g is anything else.
+// Within returns the region of points that g contains, or nil if g does not consist of polygons.
 func Within(g *Geometry) *Region {
 	if g.Kind != KindPolygon && g.Kind != KindMultiPolygon || g.Empty() {
 		return nil
@@ -107,7 +107,7 @@ func boundOf(c s2.Cell) box {
 	return out
 }
 
-// distances returns bounds of the distances in the plane from p.
+// distances returns lower and upper bounds on the planar distance from p to the points of the box.
 func (b box) distances(p Point) (near, far float64) {
 	dx := max(b.lo.X-p.X, p.X-b.hi.X, 0)
 	dy := max(b.lo.Y-p.Y, p.Y-b.hi.Y, 0)

@@ -26,7 +26,7 @@ const (
 	sridWGS84    = 4326
 )
 
-// Sizes of the bytes of a point.
+// Encoded sizes of a point, in bytes.
 const (
 	geometryPointSize  = 21
 	geographyPointSize = 25
@@ -38,7 +38,7 @@ const (
 	geographyHead = "\x01\x01\x00\x00\x20\xe6\x10\x00\x00"
 )
 
-// AppendPoint appends the bytes of a point.
+// AppendPoint appends the binary (WKB or EWKB) encoding of a point.
 func AppendPoint(dst []byte, x, y float64, geography bool) []byte {
 	if geography {
 		dst = append(dst, geographyHead...)
@@ -49,8 +49,8 @@ func AppendPoint(dst []byte, x, y float64, geography bool) []byte {
 	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(y))
 }
 
-// ReadPoint reads the bytes of a point that is not empty, as AppendBytes writes
-// them; ok is false for anything else.
+// ReadPoint decodes a non-empty point in the exact encoding that AppendBytes produces. ok is false
+// for any other input.
 func ReadPoint(b []byte) (p Point, geography, ok bool) {
 	at := len(geometryHead)
 	switch {
@@ -64,7 +64,7 @@ func ReadPoint(b []byte) (p Point, geography, ok bool) {
 	return p, geography, finite(p)
 }
 
-// AppendBytes appends the bytes of a geometry.
+// AppendBytes appends the binary encoding: WKB for a geometry, and EWKB for a geography.
 func (g *Geometry) AppendBytes(dst []byte) []byte {
 	return g.appendWKB(dst, littleEndianOrder, g.Geography)
 }
@@ -168,7 +168,8 @@ func (r *wkbReader) take(n int) []byte {
 
 func (r *wkbReader) uint32() uint32 { return r.order.Uint32(r.take(4)) }
 
-// count reads the number of items of at least size bytes each.
+// count reads an item count and checks it against the remaining input, given that each item takes
+// at least size bytes.
 func (r *wkbReader) count(size int) int {
 	n := r.uint32()
 	if r.err == nil && uint64(n)*uint64(size) > uint64(len(r.b)) {
@@ -210,7 +211,7 @@ func (r *wkbReader) head(depth int) Kind {
 // partSize is the minimum encoded size of a part, in bytes.
 const partSize = 9
 
-// geometry reads a geometry. A nonzero only is the required kind.
+// geometry decodes a geometry. If only is nonzero, the geometry must be of that kind.
 func (r *wkbReader) geometry(only Kind, depth int) Geometry {
 	g := Geometry{Kind: r.head(depth)}
 	if only != 0 && r.err == nil && g.Kind != only {

@@ -154,7 +154,7 @@ func convertGeometry(in geom.Geometry, depth int) (g Geometry, err error) {
 			parts = append(parts, c.GeometryN(i))
 		}
 	case KindMultiPoint:
-		parts, depth = in.Dump(), 0 // its points do not count as a level
+		parts, depth = in.Dump(), 0 // the points of a MULTIPOINT do not count toward the nesting limit
 	default:
 		parts = in.Dump()
 	}

@@ -14,9 +14,9 @@ import (
 // nullValue stands for NULL and for the empty string in a directory name.
 const nullValue = "__HIVE_DEFAULT_PARTITION__"
 
-// Partition is the value that a directory supplies for a column that a file below it does not have.
-// A value in the file, even NULL, takes precedence, because writers encode directory names in
-// different and lossy ways.
+// Partition is a parsed key=value directory. It supplies the value of a column for the files below
+// it that lack the column. A value in the file, even NULL, takes precedence, because writers encode
+// directory names in different and lossy ways.
 type Partition struct {
 	Key   string
 	Value []byte // nil for NULL

@@ -122,7 +122,8 @@ var rules = []rule{
 // universal lists the small libraries that every package may import.
 var universal = []string{"internal/crc32c", "internal/editdist", "internal/retry", "internal/safego", "internal/sqlquote"}
 
-// exempt are trees that compose or test everything.
+// exempt lists the directory trees that may import any package, because they wire together or test
+// the whole system.
 var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/test/simulation", "internal/test/deploytest", "deploy/sbom", "internal/importrules", "internal/test/modeltest", "internal/node", "internal/verify", "docs/", "examples/"}
 
 // forbidden lists exceptions to the tree patterns in rules.
@@ -131,8 +132,8 @@ var forbidden = map[string][]string{
 	"query/":  {"segment/immutable", "segment/mutable", "segment/build", "segment/encoding", "segment/index", "segment/blockcache"},
 }
 
-// testTables runs the leaf executor over tables in memory for the tests of the
-// broker; no package that is built into the broker imports it.
+// testTables is the test-only package that runs the server-side (leaf) executor over in-memory
+// tables for the broker's tests. The broker's production code must not import it.
 const testTables = "broker/internal/testengine"
 
 func TestImports(t *testing.T) {
@@ -206,7 +207,8 @@ func TestProductionBinaryWithoutBenchmarks(t *testing.T) {
 	}
 }
 
-// TestBrokerWithoutLeafExecutor checks the broker's indirect dependencies too.
+// TestBrokerWithoutLeafExecutor checks that the broker does not depend on the server-side (leaf)
+// executor, even indirectly.
 func TestBrokerWithoutLeafExecutor(t *testing.T) {
 	seen := dependencies(t, "broker")
 	if !seen[module+"query/rel"] {
@@ -219,8 +221,9 @@ func TestBrokerWithoutLeafExecutor(t *testing.T) {
 	}
 }
 
-// TestControllerWithoutSegmentBuilder covers indirect dependencies. TestServersBuildFileLoads in
-// internal/node checks that no callback gives a controller the builder either.
+// TestControllerWithoutSegmentBuilder checks that the controller does not depend on the segment
+// builder, even indirectly. TestServersBuildFileLoads in internal/node checks that no callback
+// gives a controller the builder either.
 func TestControllerWithoutSegmentBuilder(t *testing.T) {
 	for _, root := range []string{"controller", "internal/remotebuild"} {
 		if seen := dependencies(t, root); !seen[module+"api"] || seen[module+"segment/build"] {

@@ -22,7 +22,7 @@ import (
 
 var httpFlags = []string{"controller-addr", "broker-addr", "server-http-addr"}
 
-// open are the paths that need no credentials.
+// open matches the routes that need no credentials.
 var open = regexp.MustCompile(`^GET (/health(/readiness|/liveness)?|/-/(healthy|ready)|/metrics|/|/ui/.*)$`)
 
 // rolePaths lists the routes that the controller's OpenAPI document does not cover.
@@ -84,7 +84,9 @@ func TestNothingWithoutCredentials(t *testing.T) {
 		}
 		long, _ := http.NewRequest("GET", "http://"+n.Addr(flag)+"/health", nil)
 		long.Header.Set("X-Long", strings.Repeat("x", 1<<17))
-		if res, err := httpClient.Do(long); err == nil { // else the connection was closed before it was sent
+		// An error is fine too: the server may close the connection before the request has been
+		// sent in full.
+		if res, err := httpClient.Do(long); err == nil {
 			if res.Body.Close(); res.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
 				t.Errorf("a header of 128 kB at %s: %s", flag, res.Status)
 			}

@@ -24,7 +24,9 @@ func BenchmarkAudit(b *testing.B) {
 		b.Fatal(got)
 	}
 	for i, mode := range [][4]string{{"off", "none", "strict", "-"}, {"excepted", "all", "strict", "admin"}, {"buffered", "all", "buffered", "-"}, {"strict", "all", "strict", "-"}} {
-		retention := fmt.Sprintf("%dd", i+1) // shows when the broker has applied the settings
+		// The value is unique to each mode, so that the test can detect when the broker has applied
+		// the settings.
+		retention := fmt.Sprintf("%dd", i+1)
 		res, err := httpClient.Post("http://"+n.Addr("controller-addr")+"/cluster/configs", "application/json", strings.NewReader(fmt.Sprintf(
 			`{"alluvium.audit.events": %q, "alluvium.audit.mode": %q, "alluvium.audit.except_users": %q, "alluvium.audit.retention": %q}`, mode[1], mode[2], mode[3], retention)))
 		if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {

@@ -179,7 +179,7 @@ func quotasOfRoles(t *testing.T, n *Node, root, ann *pgx.Conn) {
 	}
 	call("/cluster/configs", `{"alluvium.quota.q": "role=alluvium_auditor; queries=1/1d; storage=1"}`)
 	call("/tables/plain/forceCommit", "")
-	awaitAnswer(t, root, "INSERT INTO plain VALUES (1)", "ERROR 53400") // the auditor's table is full
+	awaitAnswer(t, root, "INSERT INTO plain VALUES (1)", "ERROR 53400") // the table exceeds the auditor role's storage quota
 	script(t, root, "INSERT INTO people VALUES (1)", "SELECT * FROM plain", "SELECT * FROM plain")
 	script(t, ann, "SELECT * FROM plain")
 	if got := answer(ann, "SELECT * FROM plain"); got != "ERROR 53400" {
@@ -245,10 +245,10 @@ func TestAuditIsSentOn(t *testing.T) {
 			t.Fatalf("Kafka has the entries up to %d of %d", byKafka.v.Last.Seq, last)
 		}
 	}
-	n.Close() // before its receivers
+	n.Close() // stop the node before the sinks that it writes to
 }
 
-// syslogInto returns the address of a receiver of syslog.
+// syslogInto starts a syslog receiver and returns its address.
 func syslogInto(t *testing.T, c *copied) net.Addr {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

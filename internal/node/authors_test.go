@@ -119,7 +119,7 @@ func TestDefinitionsAreLimitedToTheirOwner(t *testing.T) {
 	f.expect(f.admin, "ALTER TABLE borrowed ALTER y SET DEFAULT eve.next(); INSERT INTO borrowed (x) VALUES (1)", permissionDenied)
 	f.expect(bob, "INSERT INTO orders (x) VALUES (1)", "INSERT 0 1")
 
-	// REFRESH limits system tables to the view's owner too.
+	// Even if an administrator runs REFRESH, system tables show only what the view's owner may see.
 	run(t, f.eve, "CREATE MATERIALIZED VIEW eve.seen AS SELECT rolname::text FROM pg_roles WHERE rolname = 'bob'")
 	run(t, f.admin, "REFRESH MATERIALIZED VIEW eve.seen")
 	f.expect(f.eve, "SELECT count(*) FROM eve.seen", "0")

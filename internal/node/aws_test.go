@@ -76,7 +76,7 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	const reads = " FROM system.stream_reads WHERE stream = 'clicks'"
 	until("SELECT pushed_shards = 4 AND polled_shards = 0" + reads)
 	for range 3 {
-		put(500) // each splits the shard of the key
+		put(500) // each batch is large enough to make the on-demand stream split a shard
 	}
 	put(1)
 	allRows()

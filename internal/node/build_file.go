@@ -65,8 +65,8 @@ func (n *Node) newBuildService() (*remotebuild.Service, error) {
 	return s, os.RemoveAll(s.Dir)
 }
 
-// findPartitions computes the partitions in a segment file on behalf of the controller, which reads
-// only footers.
+// findPartitions reads a segment file to determine which partitions its rows belong to. It does so
+// on behalf of the controller, which can read only segment footers.
 func findPartitions(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error) {
 	seg, err := immutable.Open(fsys, path, immutable.Options{})
 	if err != nil {

@@ -71,8 +71,9 @@ func TestServersBuildFileLoads(t *testing.T) {
 	post("/v2/segments?tableName=pushed", string(archive))
 	builtOnServer("SELECT least(count(*), 1) FROM pushed", "1")
 
-	// A Pinot view is ingested like a file: its filter drops 100, its transform computes a column,
-	// and the row that does not fit is skipped. SQL writes to the same table do none of this.
+	// The result of a Pinot materialized view's query goes through the table's ingestion config,
+	// like a file: the filter drops id 100, the transform computes a column, and the row with the
+	// invalid id is skipped. SQL writes to the same table bypass all of this.
 	post("/schemas", `{"schemaName":"v","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"twice","dataType":"INT"}]}`)
 	post("/tables", `{"tableName":"v_OFFLINE","isMaterializedView":true,
 		"ingestionConfig":{"filterConfig":{"filterFunction":"id > 50"},"transformConfigs":[{"columnName":"twice","transformFunction":"id * 2"}]},

@@ -27,7 +27,7 @@ func TestChangedRows(t *testing.T) {
 	c.commit(load, 1)
 	c.eventually("SELECT count(*) FROM sales", 98)
 	conn := c.connect()
-	stop := c.watch(98, 84, 154, 224, 294, 364) // the others are sums of the largest n
+	stop := c.watch(98, 84, 154, 224, 294, 364) // the values after 98 are the valid sums over the rows with the largest n
 	for range 5 {
 		script(t, conn, "BEGIN", "UPDATE sales SET n = n + 5 WHERE city = 'city 2'", "UPDATE sales SET n = n - 5 WHERE city = 'city 5'", "COMMIT")
 	}

@@ -12,14 +12,15 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A process that keeps running during a quorum recovery has a state in memory that the recovered
-// cluster lacks. Its commits and segment proposals would refer to rows that do not exist. Each
-// process therefore sends the ID of the first cluster that it has seen with every call, and the
-// controllers of any other cluster reject the call.
+// A process that keeps running while the controllers are recovered from a loss of quorum holds
+// state in memory that the recovered cluster lacks. Its commits and segment proposals would refer
+// to rows that do not exist. To fence off such a process, every call carries the ID of the first
+// cluster that the process has seen, and the controllers of any other cluster reject the call.
 
 const clusterIDHeader = "alluvium-cluster-id"
 
-// clusterFence is the client side of the fence.
+// clusterFence attaches the cluster ID to outgoing calls, so that the controllers of another
+// cluster can reject them.
 type clusterFence struct{ id atomic.Pointer[string] }
 
 // clusterID returns "" until a watch has reported the ID.
@@ -61,8 +62,8 @@ func (w *firstWatch) RecvMsg(m any) error {
 	return err
 }
 
-// rejectOtherClusters is the controller's side of the fence. It responds with 503, so that the
-// caller behaves as it does while its own controllers are down.
+// rejectOtherClusters rejects calls that carry the ID of a different cluster. It responds with 503,
+// so that the caller behaves as it does while its own controllers are down.
 func rejectOtherClusters(own func() string) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		if ids := metadata.ValueFromIncomingContext(ctx, clusterIDHeader); len(ids) > 0 {

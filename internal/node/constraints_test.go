@@ -264,7 +264,8 @@ COMMIT`)
 	})
 }
 
-// Keyed inserts in one transaction are checked individually but staged together.
+// When a transaction makes many inserts into a table with unique keys, each insert is checked for
+// duplicates immediately, but the rows are sent to the servers together.
 func TestManyKeyedInserts(t *testing.T) {
 	n := sharedNode(t)
 	setup := connect(t, n)

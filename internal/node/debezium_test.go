@@ -86,7 +86,7 @@ func awaitTextRows(t *testing.T, conn *pgx.Conn, sql string, want ...string) {
 		for at < len(a) && at < len(b) && a[at] == b[at] {
 			at++
 		}
-		from := max(at-60, 0) // rows can be long
+		from := max(at-60, 0) // rows can be long, so print only the text near the first difference
 		return fmt.Errorf("%s: %d rows, want %d; they differ in row %d:\n got %.300q\nwant %.300q", sql, len(got), len(want),
 			strings.Count(a[:at], "\n"), a[from:], b[from:])
 	})
@@ -168,7 +168,7 @@ var sourceColumns = []struct{ name, typ, random string }{
 	{"day", "date", "'1900-01-01'::date + (random() * 70000)::int"},
 	{"clock", "time", "'00:00'::time + random() * interval '23 hours'"},
 	{"price", "numeric(12,2)", "(random() - 0.5) * 1e9"},
-	{"amount", "numeric", "trim_scale(round(((random() - 0.5) * 1e6)::numeric, (random() * 8)::int))"}, // as the connector does
+	{"amount", "numeric", "trim_scale(round(((random() - 0.5) * 1e6)::numeric, (random() * 8)::int))"}, // the connector drops trailing zeros too
 	// Whole seconds, because the connector computes the microseconds in floating point.
 	{"span", "interval", "justify_hours(((random() - 0.5) * 3e6)::int * interval '1 second')"},
 	{"ratio", "float8", "random()"},
@@ -249,7 +249,7 @@ skipped.operations=none
 			}
 			producer.Produce(t.Context(), r, nil) // a lost event fails the comparison
 		}
-		_ = cmd.Wait() // the end of the test kills it
+		_ = cmd.Wait() // the process is killed when the test ends
 	}()
 	t.Cleanup(func() { <-done })
 	if !started {

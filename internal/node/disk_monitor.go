@@ -57,7 +57,7 @@ func (m *diskMonitor) update() {
 	var err error
 	if used, total := resource.DiskBytes(m.dir); total > 0 && total-used < minFreeBytes {
 		err = fmt.Errorf("disk is full: less than %d MiB are available", minFreeBytes>>20)
-	} else if err = m.tryWrite(); err != nil { // quotas do not show in the free space
+	} else if err = m.tryWrite(); err != nil { // a disk quota can fail writes although there is free space
 		err = fmt.Errorf("disk is not writable: %w", err)
 	}
 	m.last.Store(&err)

@@ -78,7 +78,7 @@ func TestStreamToSQLAcrossRestart(t *testing.T) {
 		of300  = "Bonn|100|100|151500\nOslo|100|100|149500\nRome|100|100|150500"
 		of450  = "Bonn|150|150|339750\nOslo|150|150|336750\nRome|150|150|338250"
 		of600  = "Bonn|200|200|603000\nOslo|200|200|599000\nRome|200|200|601000"
-		// The lookup reads from both sides of the first seal.
+		// The lookup reads rows that were ingested before and after the first segments were sealed.
 		lookup      = "SELECT id, city, amount FROM orders WHERE id IN (1, 300, 301, 450) ORDER BY id"
 		lookupRows  = "1|Oslo|10\n300|Bonn|3000\n301|Oslo|3010\n450|Bonn|4500"
 		durableRows = "SELECT count(*), sum(rows) FROM system.segments WHERE state = 'DURABLE'"
@@ -99,7 +99,7 @@ func TestStreamToSQLAcrossRestart(t *testing.T) {
 			t.Fatalf("the deep store has the segment files %v, want %d", files, want)
 		}
 	}
-	// The caches must not answer in place of the segments.
+	// Disable caching, so that every query actually reads the segments.
 	script(t, conn, "SET result_cache = off", fmt.Sprintf(`CREATE TABLE orders (id bigint, city text, amount bigint)
 		WITH (stream = kafka, stream.topic = orders, stream.brokers = '%s', stream.start = smallest)`, stream.addr))
 

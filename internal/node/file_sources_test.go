@@ -54,7 +54,8 @@ func TestFileSourcesAgree(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Put("in", "id=9/Region=eu%2Fwest/paid=t/a.parquet", ordersParquet(t))
 	c.s3.Put("in", "id=9/Region=__HIVE_DEFAULT_PARTITION__/paid=f/a.parquet", ordersParquet(t))
-	const prefix = "s3://in/id=9/" // Only the directories below it are partitions.
+	// Only directories below the prefix count as partitions, so id=9 does not.
+	const prefix = "s3://in/id=9/"
 	for i, tc := range []struct{ path, want string }{
 		{"$.attrs.color", "1|1700000000123|-|false|red 1|1700000000123|eu/west|true|red"},
 		{"$.items[*].sku", "1|1700000000123|-|false|a 1|1700000000123|-|false|b 1|1700000000123|eu/west|true|a 1|1700000000123|eu/west|true|b"},

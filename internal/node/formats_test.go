@@ -51,7 +51,9 @@ func TestFormatsOverKafka(t *testing.T) {
 			t.Fatal(err)
 		}
 		var records []*kgo.Record
-		for _, v := range values { // old enough that none waits for its schema
+		// Backdate the records, so that an unknown schema ID is rejected at once instead of after
+		// the registry client's grace period.
+		for _, v := range values {
 			records = append(records, &kgo.Record{Topic: topic, Value: v, Timestamp: time.Now().Add(-time.Minute)})
 		}
 		if err := kafka.ProduceSync(t.Context(), records...).FirstErr(); err != nil {

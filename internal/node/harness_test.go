@@ -144,8 +144,8 @@ func awaitReady(t testing.TB, n *Node) {
 	})
 }
 
-// shared is the node of sharedNode. It runs while at least one test uses it, so every round of
-// -count starts with an empty one.
+// shared holds the node that sharedNode returns. The node runs while at least one test uses it, so
+// every round of -count starts with an empty node.
 var shared struct {
 	mu    sync.Mutex
 	node  *Node
@@ -153,12 +153,13 @@ var shared struct {
 	users int
 }
 
-// sharedNode marks the test as parallel and returns a node like that of guarded, which other tests
-// use at the same time. The test must use table names that no other user of the node has, and must
-// not restart the node, or change its users or cluster settings.
+// sharedNode marks the test as parallel and returns a password-protected node that other tests use
+// at the same time. The test must use unique table names, and must not restart the node or change
+// its users or cluster settings.
 func sharedNode(t *testing.T) *Node {
 	t.Helper()
-	// Counting the test before t.Parallel pauses it keeps the node alive for the tests in the queue.
+	// Increment the reference count before t.Parallel pauses the test, so that the node stays alive
+	// for tests that are waiting to run.
 	shared.mu.Lock()
 	shared.users++
 	shared.mu.Unlock()

@@ -161,8 +161,9 @@ func TestInternalQueriesWithHostileNames(t *testing.T) {
 	}
 }
 
-// ON CONFLICT embeds the index's expressions in the client's statement, where their own text is not
-// available to explain an unquoted name or to supply a long list of constants.
+// ON CONFLICT copies the parsed expressions of an index into the client's statement, without the
+// SQL text of the index definition. That must work for expressions that normally refer back to
+// their text: an unquoted name that matches a mixed-case column, and a very long IN list.
 func TestConflictOnIndexWhoseMeaningDependsOnItsText(t *testing.T) {
 	conn := connect(t, sharedNode(t))
 	numbers := make([]string, 2000)

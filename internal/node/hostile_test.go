@@ -94,7 +94,9 @@ func TestHostileStarts(t *testing.T) {
 	for _, flag := range []string{"pg-addr", "controller-addr", "broker-addr", "server-http-addr", "controller-grpc-addr", "server-addr", "raft-addr"} {
 		for _, s := range starts {
 			answer := speak(t, n.Addr(flag), s)
-			tells := flag != "raft-addr" && goInternals.MatchString(answer) // raft answers with random bytes, which may look like anything
+			// Skip the Raft port, which responds with random bytes that could match the pattern by
+			// chance.
+			tells := flag != "raft-addr" && goInternals.MatchString(answer)
 			if tells || strings.Contains(answer, testSecret) {
 				t.Errorf("%s answers %.80q with %.300q", flag, s, answer)
 			}

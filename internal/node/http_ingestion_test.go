@@ -117,7 +117,8 @@ func TestHTTPIngestionIdempotency(t *testing.T) {
 		fmt.Fprintf(&body, `{"id":%d,"vf":"2024-01-01"}`+"\n", id)
 	}
 	for _, table := range tables {
-		rowsRequest{table: table, key: "k", body: "invalid"}.expect(t, n, "422 ") // A failure does not use up the key.
+		// A failed request does not consume its idempotency key.
+		rowsRequest{table: table, key: "k", body: "invalid"}.expect(t, n, "422 ")
 		var wg sync.WaitGroup
 		for range 3 {
 			wg.Go(func() { rowsRequest{table: table, key: "k", body: body.String()}.expect(t, n, `200 {"accepted":5000,`) })
@@ -136,7 +137,8 @@ func TestHTTPIngestionIdempotency(t *testing.T) {
 	rowsRequest{table: "keyed", key: "new", body: `{"id":1}`}.expect(t, n, "422 ", "23505")
 }
 
-// The brokers have no controller of their own, so the duplicate and conflict codes cross gRPC.
+// The brokers run separately from the controller, so the errors for a duplicate or conflicting
+// idempotency key must survive the trip over gRPC.
 func TestHTTPIngestionIdempotencyAcrossBrokers(t *testing.T) {
 	t.Parallel()
 	nodes := startSeparateRoles(t, func(*Config) {})

@@ -56,7 +56,7 @@ func TestHybridTable(t *testing.T) {
 		c.stage(load, fmt.Sprintf("day%d", d), 100, 1, day(d))
 	}
 	c.commit(load, 3)
-	c.eventually("SELECT count(*) FROM sales", 300) // a commit does not wait for brokers
+	c.eventually("SELECT count(*) FROM sales", 300) // the commit returns before the broker has seen it
 	stop := c.watch(300)
 	broker := kafka.ListenAddrs()[0]
 	c.do("POST", "/tables", fmt.Appendf(nil, salesStream, broker), nil)
@@ -82,7 +82,7 @@ func TestHybridTable(t *testing.T) {
 			if status == http.StatusOK && json.Unmarshal(raw, &mark) == nil && mark.SimpleFields.WatermarkMs >= day(until)/1000 {
 				return nil
 			}
-			c.try("POST", "/v1/tasks", []byte(`{"type":"RealtimeToOfflineSegmentsTask","table":"sales"}`)) // rejected while one runs
+			c.try("POST", "/v1/tasks", []byte(`{"type":"RealtimeToOfflineSegmentsTask","table":"sales"}`)) // rejected if the task is already running
 			return fmt.Errorf("rows are not moved up to day %d: %d %s", until, status, raw)
 		})
 	}
@@ -183,7 +183,8 @@ func TestHybridTableIndexes(t *testing.T) {
 	}
 }
 
-// The time boundary ignores unsealed rows, so a hybrid table would hide them.
+// A hybrid table's time boundary ignores unsealed rows of the OFFLINE table, so queries would miss
+// them. Adding the REALTIME table must therefore fail until those rows are sealed.
 func TestHybridTableNeedsSealedWrites(t *testing.T) {
 	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "sales"))

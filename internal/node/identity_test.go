@@ -65,7 +65,7 @@ func (v *authCluster) await(t *testing.T, c *http.Client, login, route, body, wa
 	return answer
 }
 
-// call is await without a certificate.
+// call is like await but presents no client certificate.
 func (v *authCluster) call(t *testing.T, login, route, body, want string) string {
 	t.Helper()
 	return v.await(t, tlsClient(v.client("")), login, route, body, want)
@@ -124,7 +124,7 @@ func TestWaysToLogIn(t *testing.T) {
 	t.Run("OIDC", v.checkOIDC)
 	t.Run("LDAP", v.checkLDAP)
 	t.Run("certificates", v.checkCertificates)
-	t.Run("lock-out", v.checkLockOut) // while there is one administrator
+	t.Run("lock-out", v.checkLockOut) // must run while admin is still the only administrator
 	t.Run("emergency", v.checkEmergency)
 	t.Run("tokens", v.checkTokens)
 	t.Run("rows", v.checkRows)
@@ -135,7 +135,7 @@ func (v *authCluster) checkOIDC(t *testing.T) {
 	v.call(t, "Bearer "+token, "POST /sql", whoAmIJSON, "I am oidc:admin.")
 	v.wire(t, v.pgURL(auth.TokenUser, token, ""), whoAmI, "I am oidc:admin.")
 	v.wire(t, v.pgURL(auth.TokenUser, v.issuer.Token(identitytest.Claims{"aud": "x"}), ""), whoAmI, "not meant for this cluster")
-	// The name admin at the identity provider grants no privileges.
+	// A user who is named admin at the identity provider gets no privileges from that name.
 	v.call(t, "Bearer "+token, "PUT /users/admin", `{"password":"that of a thief"}`, "403")
 
 	browser := tlsClient(v.client(""))
@@ -197,7 +197,7 @@ func (v *authCluster) checkEmergency(t *testing.T) {
 	login := basicLogin(auth.EmergencyUser, password)
 	v.call(t, login, "POST /users", `{"username":"rescued","password":"a new beginning","role":"ADMIN"}`, "200")
 	v.call(t, login, "POST /sql", whoAmIJSON, "I am emergency.")
-	v.wire(t, v.pgURL(auth.EmergencyUser, password, ""), whoAmI, "28P01") // the broker has no such file
+	v.wire(t, v.pgURL(auth.EmergencyUser, password, ""), whoAmI, "28P01") // only the controller has the emergency credentials file
 	v.call(t, "", "GET /metrics", "", `alluvium_logins_total{method="emergency",result="accepted"}`)
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
@@ -240,7 +240,7 @@ func (v *authCluster) checkRows(t *testing.T) {
 		v.wire(t, v.pgURL(auth.TokenUser, token, ""), sum, want)
 		v.call(t, "Bearer "+token, "POST /sql", `{"sql":"`+sum+`"}`, want)
 	}
-	v.call(t, asAdmin, "GET /v1/roles", "", "clerk") // the controller knows them too
+	v.call(t, asAdmin, "GET /v1/roles", "", "clerk") // wait until the controller has seen the new roles
 	asEve := basicLogin("eve", "listed")
 	sees(v.issuer.Token(nil), "sum 21.")
 	sees(v.token(t, asEve, `{}`).Token, "sum 300.")

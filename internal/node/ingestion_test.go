@@ -43,7 +43,8 @@ func topicsOf(t *testing.T, names ...string) (string, func(...*kgo.Record)) {
 	}
 }
 
-// audited fails unless the audit of a table finds nothing wrong.
+// audited runs the ingestion audit of a table, and fails the test if it reports errors or rows that
+// are unaccounted for.
 func (c *batchCluster) audited(table string) {
 	c.t.Helper()
 	var res struct{ Partitions []ledger.Partition }

@@ -47,7 +47,8 @@ func (c *documentCluster) add() {
 }
 
 func (c *documentCluster) seal() {
-	// A replica ends the segment at its own offset, which can be behind that of the queried replica.
+	// Wait until every replica has consumed all records. Otherwise a lagging replica could seal the
+	// segment at an earlier offset than queries have already seen.
 	c.eventually(fmt.Sprintf("SELECT count(*) FROM system.consumers WHERE offset_text = '%d' AND table_name LIKE 'docs%%'", c.rows), c.replicas)
 	c.post("/tables/docs/forceCommit", "")
 	c.eventually("SELECT sum(rows)::bigint FROM system.segments WHERE state = 'DURABLE' AND table_name LIKE 'docs%'", c.rows)

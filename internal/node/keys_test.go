@@ -71,7 +71,7 @@ func TestPrimaryKey(t *testing.T) {
 		t.Error(err)
 	}
 	f("SAVEPOINT s", "")
-	f("INSERT INTO keyed VALUES (9, 'z', 2)", "23505") // though it does not see the other row
+	f("INSERT INTO keyed VALUES (9, 'z', 2)", "23505") // a unique violation, although the other row is not in the snapshot
 	f("ROLLBACK TO s", "")
 	f("INSERT INTO keyed VALUES (3, 'a', 4) ON CONFLICT (id, who) DO UPDATE SET n = excluded.n", "")
 	f("INSERT INTO keyed VALUES (9, 'z', 2) ON CONFLICT (id, who) DO UPDATE SET n = excluded.n", "40001")

@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The query of a dashboard changes nothing through functions, even if its author may read the data.
+// A dashboard query must not have side effects through function calls, even if its author may read
+// the data.
 func TestDashboardsTellNobody(t *testing.T) {
 	t.Parallel()
 	n := guarded(t, nil)

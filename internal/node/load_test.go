@@ -43,7 +43,8 @@ type batchCluster struct {
 	def *schema.Table
 }
 
-// sharedCluster is sharedNode with the helpers of batchCluster. It has no table sales.
+// sharedCluster wraps sharedNode with the batchCluster helpers. Unlike newBatchCluster, it does not
+// create the table sales.
 func sharedCluster(t *testing.T) *batchCluster { return &batchCluster{Node: sharedNode(t), t: t} }
 
 func newBatchCluster(t *testing.T) *batchCluster { return newBatchClusterWith(t, nil) }
@@ -318,7 +319,7 @@ func TestLoadsSurviveRestarts(t *testing.T) {
 	eventuallyEmpty(t, filepath.Join(c.cfg.DataDir, "server", "segments"))
 }
 
-// damage cuts the end of a segment's file on the server's disk.
+// damage truncates a segment's file on the server's disk.
 func (c *batchCluster) damage(name string) {
 	c.t.Helper()
 	files, err := filepath.Glob(filepath.Join(c.cfg.DataDir, "server", "segments", "*", name+".seg"))

@@ -43,13 +43,13 @@ func (v *authCluster) checkLockOut(t *testing.T) {
 
 	sql("ALTER ROLE teller LOGIN", "200 ")
 	v.wire(t, right, whoAmI, "I am teller.")
-	for range 3 { // at another process, by HTTP
+	for range 3 { // failed HTTP logins at the controller lock the user out too
 		v.call(t, basicLogin("teller", "guessed"), "GET /tables", "", "401 ")
 	}
 	v.wire(t, right, whoAmI, "28P01")
 
 	sql("ALTER ROLE admin SET attribute.failed_login_limit = 1", "200 ")
 	v.wire(t, v.pgURL("admin", testPassword, ""), "SELECT user_attribute('failed_login_limit')", "1")
-	guess("admin", 2) // the last administrator stays
+	guess("admin", 2) // the last administrator is never locked out
 	sql("ALTER ROLE admin RESET attribute.failed_login_limit", "200 ")
 }

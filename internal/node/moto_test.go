@@ -59,7 +59,7 @@ func newMoto(t *testing.T, buckets ...string) *moto {
 	return m
 }
 
-// key makes a key of KMS, and returns its ARN.
+// key creates a KMS key and returns its ARN.
 func (m *moto) key() string {
 	req, err := http.NewRequest("POST", m.endpoint, strings.NewReader("{}"))
 	m.must(nil, err)
@@ -100,7 +100,9 @@ func TestMoto(t *testing.T) {
 	c.exec(fmt.Sprintf(`CREATE TABLE t (n bigint) WITH (stream = s3, stream.path = 's3://incoming/p/', stream.queue = '%s', stream.region = '%s',
 		stream.roleArn = '%s', stream.externalId = 'agreed', stream.stsEndpoint = '%s', kms_key = '%s')`, m.notify("incoming"), motoRegion, motoRole, m.endpoint, key))
 	c.eventually("SELECT sum(n)::bigint FROM t", 1)
-	put("p/_no.json", `{"n":7}`) // the next listing is in an hour
+	// The bucket will not be listed again for an hour, so new files can be discovered only through
+	// SQS events.
+	put("p/_no.json", `{"n":7}`)
 	put("p/day=1/a b+ä.json", `{"n":20}`)
 	c.eventually("SELECT sum(n)::bigint FROM t", 21)
 	c.post("/v1/tables/t/backup", `{"name":"b"}`)

@@ -64,7 +64,8 @@ type Config struct {
 	S3Endpoint  string
 	// Encryption is on when it has a ClusterKey.
 	Encryption Encryption
-	// SigningKey signs chain heads and receipts: file:<path>, aws-kms:<key>, or "" for none.
+	// SigningKey is the key that signs the heads of hash chains, and receipts: file:<path>,
+	// aws-kms:<key>, or "" for none.
 	SigningKey string
 	// CopyDir is the directory that file:// locations may access; "" disables them.
 	CopyDir string
@@ -184,7 +185,7 @@ func newNode(cfg Config) *Node {
 		healths: map[string]obs.Health{}, addrs: map[string]string{}, failed: make(chan error, 8)}
 }
 
-// onClose adds a step of Close; steps run in reverse order.
+// onClose registers a cleanup function. Close runs them in reverse order.
 func (n *Node) onClose(f func(context.Context)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -367,7 +368,8 @@ func (n *Node) host(l net.Listener) string {
 	return host
 }
 
-// instance describes a role to the cluster, with Pinot's form of id.
+// instance returns the record with which a role registers in the cluster. Its ID follows Pinot's
+// format.
 func (n *Node) instance(role pb.Role, prefix string, main net.Listener) *pb.Instance {
 	host := n.host(main)
 	_, portText, _ := net.SplitHostPort(main.Addr().String())

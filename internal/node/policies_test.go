@@ -125,8 +125,9 @@ func TestPoliciesByTheClock(t *testing.T) {
 	}
 }
 
-// makeGuarded creates a table in which ann sees only desk d1, with masked words, and a view and a
-// materialized view of it. It creates seen.t once. In ann's rows, n is nonzero and digits is
+// makeGuarded creates a table with row-level security, plus a view and a materialized view of it.
+// The user ann sees only the rows of desk d1, with the column word masked. The first call also
+// creates seen.t, which holds exactly what ann may see. In ann's rows, n is nonzero and digits is
 // numeric text. One segment has only hidden rows.
 func makeGuarded(t *testing.T, n *Node, admin *pgx.Conn, name, policy string) {
 	t.Helper()

@@ -45,12 +45,13 @@ func TestQuotas(t *testing.T) {
 
 	configure(t, n, admin, "alluvium.quota.disk", "table=big; storage=1KB")
 	post(t, n, "/tables/big/forceCommit", "")
-	awaitAnswer(t, admin, "INSERT INTO big VALUES (0, '')", "ERROR 53400") // the table is full
+	awaitAnswer(t, admin, "INSERT INTO big VALUES (0, '')", "ERROR 53400") // the storage quota is exceeded
 	script(t, admin, "INSERT INTO small VALUES (2)", "TRUNCATE big")
-	awaitAnswer(t, admin, "INSERT INTO big VALUES (0, '')", "INSERT 0 1") // there is room again
+	awaitAnswer(t, admin, "INSERT INTO big VALUES (0, '')", "INSERT 0 1") // back below the storage quota
 }
 
-// Work is charged however it ends, whether the server is in the broker's process or in another one.
+// A query that ends early, for example by an error or a timeout, is still charged to quotas,
+// whether or not the server runs in the broker's process.
 func TestQuotasChargeWhatEndsEarly(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -66,7 +67,7 @@ func TestQuotasChargeWhatEndsEarly(t *testing.T) {
 
 func chargedEarly(t *testing.T, controller, broker *Node) {
 	conn := login(t, broker, "admin")
-	awaitAnswer(t, conn, "CREATE TABLE IF NOT EXISTS big (n int, s text)", "CREATE TABLE") // a server takes the table
+	awaitAnswer(t, conn, "CREATE TABLE IF NOT EXISTS big (n int, s text)", "CREATE TABLE") // retry until a server is available for the table
 	run(t, conn, "INSERT INTO big SELECT i, md5(i::text) FROM generate_series(1, 50000) i")
 	for i, c := range []struct{ how, sql string }{
 		{"an error", "SELECT sum(1 / (n - 49999)) FROM big"},
@@ -79,7 +80,7 @@ func chargedEarly(t *testing.T, controller, broker *Node) {
 			return httpResponse(t, tlsClient(nil), "POST", controller.URL("controller-addr")+"/cluster/configs", "Bearer "+testSecret, fmt.Sprintf(`{"alluvium.quota.q": %q}`, quota))
 		})
 		awaitAnswer(t, conn, "SELECT value FROM system.cluster_settings WHERE name = 'alluvium.quota.q'", quota)
-		testutil.Eventually(t, func() error { // a timeout may come before any work
+		testutil.Eventually(t, func() error { // retry, because the timeout can fire before any work is done
 			answer(conn, c.sql)
 			answer(conn, "ROLLBACK")
 			if err := checkAnswer(conn, "SELECT count(*) FROM system.quotas WHERE measure = 'cpu' AND remaining < 0", "1"); err != nil {

@@ -168,7 +168,9 @@ func parsePeers(list []string) (peers map[string]string, grpc []string, err erro
 func StartBroker(_ context.Context, cfg Config) (*Node, error) {
 	n := newNode(cfg)
 	var err error
-	if n.keys, err = cfg.openKeyring(); err != nil { // fetches no key: a broker's files do not outlive the process
+	// A broker does not need to fetch the cluster key, because none of its files outlives the
+	// process.
+	if n.keys, err = cfg.openKeyring(); err != nil {
 		return nil, err
 	}
 	if err := n.initSecurity(); err != nil {
@@ -353,7 +355,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 		s.RegisterGRPC(g)
 		pb.RegisterSegmentBuilderServer(g, builds)
 	})
-	n.onClose(s.Leave) // before its listeners close
+	n.onClose(s.Leave) // runs before the server's listeners are closed
 	return s, nil
 }
 

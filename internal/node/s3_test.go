@@ -68,7 +68,8 @@ func encryptionByTable(t *testing.T) {
 	c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE' AND kms_key = 'key-1'", 1)
 	c.awaitHealth("")
 
-	// A key that blocks S3 reads locks the table. Changing the key rewrites the segments.
+	// If S3 rejects reads because the table's KMS key is disabled, queries on the table fail.
+	// Changing the table's key rewrites its segments.
 	c.s3.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
 		return r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/deep/segments/secret/") && s3test.Reject(w, http.StatusBadRequest, "KMS.DisabledException", "key-1 is disabled.")
 	})

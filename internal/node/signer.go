@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/keyring"
 )
 
-// openSigner returns the signer of chain heads and receipts, or nil if no key is configured.
+// openSigner returns the signer for the heads of the commit hash chain and for query receipts, or
+// nil if no key is configured.
 func (n *Node) openSigner() (attestation.Signer, error) {
 	switch provider, id, _ := strings.Cut(n.cfg.SigningKey, ":"); {
 	case n.cfg.SigningKey == "":

@@ -95,7 +95,7 @@ func (s *snapshots) run(steps int) {
 	}
 }
 
-// checkSnapshots runs over the table notes, which it leaves empty.
+// checkSnapshots runs the snapshot tests on the table named notes, and leaves that table empty.
 func checkSnapshots(t *testing.T, n *Node, seed uint64) *snapshots {
 	s := &snapshots{t: t, n: n, conn: connect(t, n), rng: rand.New(rand.NewPCG(seed, 1))}
 	s.exec("TRUNCATE notes")

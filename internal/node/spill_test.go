@@ -21,7 +21,7 @@ func TestSpillDir(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		cfg    Config
-		dir    string // "" where there is none
+		dir    string // expected spill directory; "" if spilling is disabled
 		failed bool
 	}{
 		{"data folder", Config{DataDir: filepath.Join(tmp, "data")}, filepath.Join(tmp, "data", "spill"), false},

@@ -25,7 +25,8 @@ func TestServerJoinsStandalone(t *testing.T) {
 
 	conn := connect(t, first)
 	run(t, conn, "CREATE TABLE near (id int)", "CREATE TABLE far (id int) WITH (server_tenant = 'remote')",
-		// The rows are too many to travel inside the commit, so the broker stages them on a server.
+		// There are too many rows to inline in the Raft commit, so the broker must first send them
+		// to a server.
 		"INSERT INTO near SELECT generate_series(1, 100000)", "INSERT INTO far SELECT generate_series(50001, 150000)")
 	for _, exchange := range []string{"off", "on"} {
 		run(t, conn, "SET result_cache = off", "SET exchange = "+exchange)

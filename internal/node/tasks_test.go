@@ -37,7 +37,7 @@ func (c *batchCluster) task(path, body string) (pieces int) {
 			c.t.Fatal(err)
 		}
 		if res.Job.Status == "RUNNING" {
-			return fmt.Errorf("the task %s is still running: %s", body, raw) // dumpOnFailure adds its subtasks
+			return fmt.Errorf("the task %s is still running: %s", body, raw) // dumpOnFailure logs the subtasks
 		}
 		return nil
 	})
@@ -77,7 +77,7 @@ func TestTasksUnderQueries(t *testing.T) {
 	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s","alluvium.load.retired.keep":"1s"}`), nil)
 	load := c.begin(`{"key":"all","mode":"append"}`)
 	for i := range 12 {
-		c.stage(load, fmt.Sprint("s", i), 70, 1, day(1+i/6)+int64(i)*1000) // two days of six
+		c.stage(load, fmt.Sprint("s", i), 70, 1, day(1+i/6)+int64(i)*1000) // six segments on each of two days
 	}
 	c.commit(load, 12)
 	c.eventually("SELECT sum(n)::bigint FROM sales", 840)
@@ -87,7 +87,7 @@ func TestTasksUnderQueries(t *testing.T) {
 	if n := c.task("/v1/tasks", fmt.Sprintf(merge, "concat", "")); n != 2 {
 		t.Errorf("got %d merges, want 2", n)
 	}
-	c.eventually("SELECT count(DISTINCT _segment) FROM sales", 2) // A task does not wait for brokers.
+	c.eventually("SELECT count(DISTINCT _segment) FROM sales", 2) // The task can finish before the broker has seen its result.
 	if status, body := c.try("POST", "/v1/tables/sales/loads", []byte(`{"key":"all","mode":"append"}`)); status != 200 || !strings.Contains(string(body), `"COMMITTED"`) {
 		t.Errorf("a load whose segments were merged was restarted: %d %s", status, body)
 	}

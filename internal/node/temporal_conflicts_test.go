@@ -6,7 +6,8 @@ import (
 )
 
 // TestTemporalKeyConflicts commits a transaction after another session has written to its table.
-// Large commits have no key hashes, so they take the path that searches the stored rows.
+// Small commits record the hashes of their keys for conflict detection. Large commits do not, so
+// their conflicts are found by searching the stored rows.
 func TestTemporalKeyConflicts(t *testing.T) {
 	t.Parallel()
 	for _, buckets := range []string{"1", "5"} {
@@ -64,7 +65,8 @@ func testTemporalKeyConflicts(t *testing.T, buckets string) {
 	commit("")
 	awaitTextRows(t, a, "SELECT price FROM px ORDER BY id", "1", "6")
 
-	// The search does not need privileges on the key. FOR UPDATE then depends on the whole table.
+	// Conflict detection works without SELECT privilege on all key columns. In that case, however,
+	// FOR UPDATE conflicts with any write to the table.
 	script(t, a, "CREATE ROLE clerk", "GRANT SELECT (id, price), UPDATE ON px TO clerk", "GRANT INSERT ON notes TO clerk")
 	f("SET LOCAL ROLE clerk; "+update, put(11, 4200), "")
 	f("SET LOCAL ROLE clerk; SELECT price FROM px WHERE id = 10 FOR UPDATE; INSERT INTO notes VALUES (1)", put(11, 11), conflict)

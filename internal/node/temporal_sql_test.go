@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// answers runs statements and returns their rows, a line each.
+// answers runs statements and returns their results, one line per row.
 func answers(conn *pgx.Conn, sql string) (string, error) {
 	return pages.RunSQL(context.Background(), conn.PgConn(), sql)
 }
@@ -205,7 +205,8 @@ func (w *world) check() {
 	w.compare(fmt.Sprintf("SELECT k, v, date '%s', date '%s' FROM world %s FOR VALID_TIME AS OF '%s'", januaryDay(d), januaryDay(d+1), version, januaryDay(d)), want)
 }
 
-// checkWorld runs a random program over a table of its own.
+// checkWorld applies random writes to a new temporal table and compares query results with the
+// model.
 func checkWorld(t *testing.T, n *Node, seed uint64, steps int) *world {
 	w := &world{t: t, conn: connect(t, n), rng: rand.New(rand.NewPCG(seed, 7)), commits: make([][worldKeys][worldDays]int, 1)}
 	w.exec("DROP TABLE IF EXISTS world", "")

@@ -83,7 +83,7 @@ ALTER TABLE rates SET (tiers = '7 days: s3 ON DefaultTenant_REALTIME')
 		}
 	}
 	runScript(t, conn, "ALTER TABLE visits SET (tiers = '1 week: s3, 90 days: s3 standard')\n> ALTER TABLE")
-	same() // while they move
+	same() // results must not change while the segments move to S3
 	awaitAnswer(t, conn, "SELECT segments FROM system.remote_reads", "3")
 	same()
 	runScript(t, conn, `
@@ -114,6 +114,8 @@ UPDATE visits SET amount = amount WHERE id = 17
 	}
 	runScript(t, conn, "ALTER TABLE visits RESET (tiers)\n> ALTER TABLE")
 	awaitAnswer(t, conn, "SELECT segments FROM system.remote_reads", "0")
-	queries = queries[:len(queries)-1] // a row has moved into another segment
+	// Skip the TABLESAMPLE query, whose sample may differ because the UPDATE moved a row to another
+	// segment.
+	queries = queries[:len(queries)-1]
 	same()
 }

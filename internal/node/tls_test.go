@@ -132,7 +132,7 @@ func acceptsClient(t *testing.T, flag, addr string, conf *tls.Config) bool {
 	}
 	defer raw.Close()
 	if flag == "pg-addr" {
-		raw.Write(binary.BigEndian.AppendUint32([]byte{0, 0, 0, 8}, 80877103)) // the read fails as well
+		raw.Write(binary.BigEndian.AppendUint32([]byte{0, 0, 0, 8}, 80877103)) // a write error makes the read below fail
 		if answer, _ := io.ReadAll(io.LimitReader(raw, 1)); string(answer) != "S" {
 			t.Fatalf("the answer to SSLRequest is %q", answer)
 		}
@@ -186,7 +186,8 @@ func TestTLSOnEveryListener(t *testing.T) {
 	})
 }
 
-// scanTLS tries every version and every suite of TLS 1.2 that Go knows, and certificates of others.
+// scanTLS checks which clients each listener accepts. It tries every TLS version, every TLS 1.2
+// cipher suite that Go supports, and certificates that do not belong to a node of the cluster.
 func scanTLS(t *testing.T, p *pki, listeners map[string]string) {
 	user, stranger := p.user("admin", time.Hour), newPKI(t).roles()
 	for flag, addr := range listeners {

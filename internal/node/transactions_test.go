@@ -168,7 +168,7 @@ func TestReadCommittedAfterConflict(t *testing.T) {
 		script(t, a, "ROLLBACK")
 	}
 
-	// A successful check must not hide a later conflict.
+	// A conflict check that passed earlier in the transaction must not hide a later conflict.
 	script(t, a, "BEGIN", "DELETE FROM lost WHERE id = 1")
 	script(t, b, "UPDATE lost SET v = 6 WHERE id = 2")
 	expectAnswer(t, a, count, "3")

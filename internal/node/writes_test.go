@@ -25,7 +25,7 @@ const writtenSchema = `{"schemaName":"notes","enableColumnBasedNullHandling":tru
  "metricFieldSpecs":[{"name":"n","dataType":"INT"}],
  "dateTimeFieldSpecs":[{"name":"at","dataType":"TIMESTAMP","format":"TIMESTAMP","granularity":"1:MILLISECONDS"}]}`
 
-// makeTable makes a table without a stream, with the columns of writtenSchema.
+// makeTable creates a table with the columns of writtenSchema and no stream.
 func makeTable(t *testing.T, n *Node, name string) {
 	t.Helper()
 	table := fmt.Sprintf(`{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"replication":"1"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`, name)
@@ -185,8 +185,8 @@ func checkCopy(t *testing.T, conn *pgx.Conn) {
 	}
 }
 
-// checkCopyFiles writes the table to files below an address and reads it again, in all formats and
-// divisions.
+// checkCopyFiles round-trips the table through COPY TO and COPY FROM below the URI in, for each
+// format, with and without PARTITION_BY.
 func checkCopyFiles(t *testing.T, conn *pgx.Conn, in string) {
 	ctx := context.Background()
 	store, err := objstore.Open(ctx, in, objstore.Options{S3Endpoint: os.Getenv("ALLUVIUM_TEST_S3")})

@@ -46,7 +46,7 @@ func (f *dirStore) removeOldTemps(before time.Time) error {
 	for _, e := range entries {
 		st, err := e.Info()
 		if err != nil || !st.ModTime().Before(before) {
-			continue // gone meanwhile, or in use
+			continue // deleted concurrently, or possibly still in use
 		}
 		if err := os.Remove(filepath.Join(f.tempDir(), e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("deep store: %w", err)
@@ -144,7 +144,7 @@ func (f *dirStore) writeTemp(ctx context.Context, r io.Reader, size int64) (stri
 	return path, nil
 }
 
-// ctxReader ends a copy when its context does.
+// ctxReader is a reader that fails once its context is done, which makes io.Copy cancelable.
 type ctxReader struct {
 	ctx context.Context
 	r   io.Reader

@@ -23,8 +23,9 @@ func (r *interruptedReader) Read(p []byte) (int, error) {
 	return r.ReadSeeker.Read(p)
 }
 
-// Two stores over one directory, as two roles or two containers have them, must not share a
-// temporary file. The second store completes an upload in the middle of the first store's upload.
+// Two stores on the same directory, for example in two roles or two containers, must never use the
+// same temporary file. The second store completes an upload in the middle of the first store's
+// upload.
 func TestStoresSharingDirectory(t *testing.T) {
 	type putFunc func(Store, context.Context, string, io.ReadSeeker, int64, ...PutOption) error
 	for name, put := range map[string]putFunc{"Put": Store.Put, "PutIfAbsent": Store.PutIfAbsent} {
@@ -37,7 +38,7 @@ func TestStoresSharingDirectory(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			// Each object holds its own key.
+			// The content of each object is its key.
 			const outer, inner = "loads/t/7/merged.seg", "state/c/1.snapshot"
 			source := &interruptedReader{strings.NewReader(outer), func() {
 				if err := put(stores[1], ctx, inner, strings.NewReader(inner), int64(len(inner))); err != nil {

@@ -23,7 +23,7 @@ var (
 	ErrNotFound = errors.New("object not found")
 	// ErrExists is returned by PutIfAbsent when the key is taken.
 	ErrExists = errors.New("object exists")
-	// ErrSize is returned when a source gave more or fewer bytes than announced.
+	// ErrSize is returned when a reader yields more or fewer bytes than the declared size.
 	ErrSize = errors.New("object size differs from the declared size")
 	// ErrRange is returned by GetRange when the object ends before the range does.
 	ErrRange = errors.New("range is beyond the object's end")
@@ -62,7 +62,7 @@ type Info struct {
 type Store interface {
 	// Put atomically writes an object of size bytes.
 	Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error
-	// PutIfAbsent is Put that fails with ErrExists if the key is taken.
+	// PutIfAbsent is like Put but fails with ErrExists if the key already exists.
 	PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error
 	// Rewrite changes an object's class or encryption by server-side copy, preserving unspecified
 	// attributes. A no-op costs one Head. The object stays readable, but its Version may change.
@@ -77,7 +77,7 @@ type Store interface {
 	List(ctx context.Context, prefix string, f func(Info) error) error
 	// Delete removes an object. A missing object is not an error.
 	Delete(ctx context.Context, key string) error
-	// URI returns the full address of a key, and Key the key of such an address.
+	// URI returns the full URI of a key. Key is its inverse.
 	URI(key string) string
 	Key(uri string) (string, error)
 	// ClusterKey names the client-side key of objects that are put without one. It is "" if the store

@@ -132,7 +132,7 @@ func testStore(t *testing.T, s Store) {
 	}
 }
 
-// testRace lets several writers claim one key.
+// testRace has several writers call PutIfAbsent concurrently for the same key.
 func testRace(t *testing.T, s Store) {
 	t.Helper()
 	ctx := context.Background()

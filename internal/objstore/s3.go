@@ -41,7 +41,8 @@ func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, er
 		return nil, fmt.Errorf("deep store: %w", err)
 	}
 	cfg.Region, cfg.RetryMaxAttempts = cmp.Or(cfg.Region, awsconf.DefaultRegion), attempts
-	// Queries read many ranges at a time, and a new connection costs more than a request.
+	// Keep many connections alive, because queries read many ranges concurrently and opening a
+	// connection costs more than a request.
 	transport.Transport.(*http.Transport).MaxIdleConnsPerHost = idleConnections
 	withStallTimeout(transport.Transport.(*http.Transport), stallTime)
 	s := &s3Store{transport: transport, bucket: bucket, prefix: prefix, storage: o.Storage, parts: defaultParts}
@@ -228,7 +229,7 @@ func (s *s3Store) URI(key string) string { return s.base() + "/" + key }
 
 func (s *s3Store) Key(uri string) (string, error) { return keyOf(s.base(), uri) }
 
-// Close ends the connections that are not in use.
+// Close closes idle connections.
 func (s *s3Store) Close() error {
 	s.transport.CloseIdleConnections()
 	return nil

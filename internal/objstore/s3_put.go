@@ -194,7 +194,9 @@ func (s *s3Store) Rewrite(ctx context.Context, key string, opts ...PutOption) er
 	_, err = call(s, key, func(c *s3.Client) (*s3.CopyObjectOutput, error) {
 		return c.CopyObject(ctx, &s3.CopyObjectInput{
 			Bucket: &s.bucket, Key: t.name, CopySource: &source,
-			MetadataDirective: types.MetadataDirectiveReplace, // some stores otherwise see no change
+			// Without this, some S3-compatible stores consider a copy onto the same key to change
+			// nothing.
+			MetadataDirective: types.MetadataDirectiveReplace,
 			StorageClass:      types.StorageClass(t.Class), ServerSideEncryption: types.ServerSideEncryption(t.SSE),
 			SSEKMSKeyId: t.kmsKey(), BucketKeyEnabled: t.bucketKey(),
 		})

@@ -27,7 +27,7 @@ func watchedS3(t *testing.T, query string, before s3test.Interceptor) *s3Store {
 	return s.(*s3Store)
 }
 
-// testParts uploads an object of two parts and a bit, and reads it back.
+// testParts uploads an object slightly larger than two multipart parts, and reads it back.
 func testParts(t *testing.T, s *s3Store, partBytes int64, opts ...PutOption) {
 	t.Helper()
 	s.parts = partSizes{putBytes: partBytes, copyBytes: partBytes, partBytes: partBytes}
@@ -157,7 +157,8 @@ func TestURIOptions(t *testing.T) {
 	}
 }
 
-// Ignored encryption headers are an error. The object stays, because it may be a replica's.
+// PutEncrypted fails if the store ignores the encryption headers. It must not delete the object,
+// because another replica may have written it.
 func TestPutEncrypted(t *testing.T) {
 	ignores := false
 	s := watchedS3(t, "", func(_ http.ResponseWriter, r *http.Request) bool {

@@ -39,13 +39,13 @@ type stallConn struct {
 func (c *stallConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
-		c.SetDeadline(time.Now().Add(c.limit)) // fails when it is closed
+		c.SetDeadline(time.Now().Add(c.limit)) // fails only on a closed connection
 	}
 	return n, err
 }
 
 // Write implements net.Conn.
 func (c *stallConn) Write(p []byte) (int, error) {
-	c.SetDeadline(time.Now().Add(c.limit)) // fails when it is closed
+	c.SetDeadline(time.Now().Add(c.limit)) // fails only on a closed connection
 	return c.Conn.Write(p)
 }

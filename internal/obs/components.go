@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Components shows the health of a role's components as the gauge
-// alluvium_component_healthy, 1 or 0, with the labels role and component.
+// Components exports the health of a role's components as the gauge alluvium_component_healthy (1
+// or 0), with the labels role and component.
 func Components(role string, h Health) prometheus.Collector {
 	return &components{role: role, health: h,
 		desc: prometheus.NewDesc("alluvium_component_healthy", "Whether a component is healthy (1) or not (0).",

@@ -21,7 +21,7 @@ type Block struct {
 	HasWant bool
 }
 
-// Blocks returns the blocks of a page that have a kind.
+// Blocks returns the fenced code blocks of a page that have an info string, such as "sql".
 func Blocks(page string) []Block {
 	var out []Block
 	parts := strings.Split(page, "```")

@@ -16,7 +16,7 @@ type Account struct {
 	limit int64 // 0: limited only by the pool
 	used  atomic.Int64
 	peak  atomic.Int64
-	// end cancels the statement when the pool picks it as the victim.
+	// end cancels the statement when the pool is exhausted and picks this statement to free memory.
 	end     func(error)
 	done    <-chan struct{} // closed when the statement ends
 	ended   atomic.Bool
@@ -64,7 +64,7 @@ func (a *Account) Used() int64 {
 	return a.used.Load()
 }
 
-// Peak returns the most bytes that were held at once.
+// Peak returns the highest number of bytes that were reserved at one time.
 func (a *Account) Peak() int64 {
 	if a == nil {
 		return 0
@@ -80,7 +80,8 @@ func (a *Account) Limit() int64 {
 	return a.limit
 }
 
-// smallShare is the usage up to which a statement ignores pressure in the pool.
+// smallShare is the memory usage up to which a statement does not spill merely because the shared
+// pool is nearly full.
 const smallShare = 16 << 20
 
 // UnderPressure reports whether n more bytes would take the account past half of its limit or of

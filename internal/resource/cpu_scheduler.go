@@ -46,7 +46,8 @@ type priority struct {
 	used    time.Duration // CPU time of the query, or of the table's ingestion backlog
 }
 
-// before reports whether a outranks b. backlogs selects the preferred class.
+// before reports whether a has a higher priority than b. If backlogs is true, stream consumers with
+// a backlog are preferred over queries; otherwise queries are preferred.
 func (a priority) before(b priority, backlogs bool) bool {
 	if a.backlog != b.backlog {
 		return a.backlog == backlogs
@@ -155,7 +156,8 @@ func (t *CPUScheduler) next() (i int, must bool) {
 	return i, false
 }
 
-// backlogs reports whether backlogs currently outrank queries.
+// backlogs reports whether stream consumers with a backlog currently have priority over queries.
+// The priority alternates between the two classes.
 func (t *CPUScheduler) backlogs() bool { return t.decisions/oldestEvery%2 == 1 }
 
 func (t *CPUScheduler) grant(i int) {
@@ -168,7 +170,8 @@ type CPUUsage struct {
 	Scheduler *CPUScheduler // nil disables scheduling
 	// Done cancels waits for a slot.
 	Done <-chan struct{}
-	// Backlog marks ingestion, which gets no grace period.
+	// Backlog marks a stream consumer that is catching up. Unlike a query, it needs a CPU slot from
+	// the start.
 	Backlog bool
 	// Pacer pauses a query's workers when goroutines without a slot overload the cores.
 	Pacer Pacer
@@ -180,7 +183,7 @@ type Worker struct {
 	Usage   *CPUUsage
 	hasSlot bool
 	start   time.Time
-	spent   time.Duration // in the current morsel
+	spent   time.Duration // work time of the current morsel
 }
 
 // Begin starts a morsel, which should take at most a few milliseconds. It may wait for a slot.

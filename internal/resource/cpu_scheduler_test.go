@@ -65,7 +65,7 @@ func TestSchedulerPrefersShortQueries(t *testing.T) {
 	}
 	f(time.Millisecond, time.Millisecond) // within the grace period
 	f(4*time.Millisecond, 4*time.Millisecond)
-	f(60*time.Millisecond, 90*time.Millisecond) // 300 ms if all were equal
+	f(60*time.Millisecond, 90*time.Millisecond) // an equal share of the core would take 300 ms
 }
 
 // TestSchedulerPreventsStarvation checks that long queries progress under a stream of shorter ones.
@@ -118,8 +118,8 @@ func TestSchedulerUsesAllSlots(t *testing.T) {
 	})
 }
 
-// TestBacklogsAndQueriesShareTheCores checks that each class gets about half, and that the table
-// with less usage is preferred.
+// TestBacklogsAndQueriesShareTheCores checks that lagging stream consumers and queries each get
+// about half of the CPU, and that the table that has used less CPU is preferred.
 func TestBacklogsAndQueriesShareTheCores(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		turns := NewCPUScheduler(2)

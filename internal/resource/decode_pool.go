@@ -134,8 +134,8 @@ func (p *DecodePool) grant(l *Lease, n int64, mayOverdraw bool) bool {
 	return true
 }
 
-// admit grants the requests that can be granted, and the oldest in any case if stalled is set. mu
-// is held.
+// admit grants the waiting requests that can be satisfied. If stalled is true, it grants the oldest
+// request even if that overdraws the pool. The caller holds mu.
 func (p *DecodePool) admit(stalled bool) {
 	oldest := true
 	p.waiters = slices.DeleteFunc(p.waiters, func(w *leaseWaiter) bool {

@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// Readers that grow step by step beyond the pool all finish, within the bound and without a stall.
+// Readers that grow their leases step by step, to a total above the pool's size, must all finish
+// without exceeding the memory bound or hitting stallTimeout.
 func TestDecodePoolBoundsReaders(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		const size, step, steps = 100, 30, 5

@@ -87,7 +87,7 @@ func readBytes(file string) int64 {
 		return 0
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
-	if err != nil || n >= noLimit { // "max"
+	if err != nil || n >= noLimit { // the file contains "max" if there is no limit
 		return 0
 	}
 	return n

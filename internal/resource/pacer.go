@@ -41,7 +41,8 @@ var pacing struct {
 // process-wide state and on real time, so they would deadlock a test in virtual time.
 func AllowPacing() { pacing.allowed.Store(true) }
 
-// pauseQueue orders paused goroutines. Only the one that has sent to it polls for a free core.
+// pauseQueue is a FIFO lock for paused goroutines. Only the goroutine that holds it polls for a
+// free core.
 var pauseQueue = make(chan struct{}, 1)
 
 // nextChecks holds the time of each P's next overload check. A sync.Pool is the only per-P storage.
@@ -58,8 +59,8 @@ type Pacer struct {
 	last, worked atomic.Int64 // ns
 }
 
-// Start announces the work. statement distinguishes concurrent statements, and must be equal for
-// all parts of one statement. A collision only disables pacing between the two statements.
+// Start marks the beginning of the work. statement is an ID that must be the same for all parts of
+// one statement. If two statements happen to share an ID, they merely do not pause for each other.
 func (p *Pacer) Start(statement int64) {
 	now := int64(uptime())
 	p.statement = statement
@@ -113,7 +114,9 @@ func yieldAt(now time.Duration) {
 	if !due || busyGoroutines() <= Cores() {
 		return
 	}
-	pacing.busy.Add(-1) // other Ps must not pause for the same excess
+	// This goroutine is about to pause. Update the cached count, so that others do not also pause
+	// for the same overload.
+	pacing.busy.Add(-1)
 	if !awaitCore(func() bool { return sampleBusyGoroutines() <= Cores() }) {
 		next = nextChecks.Get().(*time.Duration) // the goroutine may have moved to another P
 		*next = uptime() + guaranteedRun

@@ -72,7 +72,7 @@ func (p *Pool) reserve(a *Account, n int64) error {
 
 // reclaim cancels the largest statement and waits for its memory. It fails if a is the largest.
 func (p *Pool) reclaim(a *Account, n int64) error {
-	if a.Used() > p.size { // includes n
+	if a.Used() > p.size { // a.Used() already includes n
 		return p.overPool(a.Used())
 	}
 	p.waiting.Add(1)

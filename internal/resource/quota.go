@@ -26,7 +26,7 @@ const (
 
 var measureNames = [measures]string{"queries", "cpu", "values", "bytes"}
 
-// String returns the name that a quota has for the measure.
+// String returns the measure's name in the quota syntax.
 func (m Measure) String() string { return measureNames[m] }
 
 // Cost is an amount of each measure.
@@ -65,7 +65,7 @@ type Quota struct {
 	Memory, Storage int64
 }
 
-// ParseQuota reads the value of a setting; key is its name.
+// ParseQuota parses the value of the cluster setting named key.
 func ParseQuota(key, value string) (*Quota, error) {
 	q := &Quota{Name: strings.TrimPrefix(key, QuotaPrefix), Written: value}
 	for term := range strings.SplitSeq(value, ";") {
@@ -166,7 +166,7 @@ func (q *Quota) holder(p Principal, at TableRef) string {
 	return ""
 }
 
-// Stored is a table with the bytes of its segments.
+// Stored is a table together with the total size of its segments, for checking storage quotas.
 type Stored struct {
 	TableRef
 	// Owner is zero for administrators' tables, to which user and role quotas do not apply.

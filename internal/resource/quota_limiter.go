@@ -35,7 +35,7 @@ type balance struct {
 	refused int64
 }
 
-// share returns this broker's part of all allowances.
+// share returns the fraction of each quota that this broker may use.
 func (b *QuotaLimiter) share() float64 {
 	if b.Brokers == nil {
 		return 1
@@ -121,8 +121,9 @@ func (b *QuotaLimiter) Open(r *Rules, p Principal) *QuotaCharge {
 	return &QuotaCharge{b: b, payer: p, quotas: quotas}
 }
 
-// Memory lowers bound to the memory limits of the quotas that name no table or tenant or have
-// admitted the statement. 0 means unlimited.
+// Memory returns the minimum of bound and the memory limits of the quotas that apply to the
+// statement. A quota for a specific table or tenant applies only after Admit has matched it. 0
+// means unlimited.
 func (t *QuotaCharge) Memory(bound int64) int64 {
 	if t == nil {
 		return bound
@@ -202,7 +203,8 @@ type QuotaStatus struct {
 	Quota   *Quota
 	Holder  string
 	Measure Measure
-	// Left is negative where the share is overdrawn.
+	// Allowed is this broker's share of the quota, and Left the unused part. Left is negative if
+	// the share is overdrawn.
 	Allowed, Left float64
 	Rejected      int64 // statements rejected on any measure
 }

@@ -64,8 +64,8 @@ func adjustGCLimit(n int64) {
 	debug.SetMemoryLimit(max(gcLimit.from-n, gcLimit.from/2))
 }
 
-// Process returns the budget of this process, which follows from the machine, its
-// cgroups, and GOMEMLIMIT where that is set.
+// Process returns the memory budget of this process, derived from physical memory, cgroup limits
+// and GOMEMLIMIT.
 var Process = sync.OnceValue(func() Budget {
 	total := MachineBytes()
 	if set := debug.SetMemoryLimit(-1); set < math.MaxInt64 {

@@ -38,7 +38,8 @@ func TestMachineBytes(t *testing.T) {
 	// The lowest ancestor limit applies.
 	f(1<<30, with("proc/self/cgroup", "0::/a/b\n", "sys/fs/cgroup/a/b/memory.max", "max\n", "sys/fs/cgroup/a/memory.max", "1073741824\n")...)
 	f(2<<30, with("proc/self/cgroup", "5:cpu,cpuacct:/x\n4:memory:/docker/1\n", "sys/fs/cgroup/memory/docker/1/memory.limit_in_bytes", "2147483648\n")...)
-	// In a container the group's own path is not there.
+	// Inside a container, the cgroup's own directory is not visible, and the limit appears at the
+	// root.
 	f(2<<30, with("proc/self/cgroup", "4:memory:/docker/1\n", "sys/fs/cgroup/memory/memory.limit_in_bytes", "2147483648\n")...)
 	f(8<<30, with("proc/self/cgroup", "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n")...)
 }
@@ -65,7 +66,8 @@ func TestAccount(t *testing.T) {
 	}
 }
 
-// TestPoolEndsTheLargest checks that the largest statement is the victim.
+// TestPoolEndsTheLargest checks that an exhausted pool cancels the statement that uses the most
+// memory.
 func TestPoolEndsTheLargest(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(1000)
@@ -73,7 +75,7 @@ func TestPoolEndsTheLargest(t *testing.T) {
 		var cause error
 		large = p.Open(nil, 0, func(err error) {
 			cause = err
-			go func() { // the statement stops in a moment
+			go func() { // simulate a statement that takes a moment to stop
 				time.Sleep(time.Millisecond)
 				large.Close()
 			}()

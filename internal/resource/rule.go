@@ -50,7 +50,7 @@ type Rule struct {
 // defaultQueue is the default of Rule.Queue.
 const defaultQueue = 100
 
-// ParseRule reads the value of a setting; key is its name.
+// ParseRule parses the value of the cluster setting named key.
 func ParseRule(key, value string) (*Rule, error) {
 	name, lane := strings.CutPrefix(key, LanePrefix)
 	if !lane {
@@ -219,7 +219,7 @@ func (r *Rules) Blocked(s Statement) error {
 	return nil
 }
 
-// Lane returns the first lane that a statement belongs to, nil for none.
+// Lane returns the first workload class (lane) that matches a statement, or nil.
 func (r *Rules) Lane(s Statement) *Rule {
 	if r == nil {
 		return nil

@@ -52,7 +52,7 @@ func (s *Spill) Used() int64 { return s.used.Load() }
 // Files returns the number of files created so far.
 func (s *Spill) Files() uint64 { return s.last.Load() }
 
-// Limit returns the most bytes that all files may take.
+// Limit returns the maximum total size of the spill files, in bytes.
 func (s *Spill) Limit() int64 { return s.limit }
 
 // SpillFile is a temporary file. It is written by one goroutine, and read once it is

@@ -17,7 +17,7 @@ func TestSpillFile(t *testing.T) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	left := filepath.Join(dir, "1.tmp") // by a process that was killed
+	left := filepath.Join(dir, "1.tmp") // left behind by a killed process
 	if err := os.WriteFile(left, []byte("old"), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -26,8 +26,9 @@ func decimalKey(t *testing.T, text string) column.Value {
 	return column.DecimalValue(d)
 }
 
-// Stored tables depend on these buckets. Each case lists equal keys, including the types to which a
-// key column can be widened.
+// The mapping from keys to buckets must never change, because stored tables depend on it. Each case
+// lists keys that must map to the same bucket, including the same value in the types to which a key
+// column can be widened.
 func TestBucketsOfEqualKeys(t *testing.T) {
 	type value = column.Value
 	var got []schema.Bucket

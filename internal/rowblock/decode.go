@@ -47,7 +47,7 @@ func (r *reader) fail(what string) {
 	r.data = nil
 }
 
-// bytes takes the next n bytes, none after an error.
+// bytes consumes and returns the next n bytes. After an error the result is empty.
 func (r *reader) bytes(n int) []byte {
 	if n < 0 || n > len(r.data) {
 		r.fail("unexpected end of input")
@@ -58,7 +58,7 @@ func (r *reader) bytes(n int) []byte {
 	return b
 }
 
-// count reads a number from 0 to most.
+// count reads a count and checks that it is in the range [0, most].
 func (r *reader) count(most int) int {
 	x, n := binary.Uvarint(r.data)
 	if n <= 0 || x > uint64(most) {
@@ -161,7 +161,7 @@ func (r *reader) values(t schema.Type, n int) *column.Vector {
 	return v
 }
 
-// maxElements bounds the elements of the lists of a column.
+// maxElements limits the total number of list elements in one column.
 const maxElements = 1 << 28
 
 // offsets reads n lengths and returns their prefix sums and total.

@@ -42,7 +42,8 @@ func KeyHashes(keys *column.Batch, limit int) []uint32 {
 	return slices.Compact(hashes)
 }
 
-// appendHashInput omits whatever can differ between equal values. Omissions only add collisions.
+// appendHashInput appends the bytes to hash for v. It omits anything that can differ between equal
+// values, such as trailing zeros of a decimal. Omitting too much only causes extra hash collisions.
 func appendHashInput(dst []byte, v column.Value) []byte {
 	switch v.Type.Kind() {
 	case schema.KindBool, schema.KindInt32, schema.KindInt64:
@@ -55,7 +56,9 @@ func appendHashInput(dst []byte, v column.Value) []byte {
 			digits = strings.TrimSuffix(strings.TrimRight(digits, "0"), ".")
 		}
 		return append(append(dst, digits...), 0)
-	case schema.KindInterval: // A month equals 30 days. Equal lengths overflow equally.
+	case schema.KindInterval:
+		// Intervals compare with a month as 30 days. Overflow is harmless, because equal intervals
+		// wrap around to the same value.
 		days := int64(v.Iv.Months)*30 + int64(v.Iv.Days)
 		return binary.LittleEndian.AppendUint64(dst, uint64(days*(24*time.Hour).Microseconds()+v.Iv.Micros))
 	case schema.KindFloat32, schema.KindFloat64:

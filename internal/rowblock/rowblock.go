@@ -113,7 +113,7 @@ func appendNulls(dst []byte, nulls column.Bitmap, n int) []byte {
 	words := nulls[:min(len(nulls), column.Words(n))]
 	dst = binary.AppendUvarint(dst, uint64(len(words)))
 	for i, w := range words {
-		if rest := n - 64*i; rest < 64 { // a slice may have bits of later rows
+		if rest := n - 64*i; rest < 64 { // the bitmap of a sliced vector may have bits set beyond row n
 			w &= 1<<rest - 1
 		}
 		dst = binary.LittleEndian.AppendUint64(dst, w)
@@ -209,7 +209,7 @@ func appendNumbers[T number](dst []byte, v []T) []byte {
 	return dst
 }
 
-// widthOf returns how many bytes hold numbers up to span.
+// widthOf returns the number of bytes needed to store values from 0 to span.
 func widthOf(span uint64) int {
 	switch {
 	case span == 0:

@@ -42,7 +42,8 @@ func randomValue(r *rand.Rand, t schema.Type) column.Value {
 	return v
 }
 
-// randomBatch has constants, slices of longer vectors, and strings that repeat or do not.
+// randomBatch returns a batch that includes constant vectors, slices of longer vectors, and both
+// low- and high-cardinality strings.
 func randomBatch(r *rand.Rand, n int) *column.Batch {
 	b := &column.Batch{N: n}
 	for _, t := range types {

@@ -140,7 +140,9 @@ func (s *Splitter) hashValues(v *column.Vector) []uint64 {
 		switch input = input[:0]; {
 		case v.Nulls.Get(i):
 		case i > 0 && !v.Nulls.Get(i-1) && (kind == schema.KindInt32 && v.Int32s[i] == v.Int32s[i-1] || kind == schema.KindInt64 && v.Int64s[i] == v.Int64s[i-1]):
-			s.valueHashes[i] = s.valueHashes[i-1] // unnesting repeats the integers of a record
+			// Reuse the previous hash. Runs of equal keys are common, because unnesting repeats a
+			// record's values in each of its rows.
+			s.valueHashes[i] = s.valueHashes[i-1]
 			continue
 		case kind == schema.KindInt32:
 			input = appendIntInput(input, int64(v.Int32s[i]))

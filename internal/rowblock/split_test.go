@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Stored tables depend on these values.
+// The expected values must never change, because stored tables depend on them.
 func TestBucketsOfGoldenValues(t *testing.T) {
 	var got []schema.Bucket
 	var all []*column.Vector

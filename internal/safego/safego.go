@@ -38,8 +38,8 @@ func Go(wg *sync.WaitGroup, work func() error, done func(error)) {
 	Daemon(wg, func() { done(Call(work)) })
 }
 
-// BestEffort is Go for work that has no error to report, such as a prefetch or a cleanup request.
-// A panic is only logged.
+// BestEffort starts a goroutine for work that has no error to report, such as a prefetch or a
+// cleanup request. A panic is only logged.
 func BestEffort(wg *sync.WaitGroup, work func()) {
 	Go(wg, func() error { work(); return nil }, func(error) {})
 }

@@ -15,11 +15,12 @@ const MaxBuckets = 128
 // 2^53, so JSON clients read them exactly.
 const bucketShift = 46
 
-// WritePartition is the partition of bucket 0. It also stores what belongs to the whole table, such
+// WritePartition is the partition ID of bucket 0. That partition also stores table-wide state, such
 // as the committed stream offsets. No batch load uses it.
 const WritePartition = 1_000_000
 
-// bucketPartitions plus the bucket is the partition of every other bucket.
+// bucketPartitions is the base of the partition IDs of all buckets except bucket 0: bucket b has
+// the partition bucketPartitions + b.
 const bucketPartitions = 2_000_000
 
 // Partition returns the ID of the bucket's write partition.

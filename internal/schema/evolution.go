@@ -53,7 +53,8 @@ func Widens(from, to Type) bool {
 	if from.List != to.List {
 		return false
 	}
-	if from.ID == to.ID && (from.ID == TypeChar || from.ID == TypeBit) { // Values have a fixed length.
+	if from.ID == to.ID && (from.ID == TypeChar || from.ID == TypeBit) {
+		// char(n) and bit(n) values have exactly length n, so these types cannot be widened.
 		return from == to
 	}
 	if from.ID == to.ID {

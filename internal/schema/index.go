@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// IndexingConfig says how columns are stored and indexed.
+// IndexingConfig specifies how columns are stored and indexed.
 type IndexingConfig struct {
 	SortedColumn string
 	Inverted     []string
@@ -23,13 +23,14 @@ type IndexingConfig struct {
 	Compression  map[string]string            // column -> codec of raw chunks
 	Partition    map[string]Partitioning      // by column: how rows are spread over partitions
 	StarTrees    []StarTreeConfig             `json:",omitempty"`
-	// DefaultStarTree asks for a tree whose dimensions are chosen per segment.
+	// DefaultStarTree enables a star-tree index whose dimensions are chosen automatically for each
+	// segment.
 	DefaultStarTree bool `json:",omitempty"`
 	// KeepNulls is Pinot's nullHandlingEnabled: see Table.FillsDefault.
 	KeepNulls bool `json:",omitempty"`
 }
 
-// BloomConfig says how large the Bloom filter of a column is.
+// BloomConfig configures the size of a column's Bloom filter.
 type BloomConfig struct {
 	FPP      float64 // false positive probability; 0 means 0.05
 	MaxBytes int     // 0 means no bound
@@ -50,7 +51,7 @@ func CheckBloom(t Type) error {
 
 // GeoIndexConfig is Pinot's configuration of an H3 index.
 type GeoIndexConfig struct {
-	Resolutions []int // of H3, 0 to 15
+	Resolutions []int // H3 resolutions, from 0 to 15
 }
 
 // CheckGeoIndex returns an error if t does not support a geo index.
@@ -92,14 +93,14 @@ func IsString(t Type) bool { return !t.List && (t.ID == TypeText || t.ID == Type
 // Distance is a vector distance metric. The values are part of the segment format.
 type Distance uint8
 
-// The distances.
+// The supported distance metrics.
 const (
 	DistanceL2           Distance = 1 // Euclidean
-	DistanceCosine       Distance = 2 // the angle
+	DistanceCosine       Distance = 2 // based on the angle between the vectors
 	DistanceInnerProduct Distance = 3 // the larger the product, the nearer
 )
 
-// String returns the name that Pinot's configs have for the distance.
+// String returns the metric's name in Pinot table configs.
 func (d Distance) String() string {
 	switch d {
 	case DistanceL2:
@@ -115,7 +116,8 @@ func (d Distance) String() string {
 // VectorIndexConfig configures an HNSW index for nearest-neighbor search.
 type VectorIndexConfig struct {
 	Distance Distance
-	// Dimensions is the length of the vectors; 0 means the one that most rows of a segment have.
+	// Dimensions is the length of the vectors. If it is 0, each segment uses the most common length
+	// among its rows.
 	Dimensions int
 	// Links is HNSW's M: the neighbors per node in upper layers. The base layer has twice as many.
 	Links int

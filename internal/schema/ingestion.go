@@ -20,7 +20,7 @@ type Ingestion struct {
 	SourceTypes map[string]Type `json:",omitempty"`
 	// Complex, if set, flattens nested records.
 	Complex *ComplexTypes `json:",omitempty"`
-	// Aggregations say what each record contributes to the metrics.
+	// Aggregations define how metric columns are computed from records during ingestion rollup.
 	Aggregations []Aggregation `json:",omitempty"`
 	// SumMetrics enables rollup: rows that differ only in metrics may be summed.
 	SumMetrics bool `json:",omitempty"`
@@ -30,8 +30,8 @@ type Ingestion struct {
 	Avro AvroResolution `json:",omitzero"`
 	// Privacy rules are applied last, and also to rows written by SQL.
 	Privacy []Protection `json:",omitempty"`
-	// ExpressionNames is set in older rules whose columns were renamed since. It maps the names in
-	// the expressions above to the current names of the columns.
+	// ExpressionNames is set only in an old version of the rules, if columns have been renamed
+	// since. It maps the names in the expressions above to the current column names.
 	ExpressionNames map[string]string `json:",omitempty"`
 }
 
@@ -43,7 +43,7 @@ type AvroResolution struct {
 	ReaderSchema string
 }
 
-// Transform computes a value of a row by an expression in Pinot's dialect.
+// Transform computes a column or intermediate value from an expression in Pinot's SQL dialect.
 type Transform struct {
 	Column, Expression string
 }
@@ -52,7 +52,7 @@ type Transform struct {
 type ComplexTypes struct {
 	// Delimiter joins nested keys in a column name.
 	Delimiter string
-	// Unnest are the arrays that give a row for each element, outer ones first.
+	// Unnest lists the arrays that are expanded to one row per element, outermost first.
 	Unnest []string `json:",omitempty"`
 	// Prefixes maps record field prefixes to the column name prefixes that replace them.
 	Prefixes map[string]string `json:",omitempty"`
@@ -68,7 +68,7 @@ type Aggregation struct {
 // RollsUp reports whether rows that differ only in metrics may be merged.
 func (n *Ingestion) RollsUp() bool { return n.SumMetrics || len(n.Aggregations) > 0 }
 
-// Combines returns for each aggregated metric how its values are combined.
+// Combines returns the aggregate function (sum, min or max) of each aggregated metric.
 func (n *Ingestion) Combines() map[string]string {
 	out := map[string]string{}
 	for _, a := range n.Aggregations {
@@ -128,7 +128,8 @@ func IsRecordPart(name string) bool {
 	return name == RecordKey || strings.HasPrefix(name, HeaderPrefix) || strings.HasPrefix(name, MetaPrefix)
 }
 
-// GeneratedStored is Field.Identity of a column that is GENERATED ALWAYS AS (Computed) STORED.
+// GeneratedStored is the value of Field.Identity for a column declared GENERATED ALWAYS AS (expr)
+// STORED. Field.Computed holds the expression.
 const GeneratedStored = "stored"
 
 // BatchSource is a location from which the cluster loads files automatically.
@@ -144,7 +145,7 @@ type BatchSource struct {
 	Delimiter, Header, Null string
 }
 
-// BatchConfig says which files SegmentGenerationAndPushTask loads.
+// BatchConfig specifies the files that SegmentGenerationAndPushTask loads.
 type BatchConfig struct {
 	Sources []BatchSource
 	// Refresh makes each load replace all rows of the table.

@@ -30,8 +30,8 @@ func (x *UniqueIndex) Expressions() []string {
 	return append(slices.Clip(x.Parts), x.Where)
 }
 
-// ForeignKey is a FOREIGN KEY constraint: where none of its columns is NULL, another table has a row
-// with these values in the columns Keys.
+// ForeignKey is a FOREIGN KEY constraint. Unless one of its columns is NULL, the referenced table
+// must have a row with the same values in the columns listed in Keys.
 type ForeignKey struct {
 	Name    string   `json:"name"`
 	Columns []string `json:"columns"`

@@ -5,10 +5,10 @@ import "strconv"
 // PartitionFunction maps values to partitions as the producers of a stream do.
 type PartitionFunction uint8
 
-// The partition functions. The numbers are part of the statistics of segments.
+// The partition functions. Their numbers are persisted in segment statistics and must not change.
 const (
 	PartitionMurmur   PartitionFunction = 1 // Kafka's default key hash
-	PartitionModulo   PartitionFunction = 2 // of integers
+	PartitionModulo   PartitionFunction = 2 // for integer columns
 	PartitionHashCode PartitionFunction = 3 // Java's String.hashCode
 )
 

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// pinotTypes are the data types of a field spec: Pinot's, then ours.
+// pinotTypes lists the dataType values of a field spec: first Pinot's types, then Alluvium's
+// extensions.
 var pinotTypes = []struct {
 	name string
 	typ  Type

@@ -21,8 +21,8 @@ type PlacementConfig struct {
 type TierConfig struct {
 	Name     string
 	Tag      string        // "" keeps the default servers
-	Age      time.Duration `json:",omitempty"` // of the newest row
-	Segments []string      `json:",omitempty"` // instead of an age
+	Age      time.Duration `json:",omitempty"` // minimum age of a segment's newest row
+	Segments []string      `json:",omitempty"` // selects segments by name instead of by Age
 	// Remote serves segments from the deep store, without local segment files.
 	Remote bool `json:",omitempty"`
 	// StorageClass is the S3 storage class; "" leaves it unchanged.
@@ -56,7 +56,7 @@ const (
 // MaxSnapshotRetention bounds TableConfig.SnapshotRetention.
 const MaxSnapshotRetention = 24 * time.Hour
 
-// InstanceSelector says how queries choose among the replicas of segments.
+// InstanceSelector is the strategy by which queries choose among the replicas of a segment.
 type InstanceSelector uint8
 
 // The instance selectors.

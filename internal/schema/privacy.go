@@ -20,7 +20,7 @@ type Protection struct {
 	Column string
 	// Treatment is "" if values are stored unchanged.
 	Treatment Treatment `json:",omitempty"`
-	// Key refers to the key of TreatHash: see ParseKeyReference.
+	// Key is a reference to the secret key that TreatHash uses. See ParseKeyReference.
 	Key string `json:",omitempty"`
 	// TreatTruncate keeps Length characters of a string, or rounds a number down to a multiple of
 	// Step. Step is in milliseconds for timestamps and days for dates.
@@ -29,8 +29,9 @@ type Protection struct {
 	Erased []string `json:",omitempty"`
 }
 
-// A user who can create a table can send any stream secret to a server of their choice.
-// Pseudonymization keys therefore use a separate namespace.
+// keyReference matches a reference to a pseudonymization key. These keys have their own naming
+// pattern, separate from stream secrets, because a user who can create a table can have any stream
+// secret sent to a server of their choice.
 var keyReference = regexp.MustCompile(`^\$\{(?:env:(PRIVACY_KEY\w*)|file:(/[^{}]*\.privacy-key))\}$`)
 
 // KeyReferenceForms describes the syntax of ParseKeyReference, for error messages.

@@ -22,7 +22,7 @@ func (p Period) Before(t time.Time) time.Time {
 	return t.AddDate(0, -p.Months, -p.Days).Add(-p.Time)
 }
 
-// retainUnits are the units of a Period in the singular.
+// retainUnits maps singular unit names, such as "year", to their Period.
 var retainUnits = map[string]Period{
 	"year": {Months: 12}, "month": {Months: 1}, "week": {Days: 7}, "day": {Days: 1},
 	"hour": {Time: time.Hour}, "minute": {Time: time.Minute}, "second": {Time: time.Second},

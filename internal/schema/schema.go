@@ -32,7 +32,7 @@ const (
 	UnitDays
 )
 
-// TimeFormatKind says how a date-time is written in the input record.
+// TimeFormatKind identifies how a date-time value is represented in input records.
 type TimeFormatKind uint8
 
 // The formats of a date-time field.
@@ -85,8 +85,8 @@ type Field struct {
 	Path string
 	// Transform is an expression in Pinot's dialect that computes the field for records without it.
 	Transform string `json:",omitempty"`
-	// FromArrival makes the field the stream's record timestamp (never the
-	// wall clock of a server: replicas must agree).
+	// FromArrival fills the field with the record's timestamp in the stream. A server's clock is
+	// never used, because all replicas must store the same value.
 	FromArrival bool
 	Comment     string
 }

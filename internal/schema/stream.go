@@ -2,8 +2,8 @@ package schema
 
 import "time"
 
-// GapPolicy says what a partition does when its next offset has fallen out of
-// the stream's retention.
+// GapPolicy specifies what a consumer does if records have expired from the stream before it could
+// read them.
 type GapPolicy string
 
 // The gap policies.
@@ -36,7 +36,8 @@ type StreamConfig struct {
 	// Writable allows SQL writes to a stream-fed upsert table. Records are then committed like SQL
 	// rows, which gives both a single order.
 	Writable bool `json:",omitempty"`
-	// Commits says how the records of a temporal or Writable table become commits.
+	// Commits configures how the stream records of a temporal or Writable table are batched into
+	// commits.
 	Commits StreamCommits `json:",omitzero"`
 	// Properties are the remaining stream keys, for the source.
 	Properties map[string]string
@@ -97,7 +98,7 @@ type RecordFormat struct {
 // Wrapped reports whether record values must be decompressed or unwrapped before they are decoded.
 func (f *RecordFormat) Wrapped() bool { return f.Glue || f.Compression != "" || f.CloudWatchLogs }
 
-// RegistryURL is the property of a decoder that has the addresses of a schema registry.
+// RegistryURL is the decoder property that holds the schema registry's URLs.
 const RegistryURL = "schema.registry.rest.url"
 
 // DecoderPrefix returns the key prefix of decoder properties.

@@ -103,10 +103,10 @@ type TableConfig struct {
 	Indexing     IndexingConfig
 	Stream       *StreamConfig // nil for OFFLINE
 	OnGap        GapPolicy
-	// ArrivalColumns take the stream's record timestamp.
+	// ArrivalColumns are filled with the record's timestamp in the stream.
 	ArrivalColumns []string
 	Ingestion      Ingestion `json:",omitzero"`
-	// Batch is not nil where the config names files to load.
+	// Batch is set if the config specifies files to load.
 	Batch *BatchConfig `json:",omitempty"`
 	// Dimension is Pinot's isDimTable: a small lookup table with a primary key.
 	Dimension     bool       `json:",omitempty"`
@@ -116,7 +116,8 @@ type TableConfig struct {
 	// CompactJSON makes the stream's decoder remove whitespace from json columns, as older releases
 	// did. It comes from the cluster state, not from the config document.
 	CompactJSON bool `json:"-"`
-	// AutoColumns makes unknown record fields columns while the table has fewer columns than this.
+	// AutoColumns enables adding a column for each unknown record field, until the table has this
+	// many columns.
 	AutoColumns int `json:",omitempty"`
 	// Hourly selects an hourly rather than daily push frequency. The last such period of a hybrid
 	// table's OFFLINE data counts as incomplete.
@@ -138,7 +139,7 @@ type TableConfig struct {
 	// ImportWatermark is set while alluvium import copies a hybrid table. Pinot has moved rows
 	// before this time, in Unix ms, to the OFFLINE table.
 	ImportWatermark int64 `json:",omitempty"`
-	// Tasks are the background tasks that the config asks for, by type.
+	// Tasks holds the settings of the configured background tasks, by task type.
 	Tasks map[string]TaskConfig `json:",omitempty"`
 	Raw   json.RawMessage
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The types of tasks, by Pinot's names where Pinot has them.
+// The task types. They use Pinot's name if Pinot has an equivalent task.
 const (
 	TaskMerge             = "MergeRollupTask"
 	TaskRefresh           = "RefreshSegmentTask"
@@ -18,9 +18,9 @@ const (
 	TaskMaterializedView  = "MaterializedViewTask"         // the leader loads the result of a query
 	TaskRetention         = "RetentionTask"
 	TaskOrphans           = "OrphanDeletionTask"
-	TaskForget            = "ForgetTask"    // expired history of temporal tables
-	TaskErase             = "EraseTask"     // rows of keys that ERASE names
-	TaskReencrypt         = "ReencryptTask" // segments whose encryption differs from the config
+	TaskForget            = "ForgetTask"    // purges the expired history of temporal tables
+	TaskErase             = "EraseTask"     // removes the rows of keys that were erased with ERASE
+	TaskReencrypt         = "ReencryptTask" // rewrites segments whose encryption differs from the config
 )
 
 // Settings that the config of any type of task may have.

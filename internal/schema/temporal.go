@@ -31,7 +31,7 @@ const OpColumn = "_op"
 // OpColumnID is the ID of OpColumn. It exceeds all assigned IDs and has no derived columns.
 const OpColumnID = 1 << 30
 
-// Op is what a row of a temporal table does.
+// Op is the operation that a stored row of a temporal table represents: put, delete or close.
 type Op = int32
 
 // The values of OpColumn.
@@ -93,7 +93,7 @@ func (t *Temporal) CheckHistory(old, next *Schema, renamed map[string]string) er
 		}
 		at := next.Index(name)
 		if from, taken := was[name]; taken && from != f.Name {
-			at = -1 // another column has its name
+			at = -1 // the column was dropped, and another was renamed to its name
 		}
 		needed := t.InKey(name) || name == t.ValidFrom || name == t.ValidTo
 		switch {

@@ -52,7 +52,7 @@ func (f *Field) Earlier(at int64, d time.Duration) int64 {
 	return at - max(int64(d/unit)/size, 1)
 }
 
-// earlierDigits is Earlier for numbers such as 20260131.
+// earlierDigits implements Earlier for dates stored as formatted integers, such as 20260131.
 func (f *Field) earlierDigits(at int64, d time.Duration) int64 {
 	p, err := timetext.CompilePattern(f.Format.Pattern, "")
 	if err != nil {
@@ -63,7 +63,9 @@ func (f *Field) earlierDigits(at int64, d time.Duration) int64 {
 		return at - 1
 	}
 	const day = 24 * time.Hour
-	for _, d := range []time.Duration{d, 31 * day, 366 * day} { // the pattern may have only month or year resolution
+	// With a pattern such as yyyyMM, subtracting d may not change the value, so also try a month
+	// and a year.
+	for _, d := range []time.Duration{d, 31 * day, 366 * day} {
 		n, err := strconv.ParseInt(string(p.Append(nil, micros-d.Microseconds())), 10, 64)
 		if err == nil && n < at {
 			return n

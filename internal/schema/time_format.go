@@ -109,7 +109,7 @@ func parseSimple(text string, parts []string) (TimeFormat, error) {
 		f.Pattern, f.Zone = parts[0], parts[1]
 	case 1:
 		f.Pattern = parts[0]
-	case 0: // ISO 8601, which the timestamp format reads
+	case 0: // no pattern means ISO 8601, which FormatTimestamp parses
 		return TimeFormat{Kind: FormatTimestamp}, nil
 	default:
 		return f, fmt.Errorf("format %q has too many parts", text)

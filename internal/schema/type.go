@@ -299,7 +299,8 @@ func (t Type) Base() Type {
 	return t.Elem()
 }
 
-// AsList returns the array type over t; over an array, it has one dimension more.
+// AsList returns the array type with elements of type t. If t is already an array, the result has
+// one more dimension.
 func (t Type) AsList() Type {
 	if t.List {
 		t.More++

@@ -84,8 +84,8 @@ const (
 	Overwrite      Strategy = "OVERWRITE"
 	ForceOverwrite Strategy = "FORCE_OVERWRITE" // NULL overwrites too
 	Ignore         Strategy = "IGNORE"          // keeps the old value
-	Increment      Strategy = "INCREMENT"       // their sum
-	Append         Strategy = "APPEND"          // the elements of both
+	Increment      Strategy = "INCREMENT"       // adds the new value to the old one
+	Append         Strategy = "APPEND"          // concatenates the old and new lists
 	Union          Strategy = "UNION"           // Append without duplicates
 	Max            Strategy = "MAX"
 	Min            Strategy = "MIN"

@@ -9,10 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// Budget is the memory shared by the columns that are decoded side by side.
+// Budget limits the total memory of the Parquet columns that a reader decodes at the same time.
 type Budget struct {
 	limit, used int
-	chunkBytes  int // the stored chunks, which the file's size bounds
+	chunkBytes  int // undecoded column chunks; exempt from limit because the file's size bounds them
 	Memory      *Reservation
 }
 
@@ -39,7 +39,7 @@ func (b *Budget) ReserveChunk(n int) error {
 	return b.Memory.Reserve(Input, b.chunkBytes)
 }
 
-// Use is a purpose for which a reader holds memory.
+// Use is a category of reader memory. A Reservation tracks each category separately.
 type Use int
 
 // The uses of memory.
@@ -51,12 +51,13 @@ const (
 	numUses
 )
 
-// UnleasedBytes is what a reader may hold without a lease. Readers of ordinary text and Avro files
-// stay below it, and so never wait for memory.
+// UnleasedBytes is the amount of memory that a reader may hold without leasing it from the decode
+// pool. Readers of ordinary text and Avro files stay below it, and so never wait for memory.
 const UnleasedBytes = 8 << 20
 
-// Reservation charges the memory of one reader to the decode pool. Buffers are reused, so each use
-// is charged at its peak until release. It is used by one goroutine.
+// Reservation charges the memory of one reader to the decode pool. Readers reuse their buffers, so
+// each Use stays charged at its peak size until Release. A Reservation is not safe for concurrent
+// use.
 type Reservation struct {
 	ctx   context.Context // cancels waits for memory
 	lease *resource.Lease
@@ -71,8 +72,9 @@ func NewReservation(ctx context.Context, pool *resource.DecodePool) *Reservation
 	return &Reservation{ctx: ctx, lease: pool.NewLease()}
 }
 
-// Reserve waits until a use may take n bytes in total. It fails only if the context ends, so the
-// rows of a file never depend on other readers.
+// Reserve raises the memory reserved for use to at least n bytes, waiting for the pool if
+// necessary. It fails only if the context is done, so memory pressure from other readers never
+// changes which rows a file yields.
 func (r *Reservation) Reserve(use Use, n int) error {
 	if n <= r.peaks[use] {
 		return nil

@@ -45,7 +45,7 @@ type valueCursor struct {
 // leafCursor is a position in a column chunk.
 type leafCursor struct {
 	PageDecoder
-	entry, value int // the next entry of the current page, and the next of its values
+	entry, value int // indexes of the next level entry and the next non-NULL value in the current page
 }
 
 // NewAssembler opens the leaves of n, which must be a supported node. limit bounds a record in

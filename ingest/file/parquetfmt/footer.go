@@ -87,7 +87,8 @@ func readRowGroup(r *thriftReader, size int64) rowGroup {
 		case 1:
 			r.readList(func() {
 				c := readColumnChunk(r)
-				// Checking the total keeps overlapping chunks from multiplying the file in memory.
+				// Also check the total size. Otherwise overlapping chunks could make the reader
+				// load many times the file's size into memory.
 				if c.start < 0 || c.size < 0 || c.size > size-c.start || c.size > size-total {
 					r.fail("column chunk of %d bytes at offset %d does not fit in the file", c.size, c.start)
 				}

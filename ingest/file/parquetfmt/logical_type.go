@@ -29,8 +29,8 @@ const (
 	LogicalUUID
 )
 
-// Logical is a logical type. Nanos is the length of a tick of times and
-// timestamps, Scale that of decimals.
+// Logical is a Parquet logical type. Nanos is the unit of times and timestamps in nanoseconds.
+// Scale and Precision apply to decimals.
 type Logical struct {
 	Kind      LogicalKind
 	Nanos     int64
@@ -77,7 +77,8 @@ func FormatUUID(b []byte) []byte {
 	return fmt.Appendf(nil, "%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// JulianMicros reads INT96: ns of the day, then the Julian day.
+// JulianMicros converts an INT96 timestamp (nanoseconds of the day, then the Julian day) to Unix
+// microseconds.
 func JulianMicros(b []byte) int64 {
 	const epoch = 2_440_588 // 1970-01-01
 	if len(b) != 12 {

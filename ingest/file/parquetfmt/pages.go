@@ -117,7 +117,7 @@ type PageDecoder struct {
 	Native     column.Vector
 }
 
-// Open reads a column chunk into memory. The decoder keeps its buffers.
+// Open reads a column chunk into memory and resets the decoder, reusing its page buffers.
 func (d *PageDecoder) Open(ctx context.Context, f *File, group int, l *Leaf, b *filemem.Budget) error {
 	c := &f.chunks[group][l.index]
 	d.Leaf, d.codec, d.left, d.Budget = l, c.codec, c.values, b
@@ -281,7 +281,8 @@ func (d *PageDecoder) readValues(b []byte, enc parquet.Encoding) error {
 	if d.ByID = n > 0 && (enc == parquet.Encodings.RLEDict || enc == parquet.Encodings.PlainDict); d.ByID {
 		return d.readIDs(b)
 	}
-	if n == 0 { // Writers may omit the values of such a page entirely.
+	if n == 0 {
+		// Writers may omit the values section of a page that has only NULLs.
 		return nil
 	}
 	if err := d.reserve(len(b) + 8*n); err != nil {
@@ -436,7 +437,7 @@ func recoverCorrupt(f func() error) (err error) {
 	return f()
 }
 
-// Spread expands d.ids to one ID per row (0 for NULL) and returns the null bitmap. Values without a
+// Spread expands d.IDs to one ID per row (0 for NULL) and returns the null bitmap. Values without a
 // dictionary get sequential IDs.
 func (d *PageDecoder) Spread() column.Bitmap {
 	n, top := d.N, uint32(d.Leaf.MaxDef)

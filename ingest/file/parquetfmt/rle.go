@@ -82,7 +82,7 @@ func appendPacked(dst []uint32, b []byte, width, n int) ([]uint32, uint32) {
 	mask := uint64(1)<<width - 1
 	var top uint64
 	bit, i := 0, 0
-	if w := uint(width) & 63; w <= 14 { // one load holds four values at any bit offset
+	if w := uint(width) & 63; w <= 14 { // one 64-bit load covers four values at any bit offset
 		for ; i+4 <= len(out) && bit>>3+8 <= len(b); i, bit = i+4, bit+4*width {
 			x, four := binary.LittleEndian.Uint64(b[bit>>3:])>>(bit&7), out[i:i+4:i+4]
 			v0, v1, v2, v3 := x&mask, x>>w&mask, x>>w>>w&mask, x>>w>>w>>w&mask

@@ -199,7 +199,7 @@ type Node struct {
 	Def, rep int
 	// Children are the fields of a struct, the element of a list, or the key and value of a map.
 	Children []*Node
-	leaf     *Leaf // of a scalar
+	leaf     *Leaf // set only for a scalar
 	// Unsupported is set if the value cannot be read. A struct can be read in part as long as one
 	// of its fields can.
 	Unsupported error
@@ -207,9 +207,9 @@ type Node struct {
 
 // Leaf describes a column chunk.
 type Leaf struct {
-	index          int // among the chunks of a row group
+	index          int // position among the chunks of a row group
 	Physical       parquet.Type
-	length         int // of fixed-length byte arrays
+	length         int // value size, for fixed-length byte arrays
 	Logical        Logical
 	MaxDef, maxRep int
 }
@@ -265,7 +265,8 @@ func (b *schemaBuilder) take() *schemaElement {
 	return e
 }
 
-// field builds the next element as a child of the element at parent.
+// field consumes the next schema element and returns its node, a child of parent. A repeated
+// element becomes a list.
 func (b *schemaBuilder) field(parent position) *Node {
 	e := b.take()
 	n := b.value(e, parent.below(e))
@@ -276,7 +277,7 @@ func (b *schemaBuilder) field(parent position) *Node {
 	return n
 }
 
-// value builds one occurrence of an element.
+// value builds the node for a single value of schema element e, ignoring whether e is repeated.
 func (b *schemaBuilder) value(e *schemaElement, at position) (n *Node) {
 	if b.pathBytes += at.pathBytes; at.depth > MaxSchemaDepth {
 		b.err = cmp.Or(b.err, fmt.Errorf("%w: schema nested more than %d levels deep", fileerr.ErrUnsupported, MaxSchemaDepth))

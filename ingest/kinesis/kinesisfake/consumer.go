@@ -13,7 +13,7 @@ const maxConsumers = 20
 // consumer is a registered consumer of a stream.
 type consumer struct {
 	name, arn string
-	active    time.Time                // it is CREATING until then
+	active    time.Time                // when the status changes from CREATING to ACTIVE
 	latest    map[string]*subscription // by shard
 }
 

@@ -12,7 +12,8 @@ const (
 	pretendBehind  = 1000 // MillisBehindLatest of injected empty reads
 )
 
-// iterator is the content of an iterator token: the first counter not read yet.
+// iterator is the content of a shard iterator token. Next is the number (see stream.counter) of the
+// first unread record.
 type iterator struct {
 	Stream, Shard string
 	Next          uint64
@@ -41,7 +42,8 @@ func (s *Server) getShardIterator(in struct {
 	return map[string]string{"ShardIterator": s.iterator(st.name, sh, next)}, nil
 }
 
-// start returns the first counter that is read from a position.
+// start resolves a shard iterator type and its arguments to the number (see stream.counter) of the
+// first record to read.
 func (s *Server) start(st *stream, sh *shard, kind, sequence string, seconds float64) (next uint64, err error) {
 	switch kind {
 	case "TRIM_HORIZON":
@@ -120,7 +122,8 @@ func transferTime(records []readRecord) time.Duration {
 	return time.Duration(bytes) * time.Second / bytesPerSecond
 }
 
-// read returns the records starting at counter next, and the counter after them.
+// read returns the records numbered next or higher, and the number at which the following read
+// continues.
 func (s *Server) read(st *stream, sh *shard, next uint64, limit int) (readResult, uint64) {
 	if limit < 1 || limit > maxRecords {
 		limit = maxRecords

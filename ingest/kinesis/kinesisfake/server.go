@@ -58,7 +58,7 @@ func Start() (*Server, error) {
 	s.http.Protocols.SetUnencryptedHTTP2(true)
 	go func() {
 		defer close(s.done)
-		_ = s.http.Serve(l) // ends with Close
+		_ = s.http.Serve(l) // returns when the server is closed
 	}()
 	return s, nil
 }
@@ -132,7 +132,7 @@ func (s *Server) Close() error {
 // URL returns the endpoint's address.
 func (s *Server) URL() string { return s.url }
 
-// SetClock replaces the clock that gives arrival times and ages.
+// SetClock replaces the clock that is used for the arrival times and ages of records.
 func (s *Server) SetClock(now func() time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// connect starts a server with a stream, and Amazon's client for it.
+// connect starts a server with one stream and returns an AWS SDK client for it.
 func connect(t *testing.T, shards int32) (*Server, *kinesis.Client) {
 	t.Helper()
 	s, err := Start()

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// stream is one stream. Its records get numbers from a counter that all its
-// shards share; a record's sequence number is made of its counter and its shard.
+// stream is a fake Kinesis stream. Its records are numbered by a counter that all shards share. A
+// sequence number encodes the record's counter value and its shard.
 type stream struct {
 	name      string
 	created   time.Time
@@ -22,7 +22,7 @@ type stream struct {
 	consumers map[string]*consumer // by name
 }
 
-// shard is one shard. Records are in the order of their counters.
+// shard is a shard of a fake stream. Its records are sorted by counter value.
 type shard struct {
 	number       uint64
 	parent       string
@@ -30,10 +30,10 @@ type shard struct {
 	lowest       *big.Int // hash keys, inclusive
 	highest      *big.Int
 	base         *big.Int
-	first        uint64 // counter at the shard's beginning
-	last         uint64 // counter at its end, 0 while it is open
+	first        uint64 // stream.counter when the shard was opened
+	last         uint64 // stream.counter when the shard was closed; 0 while it is open
 	records      []record
-	changed      chan struct{} // closed at the next record, nil while no subscription waits for one
+	changed      chan struct{} // closed when a record arrives; nil if no subscription is waiting
 	reads        []time.Time
 	spent        time.Time // the throughput limit blocks reads until this time
 	pretendEmpty int       // remaining injected empty reads
@@ -131,7 +131,7 @@ func (s *stream) close(sh *shard) {
 	sh.last = s.counter
 }
 
-// split closes a shard and opens two over its halves.
+// split closes a shard and opens two child shards that divide its hash key range.
 func (s *stream) split(sh *shard, at *big.Int) error {
 	if sh.last != 0 || at.Cmp(sh.lowest) <= 0 || at.Cmp(sh.highest) > 0 {
 		return fmt.Errorf("shard %s cannot be split at %s", sh.id(), at)
@@ -142,7 +142,7 @@ func (s *stream) split(sh *shard, at *big.Int) error {
 	return nil
 }
 
-// merge closes two neighbours and opens one over both.
+// merge closes two adjacent shards and opens one that covers both hash key ranges.
 func (s *stream) merge(a, b *shard) error {
 	if a.last != 0 || b.last != 0 || new(big.Int).Add(a.highest, big.NewInt(1)).Cmp(b.lowest) != 0 {
 		return fmt.Errorf("shards %s and %s are not adjacent open shards", a.id(), b.id())
@@ -161,7 +161,7 @@ func (sh *shard) sequence(counter uint64) string {
 	return n.Add(n, new(big.Int).SetUint64(sh.number)).String()
 }
 
-// counterOf takes the counter out of a sequence number of this shard.
+// counterOf extracts the record's counter value from a sequence number of this shard.
 func (sh *shard) counterOf(sequence string) (uint64, bool) {
 	n, ok := new(big.Int).SetString(sequence, 10)
 	if !ok {
@@ -173,13 +173,13 @@ func (sh *shard) counterOf(sequence string) (uint64, bool) {
 	return n.Uint64(), n.IsUint64() && number.Uint64() == sh.number
 }
 
-// from returns the held records whose counters are not below min.
+// from returns the retained records whose counter value is at least min.
 func (sh *shard) from(min uint64) []record {
 	return sh.records[sort.Search(len(sh.records), func(i int) bool { return sh.records[i].counter >= min }):]
 }
 
-// at returns the counter of the first held record that arrived at a time or
-// later, or the one after all records.
+// at returns the counter value of the first retained record that arrived at or after t, or end if
+// there is none.
 func (sh *shard) at(t time.Time, end uint64) uint64 {
 	for _, r := range sh.from(0) {
 		if !r.arrival.Before(t) {

@@ -18,13 +18,13 @@ const (
 	heartbeat        = 5 * time.Second
 )
 
-// subscription is one SubscribeToShard.
+// subscription is the state of one SubscribeToShard call.
 type subscription struct {
 	stream   *stream
 	consumer *consumer
 	shard    *shard
 	began    time.Time
-	next     uint64 // the first counter not sent yet
+	next     uint64 // counter value of the first record not yet sent
 	cut      bool
 }
 
@@ -35,7 +35,7 @@ type childShard struct {
 }
 
 type shardEvent struct {
-	Records                    []readRecord `json:"-"` // writePayload adds them
+	Records                    []readRecord `json:"-"` // encoded by hand in writePayload
 	MillisBehindLatest         int64
 	ContinuationSequenceNumber *string
 	ChildShards                []childShard `json:",omitempty"`

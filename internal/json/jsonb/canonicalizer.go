@@ -68,8 +68,9 @@ func (p *Parser) AppendPrefix(dst, s []byte, maxDepth int) (out []byte, end int)
 
 const (
 	maxPooledDocument = 1 << 20
-	// maxFastDepth bounds how often the canonicalizer moves a byte, which is once per enclosing object.
-	// It covers the nesting limit of records, so that ingestion never builds a tree.
+	// maxFastDepth is the deepest nesting that the single-pass canonicalizer handles. The limit
+	// bounds its cost, because sorting keys can move a byte once per enclosing object. It is high
+	// enough for any stream record, so ingestion never takes the slow path that builds a tree.
 	maxFastDepth = 256
 )
 
@@ -188,7 +189,8 @@ func SkipUnescaped(s []byte, i int) (end int, ascii bool) {
 	var seen uint64
 	for ; i+8 <= len(s); i += 8 {
 		w := binary.LittleEndian.Uint64(s[i:])
-		// A borrow can flag bytes only after a true match, so the lowest flag is exact.
+		// Test eight bytes at once (SWAR). A borrow in the subtractions can cause false positives,
+		// but only in bytes after a true match, so the lowest flagged byte is correct.
 		if m := (((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones) | (w - ones*' ')) &^ w & highs; m != 0 {
 			return i + bits.TrailingZeros64(m)/8, (seen|w&(m^(m-1)))&highs == 0
 		}
@@ -341,7 +343,8 @@ func (c *canonicalizer) sortSpans(members []memberSpan) {
 	}
 }
 
-// sortMembers rewrites the members at the end of the output in key order, with the last duplicate.
+// sortMembers sorts by key the object members at the end of the output. Of duplicate keys, it keeps
+// the last.
 func (c *canonicalizer) sortMembers(members []memberSpan) {
 	start := members[0].start
 	c.sortSpans(members)

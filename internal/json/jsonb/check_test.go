@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The expected errors are those of PostgreSQL 15, which accepts the numbers of ErrExponent.
+// The expected errors match PostgreSQL 15, except that PostgreSQL accepts the numbers listed under
+// ErrExponent.
 func TestCheck(t *testing.T) {
 	for want, docs := range map[error][]string{
 		ErrExponent: {"1e1000", "1e-1001", "0e-1001", "1e131071", "-0.1e131072", "0.01e131073", "1e-16383"},

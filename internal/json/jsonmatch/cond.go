@@ -22,9 +22,9 @@ const (
 // safe for concurrent use.
 type Cond struct {
 	Op   Op
-	Args []*Cond // of OpAnd, OpOr, OpNot
-	Path Path    // of OpTest
-	Test Test    // of OpTest
+	Args []*Cond // operands of OpAnd, OpOr and OpNot
+	Path Path    // set for OpTest
+	Test Test    // set for OpTest
 
 	atom int // index of this test within the condition
 }
@@ -112,7 +112,7 @@ func parseNumber(s string) (number, bool) {
 	}
 	f, err := strconv.ParseFloat(s, 64)
 	if err != nil || f != f || strings.ContainsAny(s, "xXpP_nN") {
-		return number{}, false // no JSON number
+		return number{}, false // not a JSON number
 	}
 	return number{f: f}, true
 }
@@ -137,8 +137,9 @@ func (c *Cond) Tests(f func(*Cond)) {
 	}
 }
 
-// Joins reports whether the arrays under every AND form one nesting chain, so that flattening along
-// that chain is enough to evaluate c.
+// Joins reports whether, for every AND in c, the arrays that its operands refer to are nested in
+// one another, like $.a[*] and $.a[*].b[*]. Flattening that single chain of arrays is then enough
+// to evaluate c.
 func (c *Cond) Joins() bool {
 	_, ok := c.arrays()
 	return ok
@@ -153,7 +154,7 @@ func (c *Cond) arrays() (keys []string, ok bool) {
 			keys = append(keys, c.Path[:n].Key())
 		}
 		return keys, true
-	case OpNot: // decided for the document as a whole
+	case OpNot: // NOT applies to the whole document, not to one array element
 		_, ok := c.Args[0].arrays()
 		return nil, ok
 	}

@@ -51,7 +51,7 @@ func TestMatch(t *testing.T) {
 	f(`"$.skills[0]" = 'sql'`, false)
 	f(`"$.skills[1]" = 'sql'`, true)
 	f(`"$.skills[7]" IS NULL`, true)
-	// Conditions on one element.
+	// Conditions joined by AND must hold for the same array element.
 	f(`"$.addresses[*].country" = 'us' AND "$.addresses[*].number" = 1`, true)
 	f(`"$.addresses[*].country" = 'us' AND "$.addresses[*].number" = 2`, false)
 	f(`"$.addresses[*].country" = 'us' OR "$.addresses[*].number" = 7`, true)

@@ -157,7 +157,7 @@ func (n *pathNode) objectForms(value []byte) (out []uint64, err error) {
 	return out, nil
 }
 
-// combine returns the union of every set of a with every set of b.
+// combine returns the distinct values of x|y for all bit sets x in a and y in b.
 func combine(a, b []uint64) ([]uint64, error) {
 	if len(b) == 1 && b[0] == 0 {
 		return a, nil
@@ -183,7 +183,8 @@ func distinct(forms []uint64) ([]uint64, error) {
 	return forms, nil
 }
 
-// arrayForms collects the forms of all elements: each form chooses one.
+// arrayForms returns the test results (see forms) for an array. A flattened form of the document
+// picks one element, so these are the results of all elements together.
 func (n *pathNode) arrayForms(value []byte) (out []uint64, err error) {
 	if len(n.elements) == 0 {
 		return nothing, nil
@@ -209,7 +210,8 @@ func (n *pathNode) arrayForms(value []byte) (out []uint64, err error) {
 	return distinct(out)
 }
 
-// elementForms returns the forms of element k under the steps [k] and [*].
+// elementForms returns the test results (see forms) for array element k, which both path steps [k]
+// and [*] can reach.
 func (n *pathNode) elementForms(v []byte, k int) ([]uint64, error) {
 	out := nothing
 	for _, e := range n.elements {

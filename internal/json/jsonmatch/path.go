@@ -21,7 +21,7 @@ const AnyElement = -1
 type Step struct {
 	Key   string
 	Array bool
-	Index int // of an array: the position, or AnyElement
+	Index int // array index, or AnyElement
 }
 
 // Path leads from the root of a document to a value.
@@ -155,7 +155,7 @@ const (
 
 // A path key encodes a path without its array indexes. It preserves equality and prefixes.
 
-// AppendMember appends the step to a member.
+// AppendMember appends an object member step to an encoded path key.
 func AppendMember(key []byte, name []byte) []byte {
 	key = append(key, keyMember)
 	for _, c := range name {
@@ -168,10 +168,10 @@ func AppendMember(key []byte, name []byte) []byte {
 	return key
 }
 
-// AppendElement appends the step to an element of an array.
+// AppendElement appends an array element step to an encoded path key.
 func AppendElement(key []byte) []byte { return append(key, keyElement) }
 
-// Key returns the key of the path.
+// Key returns the path key: an encoding of the path without its array indexes.
 func (p Path) Key() string {
 	var key []byte
 	for _, s := range p {
@@ -184,7 +184,7 @@ func (p Path) Key() string {
 	return string(key)
 }
 
-// PathOfKey returns the path of a key, for display.
+// PathOfKey converts the result of Path.Key back to a path, for display.
 func PathOfKey(key string) Path {
 	var p Path
 	for i := 0; i < len(key); i++ {

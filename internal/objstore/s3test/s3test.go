@@ -49,9 +49,9 @@ func Start(t testing.TB, buckets ...string) *Server {
 	return s
 }
 
-// Credentials puts AWS keys into the environment for the time of a test, unless it has some. The
-// server accepts any keys. Parallel tests cannot change the environment, so their TestMain or
-// parent test must set the keys.
+// Credentials sets AWS keys in the environment for the duration of a test, unless keys are already
+// set. The server accepts any keys. Parallel tests cannot change the environment, so their TestMain
+// or parent test must set the keys.
 func Credentials(t testing.TB) {
 	if os.Getenv("AWS_ACCESS_KEY_ID") == "" {
 		t.Setenv("AWS_ACCESS_KEY_ID", "s3test")

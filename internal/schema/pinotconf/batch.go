@@ -63,7 +63,7 @@ func readBatchSource(o *object) (s schema.BatchSource) {
 		case strings.HasPrefix(key, "input.fs.prop."):
 			o.silent(key)
 			o.warn(key, "has no effect: S3 credentials come from the controller's environment")
-		default: // segment output locations and names
+		default: // the remaining keys set the location and names of output segments
 			o.ignore(key)
 		}
 	}

@@ -39,7 +39,7 @@ func (r *tableReader) readDecoder(o *object) {
 		o.warn(key, "records are read by the built-in JSON decoder")
 	}
 	format, registered := strings.CutSuffix(format, "+")
-	url, _ := scalarText(o.keys[prefix+schema.RegistryURL]) // left in Properties for the registry client
+	url, _ := scalarText(o.keys[prefix+schema.RegistryURL]) // read without consuming the key, because the registry client needs it in Properties
 	s.Decoder, s.Format.Registry = format, url != "" && format != "csv"
 	s.Format.CloudWatchLogs = short == cloudWatchDecoder
 	readPayloadFormat(o, s)
@@ -84,7 +84,8 @@ func readPayloadFormat(o *object, s *schema.StreamConfig) {
 	}
 }
 
-// readFixedSchema reads the one schema that all records have.
+// readFixedSchema reads the record schema that is given in the table config instead of in a schema
+// registry.
 func readFixedSchema(o *object, prefix string, f *schema.RecordFormat) {
 	f.Schema, _ = o.str(prefix + "schema")
 	f.Message, _ = o.str(prefix + "protoClassName")

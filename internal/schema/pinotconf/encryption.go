@@ -24,7 +24,9 @@ func (r *tableReader) readEncryption(o *object) {
 		o.fail("mode", "%q is not supported; the modes are SSE-S3 and SSE-KMS", mode)
 	}
 	for key := range o.keys {
-		if !o.taken[key] { // an error, because a typo would select the wrong key
+		if !o.taken[key] {
+			// Unknown keys are errors here, not warnings, because a typo would silently select the
+			// wrong encryption key.
 			o.fail(key, "unknown key; use key, mode or kmsKeyId")
 		}
 	}

@@ -91,7 +91,7 @@ func addOnce(list *[]string, name string) {
 	}
 }
 
-// codecs are the names that a raw column's chunks may be compressed by.
+// codecs lists the valid compression codecs for columns without a dictionary.
 var codecs = []string{"PASS_THROUGH", "NONE", "SNAPPY", "LZ4", "LZ4_LENGTH_PREFIXED", "ZSTANDARD", "ZSTD", "GZIP"}
 
 func (r *tableReader) setCodec(o *object, key, column, codec string) {

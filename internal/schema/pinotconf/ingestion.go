@@ -97,7 +97,7 @@ func (r *tableReader) computes(column string) bool {
 		n.Aggregation(column) != nil
 }
 
-// readEnrichment reads an enricher, which is several transforms.
+// readEnrichment reads a Pinot enrichment config and converts it to transforms.
 func (r *tableReader) readEnrichment(o *object) {
 	if kind, _ := o.str("enricherType"); kind != "generateColumn" {
 		o.fail("enricherType", "%q is not supported; use generateColumn", kind)

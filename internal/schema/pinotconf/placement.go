@@ -182,7 +182,7 @@ func (o *object) readGroup() schema.GroupConfig {
 	var g schema.GroupConfig
 	if p := o.child("tagPoolConfig"); p != nil {
 		g.Tag, _ = p.str("tag")
-		p.boolean("poolBased", true) // pools always apply
+		p.boolean("poolBased", true) // validated but ignored, because assignment always respects pools
 		g.NumPools, _ = p.integer("numPools", 0)
 		for i, v := range p.list("pools") {
 			s, ok := scalarText(v)

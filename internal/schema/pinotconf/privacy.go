@@ -31,7 +31,7 @@ func (r *tableReader) readProtection(o *object) {
 	case slices.ContainsFunc(p.Erased, func(d string) bool { return !erasedDigest.MatchString(d) }):
 		o.fail("erased", "must contain digests written by `alluvium privacy erase`, not plain values")
 	}
-	for _, key := range o.unreadKeys() { // a typo must not leave values unprotected
+	for _, key := range o.unreadKeys() { // unknown keys are errors, because a typo could leave values unprotected
 		o.fail(key, "unknown key")
 	}
 	n.Privacy = append(n.Privacy, p)

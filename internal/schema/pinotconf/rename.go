@@ -217,6 +217,6 @@ func (r *renamer) expression(text string, kind schema.ExpressionKind) string {
 	return out
 }
 
-// byColumn are the objects whose keys are names of columns.
+// byColumn lists the config sections whose keys are column names.
 var byColumn = map[string]bool{"jsonIndexConfigs": true, "bloomFilterConfigs": true, "columnPartitionMap": true, "noDictionaryConfig": true,
 	"partialUpsertStrategies": true, "fieldToFunctionMap": true, "jsonPathIndexes": true}

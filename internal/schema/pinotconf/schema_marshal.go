@@ -113,7 +113,8 @@ func granularity(f schema.TimeFormat) string {
 	return strconv.FormatInt(max(f.Size, 1), 10) + ":" + schema.UnitName(f.Unit)
 }
 
-// defaultValue keeps numbers as numbers where JSON can spell them.
+// defaultValue returns a field's default for the schema document. A numeric default is written as a
+// JSON number if JSON can represent it.
 func defaultValue(f *schema.Field) any {
 	if n := json.Number(f.Default); f.Type.Elem().IsNumeric() && json.Valid([]byte(f.Default)) {
 		return n

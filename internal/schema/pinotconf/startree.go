@@ -78,7 +78,8 @@ func readStarTreeMetric(o *object) schema.StarTreeMetric {
 	return m
 }
 
-// readParams reads Pinot's named parameters, of which each function has one.
+// readParams converts Pinot's named aggregation parameters to positional arguments. Their order is
+// irrelevant, because no function takes more than one.
 func readParams(o *object) []string {
 	var out []string
 	for _, key := range []string{"log2m", "percentile", "precision"} {

@@ -191,7 +191,7 @@ func (r *tableReader) readSize(o *object, key, v string) int64 {
 
 func (r *tableReader) readPolicies(o *object) {
 	if r.cfg.Stream.Kind == "s3" {
-		r.cfg.OnGap = schema.GapResume // a deleted file must not block the others
+		r.cfg.OnGap = schema.GapResume // a file that was deleted before it was read must not stop ingestion
 	}
 	if v, ok := o.str(keyOnGap); ok {
 		switch p := schema.GapPolicy(strings.ToLower(v)); p {
@@ -217,7 +217,7 @@ func (r *tableReader) readPolicies(o *object) {
 	}
 }
 
-// readCommits reads how records of a temporal table become commits.
+// readCommits reads the settings that batch a temporal table's stream records into commits.
 func (r *tableReader) readCommits(o *object) {
 	c := &r.cfg.Stream.Commits
 	c.Rows, _ = o.integer(keyCommitRows, 1)

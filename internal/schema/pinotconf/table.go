@@ -78,7 +78,8 @@ func (r *tableReader) read(o *object) {
 	o.done()
 }
 
-// ignoreFilled is ignore for non-empty values only. Pinot configs contain many empty sections.
+// ignoreFilled is like ignore but warns only about non-empty values, because Pinot configs contain
+// many empty sections.
 func (o *object) ignoreFilled(keys ...string) {
 	for _, k := range keys {
 		if v, ok := o.take(k); ok && !isEmpty(v) {

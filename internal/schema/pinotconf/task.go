@@ -41,7 +41,7 @@ var ignoredTaskSettings = []string{"minionInstanceTag", "maxNumParallelBuckets",
 	"maxNumRecordsPerTask", "segmentMapperFileSizeThresholdInBytes", "numConcurrentTasksPerInstance", "ignoreCase", "maxTasksPerBatch", "stalenessThresholdMs",
 	"bucketTimePeriod", "bufferTimePeriod", "maxNumRecordsPerSegment"}
 
-// readTasks reads the section task.
+// readTasks reads the "task" section of a table config.
 func (r *tableReader) readTasks(o *object) {
 	if o == nil {
 		return
@@ -69,7 +69,7 @@ func (r *tableReader) readTasks(o *object) {
 	}
 }
 
-// TaskTypes returns the types of tasks that a table's config may ask for.
+// TaskTypes returns the task types that a table config may enable.
 func TaskTypes() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(taskTypes)), func(name string) bool { return taskTypes[name] == nil })
 }
@@ -184,8 +184,8 @@ func moveSetting(key, value string) (bool, error) {
 
 var quartz = cron.NewParser(cron.Second | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow)
 
-// ParseTaskSchedule reads a cron expression of Quartz in UTC: seconds, minutes,
-// hours, day of the month, month, day of the week (1 is Sunday), and perhaps a year,
+// ParseTaskSchedule parses a Quartz cron expression, interpreted in UTC. Its fields are seconds,
+// minutes, hours, day of the month, month, day of the week (1 is Sunday), and an optional year,
 // which must be *.
 func ParseTaskSchedule(text string) (cron.Schedule, error) {
 	f := strings.Fields(text)
@@ -215,7 +215,7 @@ func fromSunday(days string) string {
 			if n, err := strconv.Atoi(d); err == nil && n >= 1 && n <= 7 {
 				return strconv.Itoa(n - 1)
 			}
-			return "x" // which the parser rejects
+			return "x" // out of range: make the cron parser fail
 		})
 		if stepped {
 			from += "/" + step

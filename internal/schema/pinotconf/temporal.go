@@ -172,8 +172,8 @@ func readPartitionBy(list []*object) (terms []schema.PartitionTerm) {
 	return terms
 }
 
-// partitionBy allows only key and ValidFrom columns. They cannot be dropped, and keep a correction
-// with the row it corrects.
+// partitionBy checks that PARTITION BY uses only key columns and the start of valid time. These
+// columns cannot be dropped, and they place a correction next to the row that it corrects.
 func (v *validator) partitionBy(t *schema.Temporal) {
 	const path = "temporalConfig.partitionBy"
 	for i, term := range t.PartitionBy {

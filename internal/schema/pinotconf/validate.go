@@ -86,7 +86,8 @@ func (v *validator) uniqueKey(cfg *schema.TableConfig) {
 	v.primaryKey("uniqueKey")
 }
 
-// primaryKey checks the columns of the primary key, which path needs.
+// primaryKey checks that the schema has a primary key with supported column types. path is the
+// setting that requires the key, for error messages.
 func (v *validator) primaryKey(path string) {
 	if len(v.schema.PrimaryKey) == 0 {
 		v.fail("%s: the schema has no primaryKeyColumns", path)

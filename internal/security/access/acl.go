@@ -29,7 +29,8 @@ type Object struct {
 	Schema, Tenant string
 }
 
-// Cluster is the database, on which actions are granted.
+// Cluster is the object on which cluster-wide privileges, such as Operate, are granted. In SQL it
+// appears as the database.
 var Cluster = Object{Kind: Database}
 
 // TenantNamed returns the object for a tenant. The name is case-insensitive because SQL folds it.
@@ -277,7 +278,7 @@ func Initial(o Object, maker, owner string, find func(name string) *pb.SQLObject
 			continue
 		}
 		d, err := ReadACL(stored)
-		if err != nil || d.For != maker { // the lookup is case-insensitive
+		if err != nil || d.For != maker { // find ignores case, so it may return another role's defaults
 			continue
 		}
 		if needed = true; in == "" { // per-schema defaults only add to the global ones

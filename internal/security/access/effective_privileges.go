@@ -113,8 +113,8 @@ func (m *Model) compute(of rightsKey, more []string) *Rights {
 		r.actions |= Monitor
 	}
 	if slices.Sort(referenced); !r.super {
-		// The key includes the role's name because an owner and the members of its role own
-		// different views and functions.
+		// The plan cache key must also distinguish a role from its members. They have the same
+		// privileges but own different views and functions.
 		r.key = fmt.Sprintf("%t%q", r.bypass, referenced)
 		if m.named[of.name] {
 			r.key += strconv.Quote(of.name)
@@ -123,8 +123,9 @@ func (m *Model) compute(of rightsKey, more []string) *Rights {
 	return r
 }
 
-// Key returns a plan cache key: within one Model, statements mean the same under equal keys. It
-// excludes attributes, and is "" for an administrator without filters.
+// Key returns the part of a plan cache key that depends on privileges. Within one Model, logins
+// with equal keys can share plans. The key excludes attributes, and is "" for an administrator
+// without filters.
 func (r *Rights) Key() string { return r.key }
 
 // Model returns the Model that r was derived from.
@@ -139,14 +140,15 @@ func (r *Rights) Superuser() bool { return r.super }
 // Roles returns the login's own and inherited roles.
 func (r *Rights) Roles() []string { return r.roles }
 
-// OwnFilters reports whether the user wrote the Filters, which must then see no more data than the
-// user's statements do.
+// OwnFilters reports whether the user, not an administrator, wrote the token's row filters. Such
+// filters must not be able to read more data than the user's own statements can.
 func (r *Rights) OwnFilters() bool { return r.ownFilters }
 
 // Filters returns the token's row predicates by table name.
 func (r *Rights) Filters() map[string]string { return r.filters }
 
-// Can reports whether the login may perform a cluster action. A login with filters never may.
+// Can reports whether the login may perform a cluster-wide action. It is always false for a token
+// with row filters.
 func (r *Rights) Can(a Action) bool {
 	return len(r.filters) == 0 && (r.super || r.actions.Has(a)) && (r.author == nil || r.author.Can(a))
 }
@@ -157,9 +159,9 @@ func (r *Rights) Trusts(author *Rights) bool {
 	return author.super || author.name != "" && author.name == r.name
 }
 
-// LimitedTo returns the rights for running statements that author wrote. Can, ReadsAll, CanViewStats
-// and CanViewRole then hold only if they hold for both. Privileges on objects are not combined here:
-// the caller must check them against Author as well.
+// LimitedTo returns the rights for running statements that another user, author, wrote. Can,
+// ReadsAll, CanViewStats and CanViewRole then return true only if they do for both r and author.
+// Privileges on objects are not combined here: the caller must check them against Author as well.
 func (r *Rights) LimitedTo(author *Rights) *Rights {
 	own := *r
 	own.author, own.key = author, r.key+" by "+author.key

@@ -130,7 +130,7 @@ func (m *Model) Owners() (owners []string) {
 	return owners
 }
 
-// Owner returns the owner of a table or object, "" if it is the administrators'.
+// Owner returns the owner of a table or other object, or "" if administrators own it.
 func (m *Model) Owner(id uint32) string {
 	if e := m.acls[Object{ID: id}.key()]; e != nil {
 		return e.acl.Owner

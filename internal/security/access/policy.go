@@ -19,7 +19,7 @@ type Policy struct {
 	// The policy applies to members of Roles that are not members of Except.
 	Roles  []string `json:"roles"`
 	Except []string `json:"except,omitempty"`
-	// Commands are some of Select, Insert, Update and Delete.
+	// Commands is a subset of Select, Insert, Update and Delete.
 	Commands Privileges `json:"commands,omitempty"`
 	// Restrictive policies are ANDed with the OR of the permissive policies.
 	Restrictive bool `json:"restrictive,omitempty"`

@@ -130,7 +130,8 @@ const (
 
 const onTables = Insert | Select | Update | Delete | Truncate | References | Trigger
 
-// All returns what ALL PRIVILEGES means for a kind, and what an owner has.
+// All returns the privileges that ALL PRIVILEGES grants on this kind of object. An owner has the
+// same set.
 func (k Kind) All() Privileges {
 	switch k {
 	case Table, Tenant:
@@ -145,7 +146,8 @@ func (k Kind) All() Privileges {
 	return Create | Temporary | Connect
 }
 
-// Grantable returns All plus the actions, which must be granted by name.
+// Grantable returns all privileges that can be granted on this kind of object. Unlike All, it
+// includes cluster-wide actions such as Operate, which must be granted by name.
 func (k Kind) Grantable() Privileges {
 	switch k {
 	case Table, Tenant:
@@ -177,7 +179,8 @@ const (
 	WriteAll = "pg_write_all_data"
 )
 
-// builtIn is what a predefined role gives: actions, and privileges on all tables.
+// builtIn holds the privileges of a predefined role: cluster-wide actions, and privileges on all
+// tables.
 type builtIn struct{ actions, tables Privileges }
 
 var predefined = map[string]builtIn{

@@ -66,8 +66,8 @@ func Attributes(given map[string]string) map[string]string {
 	return out
 }
 
-// Superuser is Rights.Can(Administer) for callers without a Model. find returns nil for an unknown
-// role.
+// Superuser reports whether a principal is an administrator, like Rights.Can(Administer), for
+// callers that have no Model. find returns nil for an unknown role.
 func Superuser(find func(name string) *pb.User, p *auth.Principal) bool {
 	roles := p.Roles
 	switch u := find(p.User); {
@@ -109,8 +109,8 @@ func WithoutPassword(u *pb.User) *pb.User {
 	return out
 }
 
-// RequiresAuth reports whether the existence of u makes the cluster require passwords. A demo stays
-// open while its roles serve only for SET ROLE.
+// RequiresAuth reports whether the existence of u makes the cluster require passwords. A demo
+// cluster keeps allowing logins without a password as long as its roles are used only for SET ROLE.
 func RequiresAuth(u *pb.User) bool { return u.ScramVerifier != "" || u.Admin || !u.Limited }
 
 // PutRole returns a compare-and-swap command that replaces old (nil to create) with next (nil to
@@ -153,8 +153,8 @@ func Leave(u *pb.User, role string) {
 	u.MemberOf = slices.DeleteFunc(u.MemberOf, func(m *pb.Membership) bool { return m.Role == role })
 }
 
-// Reach returns the transitive closure of from over the memberships that follow accepts, in
-// breadth-first order.
+// Reach returns the roles that are reachable from the roles in from, in breadth-first order. It
+// traverses only memberships for which follow returns true.
 func Reach(find func(name string) *pb.User, from []string, follow func(member *pb.User, m *pb.Membership) bool) []string {
 	out, seen := slices.Clone(from), map[string]bool{}
 	for _, name := range from {

@@ -13,7 +13,8 @@ import (
 // PrefixBytes is the length of each entry in Head.Prefixes.
 const PrefixBytes = 8
 
-// Head states that a commit has a hash, which authenticates all commits up to that one.
+// Head is a document, signed by the cluster, that records the hash of a commit. Commits form a hash
+// chain, so it also authenticates all earlier commits.
 type Head struct {
 	Cluster  string    `json:"cluster"`
 	Commit   uint64    `json:"commit"`

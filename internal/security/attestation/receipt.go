@@ -13,13 +13,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Receipt states that a query had a result.
+// Receipt is a document, signed by the cluster, that attests that a query returned a particular
+// result.
 type Receipt struct {
 	Cluster   string            `json:"cluster"`
 	Statement string            `json:"statement"`
 	Settings  map[string]string `json:"settings"`
-	// Snapshot is the commit that was the present for the query. It determines the meaning of every
-	// name and tag.
+	// Snapshot is the commit as of which the query ran. All names and tags in the query are
+	// resolved as of this commit.
 	Snapshot uint64 `json:"snapshot"`
 	// Tables lists the IDs of the tables that the query reads.
 	Tables     []uint32 `json:"tables"`

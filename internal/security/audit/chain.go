@@ -30,7 +30,7 @@ const (
 	hashChars = 2 * sha256.Size
 )
 
-// Origin is the hash before the first entry.
+// Origin is the value of "prev" in the first entry of the hash chain.
 var Origin = strings.Repeat("0", hashChars)
 
 // ErrBroken is returned when entries do not match the hash chain.
@@ -63,7 +63,7 @@ func Unpack(dst, data []byte) ([]byte, error) {
 	return out, nil
 }
 
-// Link is a place in the chain: an entry's number and hash.
+// Link is a position in the audit log's hash chain: an entry's sequence number and hash.
 type Link struct {
 	Seq  uint64
 	Hash string

@@ -16,13 +16,13 @@ type Kind string
 
 // Event kinds. SettingEvents can select any of them except Trail.
 const (
-	Login   Kind = "login"   // also failed ones, and SET ROLE
+	Login   Kind = "login"   // includes failed logins and SET ROLE
 	Rights  Kind = "rights"  // users, roles, grants, policies
 	DDL     Kind = "ddl"     // other DDL
 	Admin   Kind = "admin"   // other mutating controller API calls
 	Erasure Kind = "erasure" // permanent removal of rows
 	Write   Kind = "write"   // INSERT, UPDATE, DELETE, MERGE, COPY FROM, TRUNCATE
-	Query   Kind = "query"   // also exports
+	Query   Kind = "query"   // includes exports
 	Trail   Kind = "trail"   // the audit log itself: reads, retention, dropped entries
 )
 
@@ -49,7 +49,7 @@ type Entry struct {
 	ID          string `json:"id,omitempty"`
 	Instance    string `json:"instance"`
 	User        string `json:"user,omitempty"`
-	Role        string `json:"role,omitempty"` // by SET ROLE
+	Role        string `json:"role,omitempty"` // the role selected with SET ROLE
 	Client      string `json:"client,omitempty"`
 	Application string `json:"application,omitempty"`
 	Session     int32  `json:"session,omitempty"`
@@ -65,7 +65,7 @@ type Entry struct {
 	// Code is a SQLSTATE or an HTTP status.
 	Code   string `json:"code,omitempty"`
 	Detail string `json:"detail,omitempty"`
-	Micros int64  `json:"micros,omitempty"` // how long it took
+	Micros int64  `json:"micros,omitempty"` // duration of the operation
 	// Count is the number of similar events that the entry summarizes; 0 means one.
 	Count int64 `json:"count,omitempty"`
 	// Context is nil if the statement cannot be replayed.

@@ -109,7 +109,8 @@ func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
 		return nil
 	}
 	e := Entry{Kind: Login, Action: a.Protocol, Outcome: OK, User: a.User, Client: a.Addr, Detail: string(a.Method)}
-	emergency := a.Method == auth.ByEmergency // always recorded, never rejected
+	// An emergency login is always recorded, and is never rejected because of an audit failure.
+	emergency := a.Method == auth.ByEmergency
 	switch {
 	case a.Ended:
 		e.Action, e.Outcome, e.Detail = "session ended", Refused, a.Err.Error()

@@ -20,7 +20,8 @@ const (
 	SettingExcept    = SettingPrefix + "except_users"
 	SettingRetention = SettingPrefix + "retention"
 	SettingMaxBytes  = SettingPrefix + "max_bytes"
-	// SendPrefix is followed by the name of a receiver.
+	// SendPrefix is the prefix of the settings that export the audit log. The rest of the key names
+	// the destination.
 	SendPrefix = SettingPrefix + "send."
 )
 
@@ -43,7 +44,8 @@ var (
 type Policy struct {
 	// Kinds lists the recorded events. Rejections are recorded for every kind.
 	Kinds []Kind
-	// Buffered is true if logins, writes and queries do not wait for their entries.
+	// Buffered is true if logins, writes and queries proceed without waiting for their audit
+	// entries to become durable.
 	Buffered bool
 	// Shapes strips constants from logged queries.
 	Shapes bool

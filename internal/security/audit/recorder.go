@@ -57,7 +57,7 @@ type Recorder struct {
 	cfg    Config
 	source string
 	ids    atomic.Uint64
-	wake   chan struct{} // there are entries
+	wake   chan struct{} // signals that entries are queued
 	hurry  chan struct{} // skips the Linger delay
 	logins loginTracker
 	stop   func() // ends run and waits for it; nil before Start
@@ -66,7 +66,7 @@ type Recorder struct {
 	queue   []*batch   // the first may be in flight; the last accepts entries until closed
 	queued  int        // bytes
 	dropped int64      // dropped entries not yet reported in the log
-	number  uint64     // of the latest batch
+	number  uint64     // sequence number of the latest batch
 	lastErr error      // last error of the in-flight batch
 	since   time.Time  // first attempt of the in-flight batch, or zero
 }
@@ -120,8 +120,8 @@ func (r *Recorder) AddSync(e Entry) error {
 	}
 }
 
-// Require is AddSync for an operation that the caller aborts on error. It queues nothing while the
-// log is known to be unavailable.
+// Require is like AddSync, for an operation that the caller aborts if its entry cannot be logged.
+// It queues nothing while the log is known to be unavailable.
 func (r *Recorder) Require(e Entry) error {
 	if err := r.Err(); err != nil {
 		return err
@@ -160,7 +160,7 @@ func (r *Recorder) enqueue(e *Entry) *batch {
 	buf.Reset()
 	enc := json.NewEncoder(buf)
 	enc.SetEscapeHTML(false)
-	err := enc.Encode(e) // only a year of five digits fails
+	err := enc.Encode(e) // fails only for a timestamp after the year 9999
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -180,7 +180,7 @@ func (r *Recorder) enqueue(e *Entry) *batch {
 	return b
 }
 
-// open returns the batch that takes entries; mu is held.
+// open returns the batch to which new entries are appended. The caller holds mu.
 func (r *Recorder) open() *batch {
 	if n := len(r.queue); n > 0 && !r.queue[n-1].closed {
 		return r.queue[n-1]

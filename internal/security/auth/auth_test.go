@@ -238,7 +238,7 @@ func TestSameSite(t *testing.T) {
 	f("HEAD", "http://evil.example", 403)
 	f("GET", "http://db.example:9000", 404)
 	f("GET", "", 404)
-	query = "ui/query?sql=SELECT+1" // a link to the console, which runs nothing by itself
+	query = "ui/query?sql=SELECT+1" // allowed, because the console does not run a linked query automatically
 	f("GET", "http://wiki.example", 404)
 }
 

@@ -18,8 +18,9 @@ const EmergencyUser = "emergency"
 // MaxEmergencyTime is the maximum lifetime of an emergency file.
 const MaxEmergencyTime = 24 * time.Hour
 
-// emergencyFile grants full access at the process that reads it. Write access is sufficient proof:
-// the writer could also read the cluster secret, and use it without leaving a trace.
+// emergencyFile is the content of the break-glass credentials file, which grants full access at the
+// process that reads it. Being able to write the file is sufficient authorization: such a user
+// could also read the cluster secret, and use it without leaving a trace.
 type emergencyFile struct {
 	Verifier string    `json:"verifier"`
 	Until    time.Time `json:"until"`

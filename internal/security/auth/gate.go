@@ -26,8 +26,8 @@ type Account struct {
 type Accounts interface {
 	// Account returns the account of a user; ok is false when there is none.
 	Account(user string) (a Account, ok bool)
-	// Superuser reports whether a principal may do everything, which a role can allow even if the
-	// account does not.
+	// Superuser reports whether a principal is a superuser, either through its account or through
+	// one of its roles.
 	Superuser(p *Principal) bool
 	// Disabled reports whether a role of that name exists and may not log in. Such a name is
 	// rejected whichever identity provider authenticates it.
@@ -68,7 +68,7 @@ func IsAdmin(ctx context.Context) bool {
 // came over loopback.
 const LoopbackUser = "admin"
 
-// clusterUser is the user of a request that proved the cluster secret.
+// clusterUser is the user name of a request that authenticated with the cluster secret.
 const clusterUser = "cluster"
 
 // Gate authenticates HTTP and PostgreSQL clients by local or LDAP password, client certificate,

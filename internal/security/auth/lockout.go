@@ -21,7 +21,8 @@ type Lockout struct {
 	Disable func(ctx context.Context, user string) error
 }
 
-// EnableLockout starts counting wrong passwords. Observers see a lockout as an ended session.
+// EnableLockout locks users out after too many consecutive wrong passwords. A lockout is reported
+// to observers (see Observe) as an Attempt with Ended set.
 func (g *Gate) EnableLockout(l Lockout) {
 	f := &failures{inRow: map[string]int{}}
 	g.Observe(func(a Attempt) error {

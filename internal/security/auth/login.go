@@ -33,7 +33,8 @@ type Login struct {
 	// Until is when the credentials expire; zero means never.
 	Until time.Time
 
-	// creator minted the token. customRoles is true if the token has its own roles or attributes.
+	// creator is the principal that created the token. customRoles is true if the token has its own
+	// roles or attributes.
 	creator     *Principal
 	customRoles bool
 	// verifier, if set, invalidates the login when the password changes.
@@ -83,7 +84,8 @@ const (
 	ErrBadLogin = loginError("user name or password is missing or wrong")
 	// ErrProviderUnavailable is wrapped when an identity provider does not respond.
 	ErrProviderUnavailable = loginError("the identity provider is unavailable")
-	// ErrUnobserved wraps the error of an observer.
+	// ErrUnobserved rejects a login because a callback registered with Gate.Observe, such as the
+	// audit log, has failed.
 	ErrUnobserved = loginError("could not record the login in the audit log")
 	// ErrExpired means that the credentials expired or were revoked.
 	ErrExpired = loginError("the session or token has expired or was revoked: log in again, or get a new token")

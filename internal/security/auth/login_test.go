@@ -216,7 +216,8 @@ func FuzzTicket(f *testing.F) {
 }
 
 func TestOpenSessionsEnd(t *testing.T) {
-	// f opens a session, applies then, and checks that the session ends in time (0 means never).
+	// f opens a session, calls the function then, and checks that the session ends within the given
+	// time (0 means that it must not end).
 	f := func(name string, open func(*gateFixture) *Login, then func(*gateFixture), within time.Duration) {
 		t.Run(name, func(t *testing.T) {
 			testutil.Bubble(t, func(t *testing.T) {
@@ -273,7 +274,7 @@ func TestLDAPOutage(t *testing.T) {
 		time.Sleep(CacheTime)
 		f("eve", "listed", ErrProviderUnavailable)
 		f("ann", "secret", nil)
-		f("ann", "listed", ErrBadLogin) // the directory is not asked about users of the cluster
+		f("ann", "listed", ErrBadLogin) // LDAP is not consulted for local users
 		time.Sleep(forwardedTTL)
 		b.expect(passed, ErrExpired.Error())
 	})

@@ -8,9 +8,9 @@ import (
 	"sync"
 )
 
-// TrustedLoopback reports whether a request came over loopback and was meant
-// for it. The Host header must name loopback, which defeats DNS rebinding, and
-// an Origin, if any, must be the same host.
+// TrustedLoopback reports whether a request arrived over the loopback interface and was also
+// addressed to it. The Host header must be a loopback name, which defeats DNS rebinding, and an
+// Origin, if any, must be the same host.
 func TrustedLoopback(r *http.Request) bool {
 	peer, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil || !isLoopbackHost(peer) || !isLoopbackHost(hostOnly(r.Host)) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// CallbackPath is where a provider sends a browser back to.
+// CallbackPath is the path to which the OIDC provider redirects the browser after a login.
 const CallbackPath = "/v1/login/oidc/callback"
 
 const (
@@ -17,14 +17,14 @@ const (
 	flowSeconds = 600
 )
 
-// ErrNoIssuer is returned to browsers where no provider is set.
+// ErrNoIssuer is returned for a browser login if no OIDC provider is configured.
 const ErrNoIssuer = loginError("no OpenID Connect provider is configured: see --identity-file")
 
 // ownPage matches allowed post-login redirects. It excludes dot segments and backslashes to prevent
 // open redirects.
 var ownPage = regexp.MustCompile(`^/ui/[\w/%-]*(\?[^\\\x00-\x20]*)?$`)
 
-// HasIssuer reports whether browsers can log in at a provider.
+// HasIssuer reports whether an OIDC provider is configured for browser logins.
 func (g *Gate) HasIssuer() bool { return g.providers().Issuer != nil }
 
 func (g *Gate) flow(r *http.Request, seed string) Flow {
@@ -36,7 +36,8 @@ func (g *Gate) flow(r *http.Request, seed string) Flow {
 	return Flow{Callback: scheme + r.Host + CallbackPath, State: part("state"), Nonce: part("nonce"), Verifier: part("verifier")}
 }
 
-// setFlow uses SameSite=Lax because the browser returns from the provider's site.
+// setFlow sets the cookie that holds the state of an OIDC login. It uses SameSite=Lax because the
+// browser returns from the provider's site.
 func setFlow(w http.ResponseWriter, r *http.Request, value string, seconds int) {
 	http.SetCookie(w, &http.Cookie{Name: flowCookie, Value: value, Path: CallbackPath, MaxAge: seconds,
 		HttpOnly: true, Secure: overTLS(r), SameSite: http.SameSiteLaxMode})

@@ -49,11 +49,12 @@ func (c *Checker) Check(verifier, password string) bool {
 	return true
 }
 
-// hash runs on every HTTP request. The result never leaves the process, so a key prefix suffices
-// instead of an HMAC.
+// hash returns the cache key for a verifier and password. It runs on every HTTP request and the
+// result never leaves the process, so it prefixes the input with a secret instead of computing an
+// HMAC.
 func (c *Checker) hash(verifier, password string) [sha256.Size]byte {
 	b := append(make([]byte, 0, 256), c.key[:]...)
-	b = append(append(b, verifier...), 0) // a verifier holds no zero byte
+	b = append(append(b, verifier...), 0) // NUL is an unambiguous separator, because a verifier never contains one
 	return sha256.Sum256(append(b, password...))
 }
 

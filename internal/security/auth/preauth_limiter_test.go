@@ -49,7 +49,7 @@ func TestPreAuthLimiterEvictsOldest(t *testing.T) {
 	})
 }
 
-// caller is a connection from an address.
+// caller is a fake connection with a given remote address.
 type caller struct {
 	net.Conn
 	from string

@@ -36,7 +36,7 @@ type Issuer interface {
 
 // Flow holds the parameters of one authorization code flow, shared by Begin and Finish.
 type Flow struct {
-	// Callback is where the provider sends the browser back to.
+	// Callback is the URL to which the provider redirects the browser.
 	Callback string
 	// State, Nonce and the PKCE Verifier bind the response, token and code to the browser.
 	State, Nonce, Verifier string

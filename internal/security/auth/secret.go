@@ -27,7 +27,7 @@ type clusterToken string
 
 var _ credentials.PerRPCCredentials = clusterToken("")
 
-// ClusterToken returns call credentials that prove the cluster secret, for
+// ClusterToken returns call credentials that send the cluster secret, for
 // grpc.WithPerRPCCredentials. An empty secret sends nothing.
 func ClusterToken(secret string) credentials.PerRPCCredentials { return clusterToken(secret) }
 

@@ -14,7 +14,7 @@ const SessionCookie = "alluvium_session"
 // sessionTime is the browser session lifetime for local users.
 const sessionTime = 12 * time.Hour
 
-// sessionPrefix begins the tokens of sessions.
+// sessionPrefix is the prefix of session tokens.
 const sessionPrefix = "session."
 
 // Session returns a session token for a local user, or "" if the user is unknown. Brokers of all
@@ -103,7 +103,7 @@ func (g *Gate) startSession(w http.ResponseWriter, r *http.Request, l Login) (er
 	return nil
 }
 
-// earlier returns the earlier expiry. A zero a means never.
+// earlier returns the earlier of two expiry times. If a is zero, it counts as never expiring.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || b.Before(a) {
 		return b

@@ -36,7 +36,7 @@ type Throttle struct {
 	seed maphash.Seed
 
 	mu     sync.Mutex
-	debt   map[throttleKey]time.Time // when it will be paid
+	debt   map[throttleKey]time.Time // when each key's accumulated penalty will have elapsed
 	exempt map[throttleKey]time.Time // expiry of each user's exemption from the address debt
 }
 
@@ -105,7 +105,7 @@ func (p *Throttle) Wait(ctx context.Context, user, addr string) (done func(right
 	return done, retry.Wait(ctx, wait)
 }
 
-// add changes a debt; the caller holds mu.
+// add adjusts the accumulated penalty time of a key. The caller holds mu.
 func (p *Throttle) add(k throttleKey, d time.Duration) {
 	now := p.now()
 	dropPast(p.debt, now)
@@ -120,7 +120,8 @@ func (p *Throttle) add(k throttleKey, d time.Duration) {
 	}
 }
 
-// recordSuccess grants an exemption, clearing all others if the map is full. The caller holds mu.
+// recordSuccess exempts a user who has logged in from the penalty of the client's address. If the
+// map of exemptions is full, it is cleared first. The caller holds mu.
 func (p *Throttle) recordSuccess(k throttleKey) {
 	now := p.now()
 	dropPast(p.exempt, now)

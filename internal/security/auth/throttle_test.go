@@ -83,7 +83,7 @@ func TestThrottleExemptsReturningUsers(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		p := NewThrottle(nil)
 		attempt(t, p, "grafana", "10.0.0.1:5", true)
-		for range 10 { // more than can wait
+		for range 10 { // enough wrong guesses to push the delay past maxThrottleWait
 			for i := range 500 {
 				go func() {
 					if done, err := p.Wait(context.Background(), fmt.Sprint("user", i), "10.0.0.1:5"); err == nil {
@@ -99,7 +99,7 @@ func TestThrottleExemptsReturningUsers(t *testing.T) {
 		if d := attempt(t, p, "grafana", "10.0.0.1:9", true); d != 0 {
 			t.Errorf("a returning user waited %v", d)
 		}
-		time.Sleep(time.Minute) // the guesses end
+		time.Sleep(time.Minute) // let the waiting goroutines finish
 	})
 }
 

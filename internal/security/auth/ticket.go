@@ -25,11 +25,11 @@ type ticket struct {
 	Before int64 `json:"before,omitempty"`
 }
 
-// Uses of tickets.
+// The purposes for which a ticket is issued.
 const (
-	useLogin     = "login"  // by people and services
-	useForwarded = "passed" // from one process of the cluster to another
-	useOnly      = "only "  // followed by the only resource allowed
+	useLogin     = "login"  // a login by a user or an external service
+	useForwarded = "passed" // a login forwarded from one cluster process to another
+	useOnly      = "only "  // a prefix, followed by the only resource that the ticket allows
 )
 
 const ticketPrefix = "alluvium1."

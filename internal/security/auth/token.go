@@ -12,7 +12,7 @@ import (
 	"unicode"
 )
 
-// Bounds of tokens.
+// Limits on tokens.
 const (
 	MaxTokenTime = 24 * time.Hour
 	// maxTokenBytes keeps tokens within the limits on HTTP headers and pre-login messages.
@@ -52,7 +52,9 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	maker := by.Principal
 	l = &Login{Method: ByToken, Until: g.now().Add(req.Life).Truncate(time.Second), creator: maker, customRoles: len(req.Roles) > 0}
 	switch {
-	case maker.External && by.Until.IsZero(): // LDAP is not rechecked for tokens
+	case maker.External && by.Until.IsZero():
+		// Cap the lifetime, because the creator's LDAP entry is not rechecked when the token is
+		// used.
 		l.Until = earlier(g.now().Add(g.providers().SessionTime).Truncate(time.Second), l.Until)
 	case maker.External:
 		l.Until = earlier(by.Until, l.Until)
@@ -95,7 +97,7 @@ func (req *TokenRequest) check() error {
 	return nil
 }
 
-// IsToken reports whether a string has the form of what Mint returns.
+// IsToken reports whether a string looks like a token returned by Mint.
 func IsToken(text string) bool { return strings.HasPrefix(text, ticketPrefix) }
 
 // Linked authenticates a token from a URL and returns the one resource it allows. The caller must

@@ -22,13 +22,14 @@ import (
 // Iterations is the PBKDF2 iteration count of new verifiers, as PostgreSQL's.
 const Iterations = 4096
 
-// maxIterations bounds the count of a parsed verifier, so that a bad one
-// cannot make a login cost minutes.
+// maxIterations limits the iteration count of a parsed verifier, so that a malicious verifier
+// cannot make a login take minutes.
 const maxIterations = 1 << 22
 
 const (
 	verifierScheme = "SCRAM-SHA-256"
-	// maxPasswordBytes bounds what is prepared and hashed.
+	// maxPasswordBytes limits the length of a password, and thus the cost of normalizing and
+	// hashing it.
 	maxPasswordBytes = 4096
 	saltBytes        = 16
 )

@@ -154,8 +154,8 @@ var suites = []uint16{
 }
 
 // ForClients returns the config for a client-facing port, or nil without a certificate. Clients
-// that send RoleName as SNI are treated as peers. otherwise optionally supplies a fallback
-// certificate.
+// that send RoleName as SNI are treated as peers. The optional parameter otherwise supplies a
+// fallback certificate.
 func (t *TLS) ForClients(otherwise func(*tls.ClientHelloInfo) (*tls.Certificate, error)) *tls.Config {
 	shown := otherwise
 	switch {
@@ -263,7 +263,8 @@ func (t *TLS) Dialer() Dialer {
 
 // Expiry is the expiration time of a certificate in use.
 type Expiry struct {
-	// Of is "role", "authority" or "clients".
+	// Of identifies the certificate: "role" (this process's cluster certificate), "authority" (the
+	// CA) or "clients" (the one presented to clients).
 	Of   string
 	File string
 	At   time.Time

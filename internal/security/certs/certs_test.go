@@ -74,7 +74,7 @@ func call(t *testing.T, from Dialer, to *TLS, text string) string {
 		return err.Error()
 	}
 	defer c.Close()
-	io.WriteString(c, text) // the read fails as well
+	io.WriteString(c, text) // a write error makes the read below fail
 	back := make([]byte, len(text))
 	if _, err := io.ReadFull(c, back); err != nil || string(back) != text {
 		return fmt.Sprint("failed: ", err)

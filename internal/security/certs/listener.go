@@ -61,7 +61,7 @@ type Conn struct {
 	stream io.ReadWriter
 	err    error
 	tls    *tls.Conn
-	secure atomic.Bool // tls is set
+	secure atomic.Bool // true once the tls field is set
 }
 
 var errPlain = errors.New("the connection is not encrypted, but TLS is required")
@@ -101,7 +101,9 @@ func (c *Conn) begin() {
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.once.Do(c.begin); c.err != nil {
-		return 0, &net.OpError{Op: "read", Net: "tcp", Addr: c.RemoteAddr(), Err: c.err} // servers send no response to this error type
+		// Wrap the error as a network read error, so that the server closes the connection without
+		// sending a response.
+		return 0, &net.OpError{Op: "read", Net: "tcp", Addr: c.RemoteAddr(), Err: c.err}
 	}
 	return c.stream.Read(p)
 }
@@ -126,7 +128,7 @@ func (c *Conn) Close() error {
 	return c.tls.Close()
 }
 
-// rewound is a connection whose first bytes are read again.
+// rewound is a connection that first replays the bytes that were consumed to detect TLS.
 type rewound struct {
 	net.Conn
 	head bytes.Reader

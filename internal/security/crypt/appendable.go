@@ -76,7 +76,7 @@ func (g *appendableFile) Size() (int64, error) {
 	return starts[len(starts)-1], nil
 }
 
-// recordOf returns the record that has an offset.
+// recordOf returns the index of the record that contains a plaintext offset.
 func recordOf(starts []int64, off int64) int {
 	i, exact := slices.BinarySearch(starts, off)
 	if !exact {
@@ -119,7 +119,9 @@ func (g *appendableFile) Write(p []byte) (n int, err error) {
 		return 0, err
 	}
 	for batch := range slices.Chunk(p, batchChunks*chunkBytes) {
-		starts := g.records() // readers cannot see appended elements yet
+		// Appending to this slice without the lock is safe, because readers still use the old
+		// length.
+		starts := g.records()
 		out := s.buffer(batchChunks * (chunkBytes + recordOverhead))[:0]
 		for record := range slices.Chunk(batch, chunkBytes) {
 			off := starts[len(starts)-1]

@@ -44,7 +44,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Form is how a file is laid out.
+// Form is the on-disk layout of a possibly encrypted file.
 type Form byte
 
 // The forms of files.

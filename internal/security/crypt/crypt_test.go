@@ -321,7 +321,7 @@ func TestBox(t *testing.T) {
 	check(os.Remove(filepath.Join(dir, "a")))
 	ring.Check(t.Context(), "file:a")
 	box.left = 0
-	second := must(box.Encrypt(text(40), []byte("2"))) // the pinned data key still works
+	second := must(box.Encrypt(text(40), []byte("2"))) // works without the master key, because the data key stays cached
 	if !bytes.Equal(must(box.Decrypt(first, []byte("1"))), text(40)) || !bytes.Equal(must(box.Decrypt(second, []byte("2"))), text(40)) || bytes.Contains(first, []byte(marker)) {
 		t.Error("messages do not round-trip, or are not encrypted")
 	}

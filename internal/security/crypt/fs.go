@@ -70,7 +70,9 @@ func (s *fileSystem) Create(name string) (vfs.File, error) {
 	if form == Clear {
 		return s.FS.Create(name)
 	}
-	h, aead, err := begin(context.Background(), s.keys, key, form) // first, so a key failure does not truncate the file
+	// Fetch the key before creating the file, so that a key failure does not truncate an existing
+	// file.
+	h, aead, err := begin(context.Background(), s.keys, key, form)
 	if err != nil {
 		return nil, pathError("create", name, err)
 	}
@@ -151,7 +153,8 @@ func (s *fileSystem) wrap(name string, f vfs.File) (out vfs.File, err error) {
 		return openAppendable(f, aead, stored)
 	}
 	size, err := plainBytes(stored)
-	if err == nil && size == 0 { // no later read would authenticate an empty file
+	if err == nil && size == 0 {
+		// Verify the authentication tag of an empty file now, because no later read would.
 		_, err = io.ReadAll(&reader{from: io.NewSectionReader(f, headerBytes, tagBytes), aead: aead})
 	}
 	return &writeOnceFile{File: f, w: &writer{aead: aead, size: size, err: errFinished}}, err

@@ -25,7 +25,8 @@ type LogCipher struct {
 	ciphers map[string]cipher.AEAD // decryption cache, by header
 }
 
-// maxMessages is how many messages share a key: far fewer than random nonces allow.
+// maxMessages is the number of messages that are encrypted with one derived key. It is far below
+// the safe limit for AES-GCM with random nonces.
 const maxMessages = 1 << 24
 
 // errNoKey is returned when a nil LogCipher is given ciphertext.

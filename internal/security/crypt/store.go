@@ -176,7 +176,9 @@ func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) e
 	if err != nil {
 		return err
 	}
-	if o.form == Clear { // not cached, because later encryption would go undetected
+	if o.form == Clear {
+		// Do not cache that an object is plaintext. If it were encrypted later, reads would return
+		// ciphertext without an error.
 		return s.Store.GetRange(ctx, key, off, p)
 	}
 	s.remember(key, o)

@@ -146,7 +146,7 @@ func (w *writer) seal(out, chunk []byte, s *scratch) []byte {
 	return w.aead.Seal(out, s.nonce.of(w.chunks-1), chunk, nil)
 }
 
-// Close writes the last chunk, unless that was done.
+// Close writes the final chunk if it has not been written yet.
 func (w *writer) Close() error {
 	if w.err == nil {
 		s := scratches.Get().(*scratch)

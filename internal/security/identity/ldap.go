@@ -42,7 +42,7 @@ type LDAPConfig struct {
 }
 
 const (
-	// ldapPrefix begins the names of the directory's users.
+	// ldapPrefix is prepended to the names of LDAP users.
 	ldapPrefix     = "ldap:"
 	maxConnections = 16
 )
@@ -237,10 +237,11 @@ func (d *LDAP) findUser(c *ldap.Conn, user string) (*ldap.Entry, error) {
 	return found[0], nil
 }
 
-// noAttributes asks a search for names alone (RFC 4511, 4.5.1.8).
+// noAttributes makes an LDAP search return only DNs, without attributes (RFC 4511, 4.5.1.8).
 const noAttributes = "1.1"
 
-// principal uses the entry's canonical name, because LDAP also matches "Ann " to "ann".
+// principal builds the principal for an LDAP entry. It uses the name stored in the entry, not the
+// one that the client sent, because LDAP also matches "Ann " to "ann".
 func (d *LDAP) principal(c *ldap.Conn, e *ldap.Entry) (*auth.Principal, error) {
 	name, groups := e.GetEqualFoldAttributeValue(d.cfg.UserAttribute), e.GetEqualFoldAttributeValues("memberOf")
 	if d.cfg.GroupBase != "" {

@@ -43,7 +43,7 @@ type OIDCConfig struct {
 }
 
 const (
-	// oidcPrefix begins the names of the provider's users.
+	// oidcPrefix is prepended to the names of OIDC users.
 	oidcPrefix = "oidc:"
 	// keysTime is the JWKS refresh interval. staleTime bounds the use of cached keys during an
 	// outage, so that revoked keys eventually stop working.
@@ -101,8 +101,9 @@ func NewOIDC(cfg OIDCConfig, log *slog.Logger) (o *OIDC, err error) {
 	return o, cfg.check()
 }
 
-// current returns the metadata, refreshing it if it is old or lacks returns true. During a routine
-// refresh, other logins use the cached copy.
+// current returns the provider's metadata. It refreshes the cached copy if that is old or if the
+// callback lacks reports that something is missing from it. During a routine refresh, other logins
+// use the cached copy.
 func (o *OIDC) current(ctx context.Context, lacks func(*providerMetadata) bool) (*providerMetadata, error) {
 	p := o.cached.Load()
 	switch usable := p != nil && o.now().Sub(p.at) < staleTime && !lacks(p); {
@@ -285,7 +286,8 @@ func (c claims) find(name string) any {
 	return nil
 }
 
-// maxExact is where float64 starts rounding integers, which could yield another user's ID.
+// maxExact is the magnitude from which float64 rounds integers. A rounded numeric claim could equal
+// another user's ID.
 const maxExact = 1 << 53
 
 // values returns a claim, or its elements, as strings.

@@ -22,7 +22,7 @@ type Sink interface {
 	Close() error
 }
 
-// Producer writes records to a topic of Kafka, in order.
+// Producer writes records to a Kafka topic, in order.
 type Producer interface {
 	Produce(ctx context.Context, key []byte, values [][]byte) error
 	Close() error
@@ -95,7 +95,8 @@ func (t Target) Open(ctx context.Context, cluster string, o Options) (Sink, erro
 	return syslog{t.u, cluster}, nil
 }
 
-// objects writes an object for each Send. Their names sort by the numbers of their first lines.
+// objects is a Sink that writes one S3 object per Send. The object names sort by the sequence
+// number of their first line.
 type objects struct {
 	objstore.Store
 	cluster string

@@ -34,7 +34,7 @@ func TestSyslog(t *testing.T) {
 			if err != nil {
 				return
 			}
-			if first { // a receiver that dies
+			if first { // simulate a receiver crash on the first connection
 				conn.(*net.TCPConn).SetLinger(0)
 			} else {
 				text, _ := io.ReadAll(conn)

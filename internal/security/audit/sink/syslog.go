@@ -52,7 +52,7 @@ func (s syslog) Send(ctx context.Context, _ uint64, lines [][]byte) error {
 			return err
 		}
 	}
-	if !ok { // datagrams
+	if !ok { // UDP has no connection to half-close
 		return nil
 	}
 	if err := stream.CloseWrite(); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/certs"
 )
 
-// Entry is the attributes of an entry of a directory. Its password is userPassword.
+// Entry holds the attributes of an LDAP entry. The attribute userPassword is its password.
 type Entry map[string][]string
 
 // Directory is a fake LDAPS server with AND, equality and presence filters. Like real servers, it
@@ -33,7 +33,7 @@ type Directory struct {
 	entries map[string]Entry // by DN
 }
 
-// NewDirectory starts a directory, which ends with the test.
+// NewDirectory starts a fake LDAP server that stops when the test ends.
 func NewDirectory(t testing.TB, entries map[string]Entry) *Directory {
 	dir := t.TempDir()
 	a, _, err := certs.CreateAuthority(dir, time.Now())
@@ -80,7 +80,7 @@ func (d *Directory) serve(c net.Conn) {
 			return
 		}
 		for _, op := range d.answer(request.Children[1]) {
-			c.Write(sequence(request.Children[0], op).Bytes()) // the next read fails as well
+			c.Write(sequence(request.Children[0], op).Bytes()) // a write error makes the next read fail
 		}
 	}
 }

@@ -41,7 +41,7 @@ type Issuer struct {
 	codes  map[string]url.Values // authorization requests, by issued code
 }
 
-// NewIssuer starts a provider, which ends with the test.
+// NewIssuer starts a fake OIDC provider that stops when the test ends.
 func NewIssuer(t testing.TB, person Claims) *Issuer {
 	i := &Issuer{t: t, person: person, codes: map[string]url.Values{}}
 	i.Rotate()
@@ -51,7 +51,7 @@ func NewIssuer(t testing.TB, person Claims) *Issuer {
 	return i
 }
 
-// Rotate withdraws the key, and signs with a new one.
+// Rotate replaces the signing key and stops publishing the old one.
 func (i *Issuer) Rotate() {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -62,7 +62,7 @@ func (i *Issuer) Rotate() {
 	i.key = jose.JSONWebKey{Key: key, KeyID: rand.Text(), Use: "sig"}
 }
 
-// Key returns the key that signs.
+// Key returns the current signing key.
 func (i *Issuer) Key() jose.JSONWebKey {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -74,7 +74,7 @@ func (i *Issuer) Token(changed Claims) string {
 	return i.SignedBy(jose.SigningKey{Algorithm: jose.ES256, Key: i.Key()}, changed)
 }
 
-// SignedBy is Token with another key.
+// SignedBy is like Token but signs with the given key.
 func (i *Issuer) SignedBy(key jose.SigningKey, changed Claims) string {
 	c := Claims{"iss": i.URL, "aud": ClientID, "exp": time.Now().Add(48 * time.Hour).Unix()}
 	maps.Copy(c, i.person)

@@ -12,22 +12,22 @@ import (
 // secretKey marks the flags whose values are secrets.
 const secretKey = "alluvium-secret"
 
-// fileSuffix ends the name of the flag that names a file with the secret.
+// fileSuffix turns the name of a secret flag into the name of the flag that reads the secret from a
+// file, as in --password-file.
 const fileSuffix = "-file"
 
 // SecretVar adds the flag --name for a secret and --name-file for a file that
 // holds it. Apply reads the file.
 func SecretVar(flags *pflag.FlagSet, p *string, name, usage string) {
 	flags.StringVar(p, name, "", usage+"; prefer --"+name+fileSuffix+" or "+EnvName(name))
-	flags.SetAnnotation(name, secretKey, []string{"true"}) // cannot fail: the flag is there
+	flags.SetAnnotation(name, secretKey, []string{"true"}) // cannot fail: the flag was just defined
 	flags.String(name+fileSuffix, "", "file containing the "+strings.ReplaceAll(name, "-", " "))
 }
 
 func isSecret(f *pflag.Flag) bool { return f.Annotations[secretKey] != nil }
 
-// OnCommandLine returns the names of secrets that were given on the command
-// line, where every user of the machine can read them. It is to be called
-// before Apply.
+// OnCommandLine returns the names of secrets that were given on the command line, where every user
+// of the machine can read them. Call it before Apply.
 func OnCommandLine(flags *pflag.FlagSet) []string {
 	var out []string
 	flags.Visit(func(f *pflag.Flag) {
@@ -54,7 +54,8 @@ func givenBy(flags *pflag.FlagSet) sources {
 	return given
 }
 
-// readSecrets fills the secrets for which a file is given.
+// readSecrets sets each secret flag that is still empty from the file that its -file flag names, if
+// any.
 func readSecrets(flags *pflag.FlagSet) error {
 	var errs []error
 	flags.VisitAll(func(f *pflag.Flag) {

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Prefix begins the names of environment variables.
+// Prefix is the common prefix of all environment variables that set flags.
 const Prefix = "ALLUVIUM_"
 
 // EnvName returns the environment variable of a flag.
@@ -91,7 +91,7 @@ func sortedKeys(m map[string]string) []string {
 	return keys
 }
 
-// Dump returns the settings in force, with the values of secrets hidden.
+// Dump returns the effective settings, with the values of secrets hidden.
 func Dump(flags *pflag.FlagSet) map[string]string {
 	out := map[string]string{}
 	flags.VisitAll(func(f *pflag.Flag) {

@@ -5,11 +5,11 @@ import "fmt"
 // Level is a SIMD instruction set. Each level includes the lower ones.
 type Level uint8
 
-// The levels.
+// The SIMD levels, in ascending order.
 const (
-	Plain  Level = iota // none
-	AVX2                // registers of 256 bits
-	AVX512              // registers of 512 bits
+	Plain  Level = iota // portable scalar code
+	AVX2                // 256-bit registers
+	AVX512              // 512-bit registers
 )
 
 // String returns the level's name. ParseLimit accepts it, except that Plain is "off" there.

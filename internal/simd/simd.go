@@ -12,9 +12,10 @@ import (
 	"time"
 )
 
-// Kernel is a loop with several versions that give the same results.
+// Kernel is a hot loop with a scalar implementation and SIMD variants that produce the same
+// results.
 type Kernel struct {
-	// Name is made of the package and the loop.
+	// Name identifies the kernel by its package and its loop.
 	Name string
 	// Levels lists the implemented levels in ascending order, starting with Plain.
 	Levels []Level
@@ -47,8 +48,8 @@ func Func[F any](name string, slot *F, run func(), variants ...Variant[F]) Kerne
 	return k
 }
 
-// Switch returns a kernel whose callers branch on *slot. Unlike with Func, direct calls keep
-// arguments from escaping.
+// Switch returns a kernel whose callers branch on *slot and call the variant directly. Func calls
+// through a function pointer instead, which makes the arguments escape to the heap.
 func Switch(name string, slot *Level, run func(), variants ...Level) Kernel {
 	return Kernel{Name: name, Levels: append([]Level{Plain}, variants...), Run: run, Set: func(l Level) { *slot = l }}
 }
@@ -57,7 +58,7 @@ func Switch(name string, slot *Level, run func(), variants ...Level) Kernel {
 type Choice struct {
 	Name  string
 	Level Level
-	// Highest is the highest level that there was to choose from.
+	// Highest is the highest level that was available for the kernel.
 	Highest Level
 	// Gain is the speedup over the scalar version, or 0 if it was not measured.
 	Gain float64
@@ -75,7 +76,7 @@ var registry struct {
 func Register(kernels ...Kernel) {
 	limit, err := ParseLimit(os.Getenv("ALLUVIUM_SIMD"))
 	if err != nil {
-		limit = Plain // commands report the error, see Choose
+		limit = Plain // Choose reports the invalid setting later
 	}
 	for _, k := range kernels {
 		k.Levels = slices.DeleteFunc(k.Levels, func(l Level) bool { return l > Highest() })
@@ -112,7 +113,7 @@ func (k *Kernel) use(limit Level) Choice {
 	return Choice{Name: k.Name, Level: l, Highest: l}
 }
 
-// within returns the levels up to a limit.
+// within returns the kernel's implemented levels that do not exceed limit.
 func (k *Kernel) within(limit Level) []Level {
 	n := 0
 	for n < len(k.Levels) && k.Levels[n] <= limit {
@@ -150,8 +151,8 @@ func (k *Kernel) choose(limit Level) Choice {
 }
 
 const (
-	rounds = 24 // samples of each version
-	runs   = 4  // runs in a sample
+	rounds = 24 // timing samples per variant
+	runs   = 4  // kernel runs per sample
 )
 
 // Time returns each level's fastest sample. Samples are short so that some avoid preemption, and
@@ -183,8 +184,8 @@ func Kernels() []Kernel { return registry.kernels }
 // Choices returns each kernel's active variant.
 func Choices() []Choice { return registry.choices }
 
-// Summary names the highest active level and the kernels below their maximum, as in "avx2 but
-// unpack64 plain".
+// Summary returns the highest active level, followed by the kernels that run below their highest
+// available level, as in "avx2 except unpack64 plain".
 func Summary() string {
 	top := Plain
 	var below []string

@@ -118,10 +118,10 @@ type About struct{ Schema, Table, Column, Constraint string }
 // ErrQuota is wrapped when a query exceeds a rate limit.
 var ErrQuota = errors.New("too many queries")
 
-// ErrDisabled is wrapped by the errors of queries of a table that is out of service.
+// ErrDisabled is wrapped by the error for a query on a disabled table.
 var ErrDisabled = errors.New("table is disabled")
 
-// ErrTenant is wrapped by the errors of queries for tables of another broker tenant.
+// ErrTenant is wrapped by the error for a query on a table that belongs to another broker tenant.
 var ErrTenant = errors.New("it is served by other brokers")
 
 func (e *Error) Error() string { return e.Message }
@@ -138,7 +138,7 @@ func New(code, format string, args ...any) *Error {
 // longestArg limits each string argument of a message, in bytes.
 const longestArg = 1000
 
-// clip shortens the long strings among the arguments of a message.
+// clip truncates the string arguments of a message that exceed longestArg.
 func clip(args []any) []any {
 	cut := false
 	for i, a := range args {
@@ -182,7 +182,7 @@ func (e *Error) On(a About) *Error {
 	return e
 }
 
-// Unsupported returns 0A000 naming a construct that is not supported.
+// Unsupported returns a feature_not_supported error (0A000) that names the unsupported construct.
 func Unsupported(what string) *Error {
 	return New(FeatureNotSupported, "%s is not supported", what)
 }

@@ -23,7 +23,7 @@ This page is generated from ` + "`internal/sqlerr/states.go`" + `.
 |---|---|---|---|
 `
 
-// TestErrorsPage compares docs/reference/error-codes.md with the list.
+// TestErrorsPage checks that docs/reference/error-codes.md matches States.
 func TestErrorsPage(t *testing.T) {
 	const page = "../../docs/reference/error-codes.md"
 	var b strings.Builder
@@ -47,7 +47,7 @@ func TestErrorsPage(t *testing.T) {
 // raised matches SQLSTATE literals in calls to New and in constant declarations.
 var raised = regexp.MustCompile(`(?:sqlerr\.New\(|^\s*\w+\s*(?::?=)\s*)"([0-9A-Z]{5})"`)
 
-// TestStatesAreListed looks for codes in the source that the list lacks.
+// TestStatesAreListed checks that every SQLSTATE in the source code is listed in States.
 func TestStatesAreListed(t *testing.T) {
 	known := map[string]bool{}
 	for _, s := range States {

@@ -2,8 +2,9 @@ package testutil
 
 import "flag"
 
-// ScaleFlag is Scale for a quantity that has a command-line flag, whose current value is value.
-// A flag that is given explicitly overrides the tier.
+// ScaleFlag is like Scale for a quantity that the command-line flag name can override. value is the
+// flag's current value. ScaleFlag returns short only under -short, and only if the flag was not
+// given explicitly.
 func ScaleFlag[T any](name string, short, value T) T {
 	explicit := false
 	flag.Visit(func(f *flag.Flag) { explicit = explicit || f.Name == name })

@@ -19,8 +19,8 @@ func Slow(t testing.TB) {
 	}
 }
 
-// SlowUnlessRace is Slow for a test that provokes races between goroutines: `make race` runs the
-// test although it passes -short.
+// SlowUnlessRace is like Slow, but does not skip the test under the race detector. Use it for tests
+// that provoke races, which `make race` must run even though it passes -short.
 func SlowUnlessRace(t testing.TB) {
 	t.Helper()
 	if !RaceEnabled {
@@ -57,7 +57,8 @@ func Eventually(t testing.TB, check func() error) {
 	EventuallyWithin(t, Timeout, check)
 }
 
-// EventuallyWithin is Eventually for a test whose deadline is part of the behavior it asserts.
+// EventuallyWithin is like Eventually with a custom timeout. Use it only if the deadline is part of
+// the behavior under test.
 func EventuallyWithin(t testing.TB, timeout time.Duration, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(timeout)

@@ -39,8 +39,8 @@ type patternOp struct {
 var numericWidths = map[byte]int{'y': 6, 'Y': 6, 'u': 6, 'x': 6, 'w': 2, 'e': 1, 'M': 2, 'd': 2, 'D': 3,
 	'H': 2, 'k': 2, 'K': 2, 'h': 2, 'm': 2, 's': 2, 'S': 9}
 
-// CompilePattern compiles a pattern for strings in a zone (an IANA name; empty means UTC). A letter
-// that is not supported is rejected by name.
+// CompilePattern compiles a Java date pattern. The time zone is an IANA name, and empty means UTC.
+// For an unsupported pattern letter, the error names the letter.
 func CompilePattern(pattern, zone string) (*Pattern, error) {
 	p, err := CompileFormat(pattern, zone)
 	if err == nil {
@@ -78,14 +78,14 @@ func CompileFormat(pattern, zone string) (*Pattern, error) {
 	return p, nil
 }
 
-// In returns the pattern for strings in another zone.
+// In returns a copy of the pattern that uses another time zone.
 func (p *Pattern) In(loc *time.Location) *Pattern {
 	c := *p
 	c.loc = loc
 	return &c
 }
 
-// addPart compiles the part that begins at i and returns where the next begins.
+// addPart compiles the pattern element at offset i and returns the offset of the next element.
 func (p *Pattern) addPart(pattern string, i int) (int, error) {
 	c := pattern[i]
 	switch {
@@ -121,7 +121,8 @@ func (p *Pattern) addPart(pattern string, i int) (int, error) {
 	return n, nil
 }
 
-// addQuoted compiles text between apostrophes; two of them are one apostrophe.
+// addQuoted compiles literal text between apostrophes. A doubled apostrophe stands for one
+// apostrophe.
 func (p *Pattern) addQuoted(pattern string, i int) (int, error) {
 	if strings.HasPrefix(pattern[i:], "''") {
 		p.addLiteral("'")
@@ -188,8 +189,9 @@ func (p *Pattern) touches(i int) bool {
 
 func (op *patternOp) isNumber() bool { return numericWidths[op.letter] > 0 }
 
-// fixedSize is the length of strings in which every number has its usual width, 0 when the pattern
-// has other parts than numbers of two or four digits and literals. Parse tries this form first.
+// fixedSize returns the length of an input in which every field is zero-padded, such as 10 for
+// yyyy-MM-dd. Parse has a fast path for such input. fixedSize returns 0 unless the pattern consists
+// only of literals and two- or four-digit fields.
 func (p *Pattern) fixedSize() int {
 	size := 0
 	for i := range p.ops {

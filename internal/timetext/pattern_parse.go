@@ -4,7 +4,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-	_ "time/tzdata" // hosts and images without a zone database
+	_ "time/tzdata" // for hosts and images without a time zone database
 )
 
 // clock accumulates parsed fields.
@@ -50,7 +50,8 @@ func (c *clock) resolveWeek() {
 	c.year, c.month, c.day = t.Year(), int(t.Month()), t.Day()
 }
 
-// resolveYearDay is resolve for patterns with a day of the year.
+// resolveYearDay returns the parsed time in Unix µs for a pattern with a day-of-year field. It
+// returns false if the year has no such day.
 func (c *clock) resolveYearDay() (int64, bool) {
 	days := 365
 	if daysInMonth(c.year, 2) == 29 {
@@ -98,7 +99,7 @@ func (p *Pattern) parseFixed(b []byte, c *clock) bool {
 	return true
 }
 
-// parse reads a text part by part.
+// parse is the general parser. It matches the input against one pattern element at a time.
 func (p *Pattern) parse(b []byte, c *clock) bool {
 	i := 0
 	for k := range p.ops {
@@ -109,8 +110,8 @@ func (p *Pattern) parse(b []byte, c *clock) bool {
 	return i == len(b)
 }
 
-// read reads the part at i and returns the position after it, -1 if it is not
-// there.
+// read parses one pattern element at offset i. It returns the offset after the element, or -1 if
+// the input does not match.
 func (op *patternOp) read(b []byte, i int, c *clock) int {
 	switch op.letter {
 	case 0:
@@ -155,7 +156,7 @@ func (op *patternOp) readNumber(b []byte, i int, c *clock) int {
 	return i
 }
 
-// set stores a number, false if it is out of the letter's range.
+// set stores v in the field that a pattern letter denotes. It returns false if v is out of range.
 func (c *clock) set(letter byte, v int) bool {
 	switch letter {
 	case 'y', 'Y', 'u', 'x':
@@ -193,7 +194,7 @@ func (c *clock) set(letter byte, v int) bool {
 		c.second = v
 		return v <= 59
 	}
-	return true // month and day are checked together
+	return true // month and day are validated later, in combination
 }
 
 var (
@@ -232,7 +233,8 @@ func (op *patternOp) readWord(b []byte, i int, c *clock) int {
 	return end
 }
 
-// nameIndex finds a name or its first three letters, -1 if it is none.
+// nameIndex returns the index of a name, given in full or by its first three letters, or -1 if
+// there is no match.
 func nameIndex(names []string, word []byte) int {
 	for i, n := range names {
 		if foldEqual(word, n) || foldEqual(word, n[:3]) {
@@ -292,15 +294,16 @@ func (c *clock) readZone(b []byte, i int) int {
 	return end
 }
 
-// zones caches what namedZone found; it holds at most the few hundred names of
-// the zone database.
+// zones caches the results of namedZone. Its size is bounded by the few hundred names of the time
+// zone database.
 var zones sync.Map
 
 func namedZone(name string) *time.Location {
 	if v, ok := zones.Load(name); ok {
 		return v.(*time.Location)
 	}
-	if !strings.Contains(name, "/") { // "Local" must not depend on the host
+	// Reject names such as "Local", whose meaning would depend on the host.
+	if !strings.Contains(name, "/") {
 		return nil
 	}
 	loc, err := time.LoadLocation(name)

@@ -14,7 +14,7 @@ func (p *Pattern) Append(dst []byte, micros int64) []byte {
 	return p.AppendIn(dst, micros, loc)
 }
 
-// AppendIn is Append for another zone.
+// AppendIn is like Append, but formats the time in the given time zone.
 func (p *Pattern) AppendIn(dst []byte, micros int64, loc *time.Location) []byte {
 	t := time.UnixMicro(micros).In(loc)
 	for i := range p.ops {
@@ -54,7 +54,7 @@ func (op *patternOp) append(dst []byte, t time.Time) []byte {
 	return appendPadded(dst, op.number(t), op.count)
 }
 
-// number is the value of a numeric letter.
+// number returns the value of the numeric field that a pattern letter denotes.
 func (op *patternOp) number(t time.Time) int {
 	isoYear, week := t.ISOWeek()
 	switch op.letter {

@@ -97,7 +97,7 @@ func digits(b []byte, i int) int {
 	return i
 }
 
-// two reads two digits at i, -1 if they are not there.
+// two parses a two-digit number at offset i. It returns -1 if there is none.
 func two(b []byte, i int) int {
 	if i+2 > len(b) || !isDigit(b[i]) || !isDigit(b[i+1]) {
 		return -1
@@ -105,7 +105,7 @@ func two(b []byte, i int) int {
 	return int(b[i]-'0')*10 + int(b[i+1]-'0')
 }
 
-// four reads four digits at i, -1 if they are not there.
+// four parses a four-digit number at offset i. It returns -1 if there is none.
 func four(b []byte, i int) int {
 	hi, lo := two(b, i), two(b, i+2)
 	if hi < 0 || lo < 0 {

@@ -5,7 +5,7 @@ import "iter"
 // Change is the difference between two maps at one key.
 type Change[V any] struct {
 	Old, New V
-	// Had and Has report whether the key was there before, and is there now.
+	// Had reports whether the old map contains the key, and Has whether the new map does.
 	Had, Has bool
 }
 
@@ -64,7 +64,7 @@ func newCursor[K Key[K], V any](root *node[K, V]) *cursor[K, V] {
 	return c
 }
 
-// descend goes to the first entry below a node.
+// descend moves the cursor to the first entry of a subtree.
 func (c *cursor[K, V]) descend(n *node[K, V]) {
 	for {
 		c.path = append(c.path, step[K, V]{n: n})
@@ -100,8 +100,8 @@ func (c *cursor[K, V]) skip(height int) {
 	}
 }
 
-// start returns the node that begins at the cursor, height levels above the
-// entries; nil if none does.
+// start returns the ancestor of the current entry at the given height (1 is the leaf), if the
+// cursor is in that node's first slot. Otherwise it returns nil.
 func (c *cursor[K, V]) start(height int) *node[K, V] {
 	if height > len(c.path) || c.path[len(c.path)-height].at != 0 {
 		return nil

@@ -87,7 +87,7 @@ func Get[K Key[K], V any](m Map[K, V], k K) (v V, ok bool) {
 	return v, false
 }
 
-// Set returns the map with a value for a key.
+// Set returns a new map in which the key has the given value. The original map is unchanged.
 func Set[K Key[K], V any](m Map[K, V], k K, v V) Map[K, V] {
 	if m.root == nil {
 		return Map[K, V]{root: &node[K, V]{keys: []K{k}, vals: []V{v}}, n: 1}
@@ -130,7 +130,7 @@ func set[K Key[K], V any](n *node[K, V], k K, v V) (left, right *node[K, V], add
 	return left, right, added
 }
 
-// with returns a copy of a slice with one more element.
+// with returns a copy of a slice with an element inserted.
 func with[T any](s []T, i int, v T) []T {
 	out := make([]T, len(s)+1)
 	copy(out, s[:i])
@@ -139,7 +139,7 @@ func with[T any](s []T, i int, v T) []T {
 	return out
 }
 
-// without returns a copy of a slice with one element less.
+// without returns a copy of a slice with an element removed.
 func without[T any](s []T, i int) []T {
 	out := make([]T, len(s)-1)
 	copy(out, s[:i])
@@ -162,7 +162,7 @@ func split[K Key[K], V any](n *node[K, V]) (left, right *node[K, V]) {
 	return left, right
 }
 
-// Delete returns the map without a key.
+// Delete returns a map without the given key. The original map is unchanged.
 func Delete[K Key[K], V any](m Map[K, V], k K) Map[K, V] {
 	if _, ok := Get(m, k); !ok {
 		return m
@@ -234,7 +234,7 @@ func walk[K Key[K], V any](n *node[K, V], yield func(K, V) bool) bool {
 	return true
 }
 
-// From iterates in order over the entries from a key on.
+// From iterates in order over the entries whose keys are greater than or equal to the given key.
 func From[K Key[K], V any](m Map[K, V], k K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if m.root != nil {

@@ -141,7 +141,8 @@ func TestRemovalFromBuckets(t *testing.T) {
 func testRemovalFromBuckets(t *testing.T, buckets int) {
 	t.Parallel()
 	c := startCluster(t)
-	c.post("/cluster/configs", `{"alluvium.tasks": "off"}`) // only EXPIRE moves the horizon
+	// Disable background tasks, so that only EXPIRE advances the retention horizon.
+	c.post("/cluster/configs", `{"alluvium.tasks": "off"}`)
 	c.run(fmt.Sprintf("CREATE TABLE t (id int, v int%s WITH (buckets = %d)", versioned, buckets) + `
 		PUT INTO t SELECT i, 1, '2024-01-01' FROM generate_series(1, 10) i
 		UPDATE t SET v = 2

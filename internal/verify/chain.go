@@ -68,7 +68,8 @@ func (v *verifier) readHead(ctx context.Context, key string) (*attestation.Head,
 	return head, signed, nil
 }
 
-// checkSignatures compares the chain with the latest signed head and with the receipt.
+// checkSignatures compares the recomputed hash chain with the latest signed chain head and with the
+// receipt.
 func (v *verifier) checkSignatures(ctx context.Context) error {
 	r, last := v.report.Receipt, v.report.Commits
 	if r != nil && r.Head > last {
@@ -99,8 +100,9 @@ func (v *verifier) checkSignatures(ctx context.Context) error {
 	return nil
 }
 
-// locateForgery finds the first commit whose hash was not signed, given a head that does not match.
-// It can name only a range if earlier heads are missing or have an unknown key.
+// locateForgery finds the first forged commit, given a signed chain head that does not match the
+// recomputed hashes. If earlier signed heads are missing or use an unknown key, the error can only
+// name a range of commits.
 func (v *verifier) locateForgery(ctx context.Context, bad *attestation.Head) error {
 	e := &ForgeryError{First: 1, Reason: "the commit record does not match the signed hash chain"}
 	sort.Search(len(v.heads)-1, func(i int) bool {
@@ -127,7 +129,8 @@ func (v *verifier) locateForgery(ctx context.Context, bad *attestation.Head) err
 	return e
 }
 
-// checkMetadata compares the chain with the copies of its contents from which queries are answered.
+// checkMetadata checks the cluster state that queries use against the verified hash chain: the
+// stored commit hashes, the summaries of archived commits, and the object definitions.
 func (v *verifier) checkMetadata(context.Context) error {
 	recorded := clusterstate.Definitions{}
 	v.definedBy = map[uint32]uint64{}
@@ -151,7 +154,8 @@ func (v *verifier) checkMetadata(context.Context) error {
 		}
 		next = r.Last + 1
 	}
-	if len(v.definedBy) == 0 { // the chain has had no commit since it began to record definitions
+	if len(v.definedBy) == 0 {
+		// No commit has recorded object definitions yet, so there is nothing to compare.
 		return nil
 	}
 	var unrecorded error
@@ -161,7 +165,8 @@ func (v *verifier) checkMetadata(context.Context) error {
 			return forged(commit, "%s %q is missing, and no commit dropped it", d.Kind, d.Name)
 		case commit > 0:
 			return forged(commit, "%s %q differs from what the commit recorded", d.Kind, d.Name)
-		case d.Kind != clusterstate.KindTable || len(v.st.Table(d.Id).Ancestors) > 0: // a new table is recorded with its first commit
+		// A new table is exempt, because the chain records a table only with its first commit.
+		case d.Kind != clusterstate.KindTable || len(v.st.Table(d.Id).Ancestors) > 0:
 			unrecorded = &ForgeryError{First: 1, Last: v.report.Commits, Reason: fmt.Sprintf("%s %q exists, but no commit created it", d.Kind, d.Name)}
 		}
 	}

@@ -29,7 +29,7 @@ const password = "verification-test-password"
 type cluster struct {
 	t         *testing.T
 	node      *node.Node
-	deep      string // directory
+	deep      string // deep store directory
 	publicKey []byte // PEM
 	keyFile   string
 	conn      *pgconn.PgConn
@@ -120,7 +120,7 @@ func (c *cluster) expectPrefix(sql, want string) {
 	}
 }
 
-// await repeats a query until it has a result.
+// await repeats a query until it returns the expected result.
 func (c *cluster) await(sql, want string) {
 	c.t.Helper()
 	testutil.Eventually(c.t, func() error {

@@ -38,7 +38,7 @@ type forger struct {
 	t       *testing.T
 	opt     Options
 	dir     string
-	st      *state.State // authentic
+	st      *state.State // the original, unforged state
 	records []*pb.SnapshotRecord
 	rng     *rand.Rand
 	zstd    *zstd.Encoder
@@ -295,7 +295,8 @@ func (f *forger) rewriteSegment(seg *pb.Segment, edit func(rows *column.Batch, r
 	return commit
 }
 
-// draftSegment presents the ordinary column draftSeqID as the sequence numbers.
+// draftSegment wraps a segment so that its ordinary column draftSeqID is read as the row sequence
+// numbers.
 type draftSegment struct{ segment.Segment }
 
 const draftSeqID = 1000
@@ -376,7 +377,8 @@ func namesCommit(err error, commit uint64) bool {
 	return errors.As(err, &e) && e.First == commit && e.Last == commit
 }
 
-// testRemovalRejectsForgeries checks that neither a first nor a second removal accepts a forged row.
+// testRemovalRejectsForgeries checks that expiry.VerifyBeforeRemoval detects a forged row, whether
+// or not rows have been removed from the table before.
 func testRemovalRejectsForgeries(t *testing.T, authentic *forger) {
 	for i := range 40 {
 		f := authentic.attempt()

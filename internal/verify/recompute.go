@@ -40,7 +40,8 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 	again, err := v.recompute(ctx)
 	var failed *pgconn.PgError
 	switch {
-	case errors.As(err, &failed) && (failed.Code == sqlerr.PastForgotten || strings.HasPrefix(failed.Code, "22")): // missing rows can cause a data exception
+	// Removed history can also cause a data exception (class 22). Both errors are diagnosed below.
+	case errors.As(err, &failed) && (failed.Code == sqlerr.PastForgotten || strings.HasPrefix(failed.Code, "22")):
 	case err != nil:
 		return fmt.Errorf("could not recompute the result: %w", err)
 	case again.Result.Hash() == r.ResultHash:
@@ -49,8 +50,11 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 		v.report.Rounded = true
 		return nil
 	}
-	// A later removal explains the difference, but only if it is signed.
-	clamped := r.Tables // a failed query does not report which horizons it reached
+	// The result differs. That is legitimate if rows were expired or erased after the receipt was
+	// issued, and a signature covers that commit.
+	// A failed query does not report which tables hit their retention horizon, so assume all of
+	// them.
+	clamped := r.Tables
 	if err == nil {
 		clamped = again.ClampedTables
 	}
@@ -68,8 +72,8 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 	return fmt.Errorf("%w: its hash is %s instead of %s", ErrResultMismatch, again.Result.Hash(), r.ResultHash)
 }
 
-// laterRemoval returns the last commit after the receipt that has a matching removal from one of the
-// tables, or 0.
+// laterRemoval returns the latest commit after the receipt that expired or erased rows of one of
+// the tables and satisfies matches. It returns 0 if there is none.
 func (v *verifier) laterRemoval(tables []uint32, matches func(*pb.Removal) bool) (commit uint64) {
 	r := v.report.Receipt
 	for _, c := range v.commits[r.Head:] {

@@ -72,8 +72,8 @@ func (t *tableCheck) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// checkBucketCount compares the number of buckets in the config, by which queries locate keys, with
-// the number that the chain authenticates.
+// checkBucketCount checks that the bucket count in the table config equals the count recorded in
+// the hash chain. Queries use the config to locate keys, so a forged count could hide rows.
 func (t *tableCheck) checkBucketCount() error {
 	def, err := clusterstate.DecodeTable(t.table)
 	if err != nil {
@@ -91,8 +91,8 @@ func (t *tableCheck) checkBucketCount() error {
 	return nil
 }
 
-// checkPlacement checks that every segment and block is in the bucket that its sequence numbers
-// identify, and that the table has this bucket. No rows can then escape the checks of the buckets.
+// checkPlacement checks that every segment and unsealed block is stored in the bucket that its
+// sequence numbers encode, and that this bucket exists. The per-bucket checks then cover every row.
 func (t *tableCheck) checkPlacement() error {
 	buckets := clusterstate.Buckets(t.table)
 	for seg := range t.st.TableSegments(t.table.Id) {
@@ -172,7 +172,8 @@ func (t *bucketCheck) checkBounds() error {
 	return nil
 }
 
-// damaged attributes a problem with count rows from sequence number first to their commits.
+// damaged returns a ForgeryError for the rows with sequence numbers [first, first+count). The error
+// names the commits that wrote those rows.
 func (t *tableCheck) damaged(first, count uint64, cause error) error {
 	e := &ForgeryError{Reason: fmt.Sprintf("table %q: %v", t.table.Name, cause)}
 	for number, tc := range t.ownCommits {

@@ -6,7 +6,8 @@ import (
 
 const versioned = ", day date, KEY (id), VALID_TIME FORWARD (day)) WITH SYSTEM VERSIONING"
 
-// TestPublishedFigureCannotChange tries every kind of DDL on a figure that was published at a tag.
+// TestPublishedFigureCannotChange checks that no kind of later DDL changes the result of a query
+// FOR TAG.
 func TestPublishedFigureCannotChange(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -105,7 +106,8 @@ func TestPublishedFigureCannotChange(t *testing.T) {
 	}
 }
 
-// TestDiffAndHistoryAtTag checks which definitions DIFF and HISTORY use.
+// TestDiffAndHistoryAtTag checks which versions of object definitions DIFF and HISTORY use when
+// they read at a tag.
 func TestDiffAndHistoryAtTag(t *testing.T) {
 	t.Parallel()
 	startCluster(t).run(`
@@ -129,7 +131,8 @@ func TestDiffAndHistoryAtTag(t *testing.T) {
 		SELECT change FROM DIFF(p, TAG '2024-01-31', PENDING) => ADDED`)
 }
 
-// TestNewViewOverPastView checks that a tag cannot restore an old filter inside a newer view.
+// TestNewViewOverPastView checks that an unprivileged user cannot bypass a view's filter by reading
+// the view at a tag that predates it, when an underlying view allowed other rows.
 func TestNewViewOverPastView(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)

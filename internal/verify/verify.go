@@ -33,7 +33,8 @@ var (
 	ErrResultMismatch = errors.New("the result does not match the receipt")
 )
 
-// ForgeryError names the commit that the contents of the deep store contradict.
+// ForgeryError reports that the deep store contradicts the signed hash chain, and names the
+// affected commits.
 type ForgeryError = expiry.MismatchError
 
 func forged(commit uint64, format string, args ...any) error {
@@ -46,8 +47,8 @@ type Options struct {
 	Keys  attestation.PublicKeys
 	// Cluster may be "" if the store holds only one cluster.
 	Cluster string
-	// Receipt is the output of the RECEIPT statement. If it is nil, Tables names the tables to verify,
-	// and no names mean all temporal tables.
+	// Receipt is the output of the RECEIPT statement. If Receipt is nil, Tables names the tables to
+	// verify. If Tables is empty too, all temporal tables are verified.
 	Receipt []byte
 	Tables  []string
 	// AllowUnsigned accepts commits after the last signature, which a running cluster usually has.
@@ -69,7 +70,7 @@ type Report struct {
 	Rounded bool
 }
 
-// TableReport has the row counts of expiry.RowVerifier.
+// TableReport holds the row counts that expiry.RowVerifier reported for one table.
 type TableReport struct {
 	Name                         string
 	Verified, Removed, Uncovered uint64
@@ -79,11 +80,11 @@ type TableReport struct {
 type verifier struct {
 	Options
 	report  Report
-	dir     string // temporary
+	dir     string // temporary directory
 	st      *state.State
 	heads   []string     // keys of the signed heads, oldest first
-	commits []*pb.Commit // as stored
-	hashes  [][]byte     // of commits, recomputed
+	commits []*pb.Commit // commit records as read from the deep store
+	hashes  [][]byte     // recomputed hash of each commit
 	// definedBy holds the commit that last changed each definition, by ID.
 	definedBy map[uint32]uint64
 	// verified holds the tables, segments and blocks from which a receipt is recomputed.

@@ -16,7 +16,7 @@ type Arena struct {
 	anonymous, fileBacked atomic.Int64
 }
 
-// Block is memory of an Arena.
+// Block is a memory region allocated from an Arena.
 type Block struct {
 	Bytes      []byte
 	arena      *Arena

@@ -11,13 +11,11 @@ import (
 	"time"
 )
 
-// MemFS is a file system in memory for tests. It distinguishes what was
-// written from what was synced: CrashClone returns the state that a crash
-// would leave.
+// MemFS is an in-memory file system for tests. It tracks which writes have been synced, so that
+// CrashClone can return the state that a crash would leave.
 //
-// One mutex guards everything. A name maps to a node; the durable map holds
-// the names as of the last SyncDir of their directory, each node the bytes as of
-// its last Sync.
+// One mutex guards everything. Each name maps to a node. The durable map holds the names as of the
+// last SyncDir of their directory, and each node also holds its contents as of its last Sync.
 type MemFS struct {
 	mu      sync.Mutex
 	names   map[string]*memNode

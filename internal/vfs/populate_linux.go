@@ -8,7 +8,7 @@ import (
 
 // populate prefaults the pages of b with one system call.
 func populate(b []byte) {
-	_ = unix.Madvise(b, unix.MADV_POPULATE_WRITE) // only a hint, which old kernels do not know
+	_ = unix.Madvise(b, unix.MADV_POPULATE_WRITE) // a hint; old kernels reject it
 }
 
 // preferHuge requests huge pages for the aligned part of b.

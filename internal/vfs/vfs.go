@@ -22,8 +22,8 @@ type FS interface {
 	OpenReadWrite(name string) (File, error)
 	// Map maps a whole file into memory, read-only.
 	Map(name string) (*Mapping, error)
-	// Rename moves a file, replacing what had the new name. It also moves a directory to an
-	// unused name. The change survives a crash only after SyncDir of the parent directory.
+	// Rename moves a file, replacing any existing file at newName. It can also move a directory to
+	// an unused name. The change survives a crash only after SyncDir of the parent directory.
 	Rename(oldName, newName string) error
 	// Remove deletes a file or an empty directory.
 	Remove(name string) error
@@ -82,7 +82,7 @@ func (m *Mapping) Holds(addr uintptr) bool {
 	return addr >= start && addr-start < uintptr(len(m.Data)) || m.Pager != nil && m.Pager.Holds(addr)
 }
 
-// Unmap ends the mapping. A second call does nothing.
+// Unmap releases the mapping. It is idempotent.
 func (m *Mapping) Unmap() error {
 	data, unmap := m.Data, m.unmap
 	m.Data, m.unmap = nil, nil

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// Spec is a resolved aggregation: which one, over which argument types, with
-// which parameters. It is a plain value that travels in fragments.
+// Spec is a resolved aggregate call: the function, its argument types and its constant parameters.
+// It is plain data, so that it can be sent to servers in a plan fragment.
 type Spec struct {
 	ID       accum.ID
 	Name     string

@@ -27,7 +27,7 @@ func resolve(t testing.TB, name string, distinct bool, d fn.Dialect, args ...sch
 	return withParams(t, s)
 }
 
-// withParams gives a spec some parameters that its aggregation takes.
+// withParams sets the constant parameters of s. Without params, it uses the defaults in testParams.
 func withParams(t testing.TB, s *Spec, params ...column.Value) *Spec {
 	t.Helper()
 	if len(params) == 0 {
@@ -58,7 +58,7 @@ var testParams = map[accum.ID][]column.Value{
 	idStoredEst:         {column.IntValue(schema.Int32, 95)},
 }
 
-// show prints a value exactly, numerics with their digits.
+// show formats a value without loss, including the scale of a numeric.
 func show(v column.Value) string {
 	switch {
 	case v.Null:
@@ -274,7 +274,7 @@ func TestValidate(t *testing.T) {
 	f(Spec{ID: idPercentileCont, Args: []schema.Type{schema.Float64}}, false)
 }
 
-// allSpecs are aggregations of every accumulator and argument kind.
+// allSpecs returns specs that cover every accumulator and argument kind.
 func allSpecs(t testing.TB) []*Spec {
 	types := aggtest.Types
 	out := []*Spec{resolve(t, "count", false, fn.Postgres), resolve(t, "string_agg", false, fn.Postgres, schema.Text, schema.Text),
@@ -298,7 +298,9 @@ func allSpecs(t testing.TB) []*Spec {
 				for _, d := range []fn.Dialect{fn.Postgres, fn.Pinot} {
 					s, _, err := Resolve(name, []schema.Type{typ}, distinct, d)
 					if err == nil && (typ != schema.Int64 || !strings.Contains(name, "var") && !strings.Contains(name, "stddev")) {
-						out = append(out, withParams(t, s)) // the squares of the random int64 exceed 38 digits
+						// The condition skips variances of int64, because the sums of squares of
+						// random values exceed 38 digits.
+						out = append(out, withParams(t, s))
 					}
 				}
 			}
@@ -307,8 +309,8 @@ func allSpecs(t testing.TB) []*Spec {
 	return out
 }
 
-// results returns the results of groups 0..n-1; the elements of arrays and of
-// concatenations are in no order when rows were merged, so they are sorted.
+// results returns the results of groups 0..n-1. It sorts the elements of arrays and concatenated
+// strings, because their order is unspecified after a merge.
 func results(t *testing.T, s *Spec, acc accum.Accumulator, n int) []string {
 	t.Helper()
 	out := column.New(s.ResultType(), n)
@@ -438,7 +440,7 @@ func checkSingle(t *testing.T, s *Spec, gids []uint32, args []*column.Vector) {
 	}
 }
 
-// TestConstArguments feeds constant vectors.
+// TestConstArguments passes constant vectors as arguments to the accumulators.
 func TestConstArguments(t *testing.T) {
 	for _, s := range allSpecs(t) {
 		var args, flat []*column.Vector
@@ -556,7 +558,8 @@ func TestUpdateDoesNotAllocate(t *testing.T) {
 		}
 	}
 	for _, typ := range []schema.Type{schema.Int32, schema.Int64, schema.Float64} {
-		if typ != schema.Int64 { // its sums overflow into the spill map here
+		// Sums of random int64 values overflow into a 128-bit side table, which allocates.
+		if typ != schema.Int64 {
 			f("sum", typ)
 			f("avg", typ)
 		}

@@ -21,7 +21,7 @@ var anyValueDef = definition{
 // anyValue keeps the first value of each group.
 type anyValue struct {
 	spec *Spec
-	at   []uint32 // 1 + the row in vals, 0 for none
+	at   []uint32 // per group: 1-based index into vals, or 0 if the group is empty
 	vals *column.Vector
 }
 

@@ -44,13 +44,13 @@ func hllParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	return []column.Value{column.IntValue(schema.Int32, int64(f))}, nil
 }
 
-// thetaDef is Pinot's DISTINCTCOUNTTHETASKETCH(x [, 'nominalEntries=k']): the
-// theta sketch of Dasgupta, Lang, Rhodes and Thaler (2016) with the threshold
-// of a k minimum values sketch, k from 16 to 65536 and by default 4096 (a
-// standard error of 1/√k, 1.6 %). Up to k distinct values are counted exactly.
+// thetaDef defines Pinot's DISTINCTCOUNTTHETASKETCH(x [, 'nominalEntries=k']). It uses the theta
+// sketch of Dasgupta, Lang, Rhodes and Thaler (2016) with a k-minimum-values threshold. k is 16 to
+// 65536. The standard error is 1/√k, or 1.6% for the default of 4096. Up to k distinct values are
+// counted exactly.
 //
-// The sketch is the k least hashes and theta, the one after them: it depends on
-// the set of values only, not on their order or how the rows are split.
+// The sketch consists of the k smallest hashes and theta, the next larger hash. It therefore
+// depends only on the set of values, not on their order or on how the rows are partitioned.
 var thetaDef = definition{
 	id:              idTheta,
 	names:           []string{"distinctcountthetasketch"},
@@ -70,7 +70,8 @@ const (
 	thetaMaxEntries = 65536
 )
 
-// thetaParams takes a number, or Pinot's 'nominalEntries=…'.
+// thetaParams validates the optional sketch size, given as a number or as Pinot's
+// 'nominalEntries=…' string.
 func thetaParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	if len(params) > 1 {
 		return nil, sqlerr.Unsupported("using predicates in " + s.Name)
@@ -82,12 +83,13 @@ func thetaParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	return sizeParams("nominalEntries", thetaMinEntries, thetaMaxEntries)(s, params)
 }
 
-// cpcDef is Pinot's DISTINCTCOUNTCPCSKETCH(x [, lgK]): the compressed
-// probabilistic counting of Lang (2017), with lgK from 4 to 16 and by default
-// 12 (a standard error of 0.69/√K: 1.1 %). It is a matrix of K rows of bits, in
-// which a value sets one: the row by the first bits of its hash, the column by
-// the zeros that follow them. Merging is OR. The estimate inverts the expected
-// number of bits set, so that it depends on the set of values only.
+// cpcDef defines Pinot's DISTINCTCOUNTCPCSKETCH(x [, lgK]), which uses compressed probabilistic
+// counting (Lang, 2017). lgK is 4 to 16. The standard error is 0.69/√K, or 1.1% for the default lgK
+// of 12.
+//
+// The sketch is a bit matrix with K rows, and sketches are merged by OR. Each value sets one bit:
+// the first bits of its hash select the row, and the number of zeros after them selects the column.
+// The estimate is derived from the number of set bits, so it depends only on the set of values.
 var cpcDef = definition{
 	id:              idCPC,
 	names:           []string{"distinctcountcpcsketch"},
@@ -107,7 +109,8 @@ const (
 	cpcMaxLgK = 16
 )
 
-// cpcParams takes lgK, or Pinot's 'nominalEntries=K'.
+// cpcParams validates the optional sketch size, given as lgK or as Pinot's 'nominalEntries=K'
+// string.
 func cpcParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	params, err := withSettings(s, params, func(entries int) int { return bits.Len(uint(entries - 1)) })
 	if err != nil {

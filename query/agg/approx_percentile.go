@@ -8,12 +8,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/rank"
 )
 
-// The percentiles of a merging t-digest (Dunning and Ertl, 2019), exact at the
-// ends and for few values: approx_percentile(x, p [, compression]), p from 0 to
-// 1 or an array, also as approx_percentile(p [, compression]) WITHIN GROUP
-// (ORDER BY x), and Pinot's PERCENTILETDIGEST(x, p [, compression]), p from 0
-// to 100. The compression, from 20 to 10000 and by default 100, bounds the
-// number of centroids. The digest depends a little on the order of the rows.
+// These aggregates estimate percentiles with a merging t-digest (Dunning and Ertl, 2019):
+//   - approx_percentile(x, p [, compression]), where p is a fraction from 0 to 1 or an array of
+//     fractions
+//   - approx_percentile(p [, compression]) WITHIN GROUP (ORDER BY x)
+//   - Pinot's PERCENTILETDIGEST(x, p [, compression]), where p is 0 to 100
+//
+// The compression (20 to 10000, default 100) bounds the number of centroids. The result is exact
+// for the minimum, the maximum and small inputs, and otherwise depends slightly on row order.
 var (
 	approxPercentileDef = definition{
 		id:          idApproxPercentile,
@@ -117,7 +119,7 @@ const (
 	kllMaxK = 65535
 )
 
-// kllParams takes the percentile, then K.
+// kllParams validates the percentile (0 to 100) and the optional sketch size K.
 func kllParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	if len(params) < 1 || len(params) > 2 || params[0].Null {
 		return nil, badParams(s)

@@ -75,8 +75,9 @@ type argExtreme struct {
 	sign  int
 	st    []argRow
 	bytes int64
-	// best holds each group's by as an order-preserving uint64 in which greater is better, or 0 for
-	// an empty group. It is used only for kinds that orderWords supports.
+	// best holds each group's best ordering value (the second argument), encoded as a uint64 in
+	// which greater is better. It is 0 for an empty group. It is used only for kinds that
+	// orderWords supports.
 	best  []uint64
 	words []uint64
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
-// arrayAggDef is array_agg(x): all values, NULLs included, in the order in
-// which they come. State: the list so far, NULL for no rows.
+// arrayAggDef defines array_agg(x), which collects all values, including NULLs, in input order. The
+// state is the list so far, or NULL for an empty group.
 var arrayAggDef = definition{
 	id:    idArrayAgg,
 	names: []string{"array_agg"},
@@ -23,8 +23,8 @@ var arrayAggDef = definition{
 // list.
 type arrayAgg struct {
 	spec        *Spec
-	first, last []uint32 // per group: 1 + a row of vals, 0 for none
-	next        []uint32 // per row of vals: 1 + the group's next row, 0 for the last
+	first, last []uint32 // per group: 1-based index into vals, or 0 if empty
+	next        []uint32 // per value: 1-based index of the group's next value, or 0
 	vals        *column.Vector
 }
 

@@ -16,7 +16,7 @@ import (
 // benchRows is the number of rows of a block.
 const benchRows = 8192
 
-// benchVector is a block of about a thousand different values without NULLs.
+// benchVector returns a vector with about a thousand distinct values and no NULLs.
 func benchVector(t schema.Type) *column.Vector {
 	r := rand.New(rand.NewPCG(21, 22))
 	v := column.New(t, benchRows)
@@ -89,7 +89,7 @@ var growing = []accum.ID{
 	idRawKLL, idRawTDigest, idRawEst, idStoredKLL, idStoredTDigest, idStoredEst, idFrequentStrings, idRawCPC, idStoredCPC,
 	idArrayAgg, idStringAgg, idPercentileCont, idPercentileDisc, idPercentile, idMode,
 	idPercentileKLL, idPercentileEst, idApproxPercentile, idPercentileTDigest,
-	idRawTheta, idStoredTheta, // gather hashes, and sort them when they have doubled
+	idRawTheta, idStoredTheta, // buffer hashes, and sort whenever the buffer has doubled
 	idExprMin, idExprMax, // retain all tied rows
 }
 
@@ -117,7 +117,7 @@ func TestSteadyUpdateDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// BenchmarkUpdate folds blocks into one group and into 1,024.
+// BenchmarkUpdate measures Update with one group and with 1,024 groups.
 func BenchmarkUpdate(b *testing.B) {
 	groups := benchGroups(1024)
 	for _, s := range benchSpecs(b) {
@@ -131,7 +131,9 @@ func BenchmarkUpdate(b *testing.B) {
 				acc.Grow(1024)
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i++ {
-					if i%1000 == 999 { // states that keep rows stay small
+					if i%1000 == 999 {
+						// Start over, so that aggregates that retain their input do not grow
+						// without bound.
 						acc = s.New()
 						acc.Grow(1024)
 					}

@@ -25,7 +25,8 @@ func boolDef(id accum.ID, decides bool, names ...string) definition {
 	}
 }
 
-// boolean implements bool_and and bool_or. One input equal to decides determines the result.
+// boolean implements bool_and and bool_or. decides is the input value that fixes the result: false
+// for bool_and and true for bool_or.
 type boolean struct {
 	spec    *Spec
 	decides bool

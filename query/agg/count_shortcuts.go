@@ -5,8 +5,7 @@ func (s *Spec) CountsRows() bool { return s.ID == idCount && !s.Distinct && len(
 
 // RowSource is an Accumulator that also counts its non-NULL inputs, so count(*) can reuse them.
 type RowSource interface {
-	// Rows sets rows[g] to the number of such rows of each group g, which are
-	// fewer than 2^32.
+	// Rows sets rows[g] to the number of non-NULL inputs of group g. Each count must be below 2^32.
 	Rows(rows []uint32)
 }
 
@@ -17,6 +16,5 @@ type RowCounter interface {
 	AddRows(rows []uint32)
 }
 
-// CountsDistinct reports whether the result is the number of distinct values
-// of one argument, NULL not counted.
+// CountsDistinct reports whether the aggregate is count(DISTINCT x) with a single argument.
 func (s *Spec) CountsDistinct() bool { return s.ID == idCount && s.Distinct && len(s.Args) == 1 }

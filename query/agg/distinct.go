@@ -229,7 +229,7 @@ func (a *distinct) members(from, to int) (words []uint64, starts []int) {
 	return a.listed[first : first+starts[to-from]], starts
 }
 
-// list is members without the cache.
+// list computes the same result as members, bypassing the cache.
 func (a *distinct) list(from, to int) (words []uint64, starts []int) {
 	starts = make([]int, to-from+1)
 	for g := from; g < to; g++ {
@@ -412,8 +412,7 @@ func (a *distinct) finalCount(from, to int, dst *column.Vector) {
 	}
 }
 
-// sorted returns the values of each group in ascending order, NULLs last, as
-// PostgreSQL gives them.
+// sorted returns the values of each group in ascending order with NULLs last, matching PostgreSQL.
 func sorted(vals []*column.Vector, groups []uint32) []*column.Vector {
 	order := make([]int, len(groups))
 	for i := range order {

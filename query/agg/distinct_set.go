@@ -44,7 +44,7 @@ func (s *groupWords) Each(f func(g uint32, w uint64)) {
 	}
 }
 
-// Insert adds a word to a group and reports whether the group lacked it.
+// Insert adds a word to a group and reports whether the word was new.
 func (s *groupWords) Insert(g uint32, w uint64) bool {
 	if s.left > 0 {
 		s.hash(g)
@@ -76,8 +76,9 @@ func (s *groupWords) hash(g uint32) {
 	}
 }
 
-// mix prepares for listing unique words of interleaved groups. It returns false if the set already
-// holds words that they could duplicate.
+// mix reports whether the caller may append unique (group, word) pairs to the list in any group
+// order, and switches an empty set to that mode. It returns false if the set already holds pairs
+// that the new ones could duplicate.
 func (s *groupWords) mix() bool {
 	s.mixed = s.mixed || s.Len() == 0
 	return s.mixed && s.hashed.Len() == 0

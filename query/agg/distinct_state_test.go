@@ -23,7 +23,7 @@ func TestWordSetBytes(t *testing.T) {
 	}
 }
 
-// TestWordSetRoundTrip merges sets of several spans.
+// TestWordSetRoundTrip encodes and merges DISTINCT states with dense and sparse value ranges.
 func TestWordSetRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(31, 32))
 	for _, typ := range []schema.Type{schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Bool} {

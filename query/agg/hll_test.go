@@ -51,7 +51,8 @@ func TestHLLParams(t *testing.T) {
 	}
 }
 
-// The bytes depend on the hash, which all servers must share.
+// TestHLLStateBytes pins the state encoding. That includes the hash function, on which all servers
+// must agree.
 func TestHLLStateBytes(t *testing.T) {
 	s := resolve(t, "approx_count_distinct", false, fn.Postgres, schema.Int32)
 	if got, want := stateHex(t, s, vec(schema.Int32, nil)), "230001"+"0c"+"00"+"00"; got != want {

@@ -42,7 +42,7 @@ func (c hostileCall) String() string {
 }
 
 // run aggregates rows into two groups, merges the states as a broker does and returns the results.
-// Like the executor, it stops if an accumulator announces or holds more than the memory limit.
+// Like the executor, it stops if an accumulator's predicted or actual memory use exceeds the limit.
 func (c hostileCall) run(rows ...[]column.Value) (*column.Vector, error) {
 	args, groups := make([]*column.Vector, len(c.spec.Args)), make([]uint32, len(rows))
 	for k, t := range c.spec.Args {
@@ -113,7 +113,8 @@ func ordinaryRow(rng *rand.Rand, types []schema.Type, values *hostile.Generator,
 // seedCalls returns valid calls of every aggregation. Serialized sketches come from the results of
 // the aggregations that precede them in the registry.
 func seedCalls(t *testing.T, values *hostile.Generator) (all []hostileCall) {
-	tuple := raw.NewTuple(1, raw.Sum) // No aggregation builds one from values.
+	// Build a tuple sketch by hand, because no aggregate produces one from plain values.
+	tuple := raw.NewTuple(1, raw.Sum)
 	tuple.AddValue(hostile.Vector(schema.Text, column.TextValue("a")), 0, 1)
 	sketches := []column.Value{column.BytesValue(schema.Bytea, tuple.Append(nil))}
 	for _, def := range definitions {

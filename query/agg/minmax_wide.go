@@ -13,7 +13,7 @@ type wideExtreme struct {
 	sign int
 	val  []column.Value
 	seen []bool
-	// digits is the bytes held by values with more than 38 digits.
+	// digits is the memory, in bytes, used by values with more than 38 digits.
 	digits int64
 }
 

@@ -39,7 +39,7 @@ func (a *powerSums) add(b powerSums) {
 	a.n, a.mean = n, a.mean+d*b.n
 }
 
-// leastVariance is the variance below which values count as equal.
+// leastVariance is the threshold below which a variance is treated as zero.
 const leastVariance = 1e-19
 
 func (a powerSums) skewness() float64 {

@@ -24,7 +24,9 @@ func TestScaledInput(t *testing.T) {
 		}
 		for round := range 60 {
 			scales := []uint8{uint8(r.IntN(6))}
-			if round%3 == 2 && name != "min" && name != "max" { // 1.0 and 1.00 are the same extreme
+			// Do not mix scales for min and max, which may return either of two equal values such
+			// as 1.0 and 1.00.
+			if round%3 == 2 && name != "min" && name != "max" {
 				scales = append(scales, uint8(r.IntN(20)))
 			}
 			want, whole, split, absorbed := s.New(), s.New(), s.New(), s.New()
@@ -67,7 +69,7 @@ func TestScaledInput(t *testing.T) {
 	}
 }
 
-// scaledVector has numbers of all sizes and some NULLs.
+// scaledVector returns a vector of scaled integers of all magnitudes, with some NULLs.
 func scaledVector(r *rand.Rand, scale uint8, n int) *column.Vector {
 	v := column.New(schema.ScaledNumeric(scale), n)
 	bits := r.IntN(63)

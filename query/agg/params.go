@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/rank"
 )
 
-// OrderedSet reports whether the aggregation of that name is called WITHIN
-// GROUP (ORDER BY …): its direct arguments are parameters.
+// OrderedSet reports whether the named aggregate requires WITHIN GROUP (ORDER BY …). The direct
+// arguments of such an aggregate are constant parameters.
 func OrderedSet(name string) bool {
 	def := byName(strings.ToLower(name))
 	return def != nil && def.orderedSet
@@ -25,8 +25,8 @@ func WithinGroup(name string) bool {
 	return def != nil && (def.orderedSet || def.withinGroup)
 }
 
-// ConstArgs returns how many of the last arguments of a call with n arguments
-// are constants: parameters that are not evaluated per row.
+// ConstArgs returns the number of trailing arguments, in a call with n arguments, that are constant
+// parameters rather than per-row values.
 func ConstArgs(name string, n int) int {
 	def := byName(strings.ToLower(name))
 	if def == nil || def.rowArgs == 0 || def.orderedSet {

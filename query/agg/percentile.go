@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// The exact percentiles over counted values. percentile_cont and
-// percentile_disc take a fraction of 0 to 1 or an array of them; Pinot's
-// percentile(x, p) takes 0 to 100.
+// These aggregates compute exact percentiles from a frequency table. percentile_cont and
+// percentile_disc take a fraction from 0 to 1, or an array of fractions. Pinot's percentile(x, p)
+// takes p from 0 to 100.
 var (
 	percentileContDef = percentileDef(idPercentileCont, "percentile_cont", bindPercentileCont, contResult, percentileCont)
 	percentileDiscDef = percentileDef(idPercentileDisc, "percentile_disc", one(isRanked), discResult, percentileDisc)

@@ -213,8 +213,8 @@ func TestPercentileOfManyValues(t *testing.T) {
 	}
 }
 
-// percentileInParts folds values in three accumulators, one of which is merged
-// by its states and one absorbed.
+// percentileInParts splits the values among three accumulators and combines them, once with Merge
+// and once with Absorb.
 func percentileInParts(t *testing.T, vals []int64, p float64, desc bool) float64 {
 	t.Helper()
 	params := []column.Value{column.FloatValue(schema.Float64, p)}

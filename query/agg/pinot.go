@@ -49,8 +49,8 @@ func init() {
 	definitions = append(definitions, storedSketchDefs...)
 }
 
-// ResolvePinotName returns the name of the aggregation that a name means in Pinot's dialect, where
-// underscores do not count; "" if there is none.
+// ResolvePinotName returns the registered name of an aggregate in Pinot's dialect, which ignores
+// underscores in names. It returns "" if there is no such aggregate.
 func ResolvePinotName(name string) string {
 	name = fn.PinotName(name)
 	if name == Median || slices.Contains(distinctCounts, name) {
@@ -69,7 +69,8 @@ var pinotNames = sync.OnceValue(func() map[string]string {
 	return m
 })
 
-// wrapDefinition returns a definition that delegates to of, with the spec translated by inner.
+// wrapDefinition defines a Pinot-only aggregate that delegates to an existing definition. inner
+// translates the wrapper's spec to a spec of the wrapped aggregate.
 func wrapDefinition(id accum.ID, name string, of *definition, inner func(*Spec) *Spec) *definition {
 	d := &definition{
 		id: id, names: []string{name}, pinotOnly: true, rowArgs: of.rowArgs, paramTypes: of.paramTypes, bind: of.bind, inner: inner,
@@ -91,7 +92,8 @@ func exactOf(id accum.ID, name string, of *definition) *definition {
 	return d
 }
 
-// overElements is an aggregation of the elements of a multi-value column.
+// overElements defines an aggregate that applies an existing aggregate to the elements of a
+// multi-value (array) column.
 func overElements(id accum.ID, name string, of *definition, distinct bool) *definition {
 	d := wrapDefinition(id, name, of, func(s *Spec) *Spec {
 		return &Spec{ID: of.id, Name: of.names[0], Distinct: distinct, Args: []schema.Type{s.Args[0].Elem()}, Params: s.Params, Dialect: s.Dialect}
@@ -150,7 +152,7 @@ func (a *elements) Update(groups []uint32, n int, args []*column.Vector) error {
 	return a.fold(groups, v, from, n)
 }
 
-// fold gives the elements of rows from..to-1 to the accumulator.
+// fold passes the list elements of rows [from, to) to the wrapped accumulator.
 func (a *elements) fold(groups []uint32, v *column.Vector, from, to int) error {
 	if from == to || v.Offsets[from] == v.Offsets[to] {
 		return nil

@@ -99,7 +99,8 @@ func intParam(params []column.Value, i, otherwise int) int {
 	return otherwise
 }
 
-// sizeParams takes at most one parameter, a size.
+// sizeParams returns a validator for an optional sketch size in [lo, hi]. what names the parameter
+// in errors.
 func sizeParams(what string, lo, hi int) func(*Spec, []column.Value) ([]column.Value, error) {
 	return func(s *Spec, params []column.Value) ([]column.Value, error) {
 		switch len(params) {
@@ -135,7 +136,8 @@ func frequentParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	return p, err
 }
 
-// tupleParams takes the nominal entries, which are rounded up to a power of two.
+// tupleParams validates the size of a tuple sketch (its nominal entries) and rounds it up to a
+// power of two.
 func tupleParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	params, err := withSettings(s, params, func(entries int) int { return entries })
 	if err == nil {

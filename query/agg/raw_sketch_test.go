@@ -34,7 +34,8 @@ func pinotSpec(t testing.TB, name string, arg schema.Type, params ...int64) *Spe
 	return withParams(t, s, values...)
 }
 
-// inThreeParts gives values 0 to n-1, out of order, to three accumulators and merges their states.
+// inThreeParts distributes the values 0 to n-1, out of order, over three accumulators and merges
+// their states.
 func inThreeParts(t testing.TB, s *Spec, n int, value func(i int) any) string {
 	t.Helper()
 	all, out := s.New(), column.New(s.ResultType(), 1)
@@ -110,7 +111,8 @@ func TestRawSketchesPredictGrowth(t *testing.T) {
 	}
 }
 
-// Two sparse HLL++ of nine bytes each make a megabyte of registers.
+// Merging two sparse HLL++ sketches of nine bytes each can allocate a megabyte of registers. A
+// batch of such inputs must fail before it uses much memory.
 func TestRawSketchesAreBoundedInABatch(t *testing.T) {
 	const n = 2000
 	groups, values := make([]uint32, n), make([]any, n)

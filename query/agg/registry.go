@@ -126,9 +126,8 @@ const (
 	idFrequentStringsMV accum.ID = 102
 )
 
-// definition is one aggregation: how it is called, its types and its
-// accumulator. A new aggregation is a file with a definition and a line in
-// definitions.
+// definition describes an aggregate function: its names, its types and its accumulator. To add an
+// aggregate, create a file with its definition and list it in definitions.
 type definition struct {
 	id    accum.ID
 	names []string // the first is canonical
@@ -151,7 +150,7 @@ type definition struct {
 	paramTypes []schema.Type
 	// params converts and validates the constant arguments. It is nil if the aggregate has none.
 	params func(s *Spec, params []column.Value) ([]column.Value, error)
-	// pinotOnly marks an aggregation that PostgreSQL's dialect does not know.
+	// pinotOnly marks an aggregate that exists only in Pinot's dialect.
 	pinotOnly bool
 	// inner, if not nil, returns the spec of the wrapped aggregate.
 	inner func(s *Spec) *Spec
@@ -169,8 +168,7 @@ var definitions = []*definition{
 	&bitAndDef, &bitOrDef, &bitXorDef,
 }
 
-// distinctCounts are Pinot's names of count(DISTINCT x), which is exact under
-// all of them.
+// distinctCounts are Pinot's aliases for count(DISTINCT x). All of them return an exact count.
 var distinctCounts = []string{"distinctcount", "distinctcountbitmap", "segmentpartitioneddistinctcount"}
 
 // Median is the name of percentile_cont with the fraction 0.5. The caller of Resolve supplies that

@@ -28,7 +28,8 @@ var (
 	regrCountDef     = regrCount()
 )
 
-// pairDef defines a two-argument aggregate that is NULL for fewer than least rows.
+// pairDef defines a two-argument aggregate. least is the minimum number of rows for a non-NULL
+// result.
 func pairDef(id accum.ID, name string, least int64, measure func(pairSums) (float64, bool)) definition {
 	return definition{
 		id:     id,
@@ -117,7 +118,7 @@ func (p pairSums) r2() (float64, bool) {
 	switch {
 	case p.x.Sxx == 0:
 		return 0, false
-	case p.y.Sxx == 0: // a horizontal line fits
+	case p.y.Sxx == 0: // y is constant, so a horizontal line fits perfectly
 		return 1, true
 	}
 	return p.sxy * p.sxy / (p.x.Sxx * p.y.Sxx), true

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// distinctOf returns a sketch's estimate for values 0..n-1, in parts that are
-// merged by state.
+// distinctOf estimates the distinct count of the values 0..n-1 by aggregating them in parts and
+// merging the states.
 func distinctOf(t *testing.T, s *Spec, n, parts int) int64 {
 	t.Helper()
 	acc := s.New()
@@ -99,8 +99,8 @@ func rankError(sorted []float64, x, p float64) float64 {
 	return max(0, float64(below)/n-p, p-float64(above)/n)
 }
 
-// TestQuantileSketchError checks rank errors of whole input and of parts that
-// are merged.
+// TestQuantileSketchError checks the rank error, both for a single sketch and for merged partial
+// sketches.
 func TestQuantileSketchError(t *testing.T) {
 	n := testutil.Scale(10_000, 60_000)
 	check := func(name, shape string, limit, worst float64, vals, sorted []float64) {
@@ -242,7 +242,7 @@ var sketchNames = []string{
 	"approx_percentile", "percentiletdigest", "percentilekll", "percentileest", "distinctcountthetasketch", "distinctcountcpcsketch",
 }
 
-// sketchStates are states of several sizes.
+// sketchStates returns encoded states for several input sizes.
 func sketchStates(t testing.TB, s *Spec) [][]byte {
 	t.Helper()
 	r := rand.New(rand.NewPCG(9, 9))
@@ -264,7 +264,7 @@ func sketchStates(t testing.TB, s *Spec) [][]byte {
 	return out
 }
 
-// TestSketchCorruptStates cuts states short and adds bytes to them.
+// TestSketchCorruptStates merges states that are truncated or have trailing bytes.
 func TestSketchCorruptStates(t *testing.T) {
 	for _, name := range sketchNames {
 		s := resolve(t, name, false, fn.Pinot, schema.Float64)

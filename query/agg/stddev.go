@@ -172,7 +172,7 @@ func (sp varianceKind) measure(sxx, n float64) float64 {
 type exactSums struct {
 	n       int64
 	sum, sq column.Decimal
-	// wide holds the sums instead once they need more than 38 digits.
+	// wide replaces the fixed-width sums once they need more than 38 digits.
 	wide *wideSums
 }
 
@@ -335,8 +335,8 @@ func (sp varianceKind) appendMeasure(dst *column.Vector, s exactSums) error {
 	return nil
 }
 
-// decimalMeasure is exactMeasure in fixed-width arithmetic. It returns false if an intermediate
-// result does not fit.
+// decimalMeasure computes the variance or standard deviation in 128-bit arithmetic, as a fast path
+// for exactMeasure. It returns false if an intermediate result overflows.
 func (sp varianceKind) decimalMeasure(s exactSums) (column.Decimal, bool) {
 	n := column.DecimalFromInt64(s.n, 0)
 	num, ok1 := s.sq.Mul(n)
@@ -352,7 +352,7 @@ func (sp varianceKind) decimalMeasure(s exactSums) (column.Decimal, bool) {
 	if sp.sample {
 		degrees--
 	}
-	den, _ := n.Coef.Mul(degrees) // below 2^126
+	den, _ := n.Coef.Mul(degrees) // cannot overflow: the product is below 2^126
 	variance, err := kernel.DivDecimal(num, column.Decimal{Coef: den})
 	if err != nil || !sp.root {
 		return variance, err == nil
@@ -360,8 +360,9 @@ func (sp varianceKind) decimalMeasure(s exactSums) (column.Decimal, bool) {
 	return variance.Sqrt(int(variance.Scale))
 }
 
-// exactMeasure is (n·Σx² − (Σx)²) / (n·n or n·(n−1)), or its root, with
-// PostgreSQL's number of digits.
+// exactMeasure computes the variance (n·Σx² − (Σx)²) / d, where d is n² for a population and
+// n·(n−1) for a sample. For the standard deviation it returns the square root. The result has the
+// same scale as in PostgreSQL.
 func (sp varianceKind) exactMeasure(s exactSums) column.Numeric {
 	if s.sum.IsSpecial() || s.sq.IsSpecial() {
 		return column.Numeric{}

@@ -22,8 +22,8 @@ func (s intSums) plus(o intSums) (intSums, bool) {
 	return t, (t.sum^s.sum)&(t.sum^o.sum) >= 0 && t.sq.Hi>>60 == 0
 }
 
-// intVariance is exactVariance for integers and NUMERIC(p,s) stored as scaled integers. It has the
-// same states and results.
+// intVariance is a faster variant of exactVariance for integers and for NUMERIC(p,s) stored as
+// scaled integers. It has the same states and results.
 type intVariance struct {
 	scale uint8
 	st    []intSums

@@ -18,7 +18,7 @@ func squareOf(n column.Numeric) *wideSums {
 	return &wideSums{sum: n.Coef, sq: new(big.Int).Mul(n.Coef, n.Coef), scale: n.Scale}
 }
 
-// sumsFrom is the inverse of states.
+// sumsFrom builds wideSums from a sum and a sum of squares. It is the inverse of wideSums.states.
 func sumsFrom(sum, sq column.Numeric) *wideSums {
 	scale := max(sum.Scale, (sq.Scale+1)/2)
 	return &wideSums{sum: sum.Scaled(scale), sq: sq.Scaled(2 * scale), scale: scale}

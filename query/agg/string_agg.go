@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// stringAggDef is string_agg(x, separator). States: the text so far with the
-// separator of its first value before it, NULL for no values, and the int64
-// length in bytes of that separator, which the result drops.
+// stringAggDef defines string_agg(x, separator). The first state is the concatenation so far, with
+// a separator before every value, or NULL for an empty group. The second is the byte length (int64)
+// of the leading separator, which Final strips.
 var stringAggDef = definition{
 	id:     idStringAgg,
 	names:  []string{"string_agg"},
@@ -33,7 +33,7 @@ func bindStringAgg(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
 
 func fixedByArg(s *Spec) schema.Type { return s.Args[0] }
 
-// stringAgg concatenates per group.
+// stringAgg is the accumulator of string_agg.
 type stringAgg struct {
 	spec  *Spec
 	text  [][]byte // per group; nil for an empty group

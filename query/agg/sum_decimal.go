@@ -63,7 +63,8 @@ func (a *decimalSum) Update(groups []uint32, n int, args []*column.Vector) error
 			continue
 		}
 		g, d := accum.Group(groups, i), &v.Decimals[i]
-		// The zero of CASE ... ELSE 0 usually has a smaller scale than the sum, and rescaling is slow.
+		// Count a zero without adding it. The zeros of CASE ... ELSE 0 usually have a smaller scale
+		// than the sum, and rescaling them is slow.
 		if scale := a.sum[g].Scale; d.Scale < scale && scale <= column.MaxDecimalScale && d.Coef == (column.Int128{}) {
 			a.n[g]++
 			continue

@@ -9,12 +9,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// floatSum adds floats in double precision, in the order in which they come.
+// floatSum adds floats in double precision, in input order.
 type floatSum struct {
 	spec *Spec
 	avg  bool
 	st   []kernel.FloatSumCount
-	wide column.Vector // float32 arguments as float64
+	wide column.Vector // buffer for converting float32 input to float64
 }
 
 func (a *floatSum) Grow(n int)   { a.st = accum.Extend(a.st, n) }

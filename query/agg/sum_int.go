@@ -262,7 +262,7 @@ func appendAvg(dst *column.Vector, sum column.Decimal, n int64) {
 	dst.N++
 }
 
-// appendWideAvg is appendAvg for more than 38 digits.
+// appendWideAvg appends sum / n for a sum with more than 38 digits.
 func appendWideAvg(dst *column.Vector, sum column.Numeric, n int64) {
 	avg := kernel.DivNumeric(sum, column.Numeric{Coef: big.NewInt(n)})
 	if dst.Kind() == schema.KindFloat64 {
@@ -272,7 +272,7 @@ func appendWideAvg(dst *column.Vector, sum column.Numeric, n int64) {
 	dst.AppendNumeric(avg)
 }
 
-// overflow gives an overflow of a numeric its SQLSTATE.
+// overflow wraps a numeric overflow error with SQLSTATE 22003. It returns nil for nil.
 func overflow(err error) error {
 	if err == nil {
 		return nil

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestIntSumNearOverflow adds values of all magnitudes, so that sums are added
-// unchecked at first, then checked, and then leave 64 bits.
+// TestIntSumNearOverflow adds values of all magnitudes to cover all three paths: unchecked
+// addition, checked addition, and overflow beyond 64 bits.
 func TestIntSumNearOverflow(t *testing.T) {
 	r := rand.New(rand.NewPCG(41, 42))
 	const groups = 3

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// intervalSum adds intervals part by part, as PostgreSQL does.
+// intervalSum sums the months, days and microseconds of intervals separately, as PostgreSQL does.
 type intervalSum struct {
 	spec *Spec
 	sum  []column.Interval

@@ -144,7 +144,7 @@ func arrowType(t schema.Type) (arrow.DataType, error) {
 // maxMore is the maximum number of array dimensions beyond the first.
 const maxMore = 5
 
-// typeText writes a logical type for the field's metadata.
+// typeText encodes a logical type as a string for the metadata of an Arrow field.
 func typeText(t schema.Type) string {
 	list := 0
 	if t.List {
@@ -153,7 +153,7 @@ func typeText(t schema.Type) string {
 	return fmt.Sprintf("%d,%d,%d,%d,%d", t.ID, t.Precision, t.Scale, list, t.Length)
 }
 
-// parseType reads what typeText wrote.
+// parseType is the inverse of typeText.
 func parseType(s string) (schema.Type, error) {
 	parts := strings.Split(s, ",")
 	if len(parts) != 5 {

@@ -282,8 +282,8 @@ func intervalsFromBytes(b []byte, n int) []column.Interval {
 	return out
 }
 
-// decodeOffsets reads the offsets and checks that they rise from 0 to at most
-// limit.
+// decodeOffsets reads an offsets buffer and checks that the offsets start at 0, never decrease and
+// do not exceed limit.
 func decodeOffsets(d arrow.ArrayData, v *column.Vector, limit int) error {
 	if v.N == 0 {
 		v.Offsets = []uint32{0}

@@ -85,7 +85,7 @@ func (v *verifier) field(t, depth int) {
 	}
 }
 
-// metadata checks a vector of key and value.
+// metadata verifies a vector of key-value pairs.
 func (v *verifier) metadata(t, slot int) {
 	for _, kv := range v.tables(t, slot) {
 		v.text(kv, 0)
@@ -146,8 +146,7 @@ func (v *verifier) table(p int) int {
 	return p
 }
 
-// slot returns the position of a field of n bytes of the table at t, 0 when it
-// is absent.
+// slot returns the position of an n-byte field in the table at t, or 0 if the field is absent.
 func (v *verifier) slot(t, i, n int) int {
 	if v.bad {
 		return 0

@@ -14,7 +14,7 @@ type ArrowWriter struct {
 	rows *builder
 }
 
-// NewArrow begins a stream.
+// NewArrow returns a writer for a new Arrow IPC stream.
 func NewArrow(w io.Writer, cols []Column) *ArrowWriter {
 	rows := newBuilder(cols)
 	return &ArrowWriter{w: ipc.NewWriter(w, ipc.WithSchema(rows.Schema())), rows: rows}

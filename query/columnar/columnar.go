@@ -69,7 +69,7 @@ func arrowType(t schema.Type) arrow.DataType {
 	return arrow.BinaryTypes.String
 }
 
-// record returns the rows of flat vectors. The caller releases it.
+// record converts flat (non-constant) vectors to an Arrow record. The caller must release it.
 func (r *builder) record(cols []*column.Vector, rows int) arrow.Record {
 	for k, v := range cols {
 		b := r.Field(k)
@@ -81,7 +81,7 @@ func (r *builder) record(cols []*column.Vector, rows int) arrow.Record {
 	return r.NewRecord()
 }
 
-// append adds one value; the builder is that of arrowType.
+// append adds row i of v to b, which must be a builder for the type that arrowType chose.
 func (r *builder) append(b array.Builder, v *column.Vector, i int) {
 	if v.IsNull(i) {
 		b.AppendNull()

@@ -31,7 +31,7 @@ func (l *stickyErrorWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// NewParquet begins a file whose row groups have at most groupRows rows.
+// NewParquet returns a writer for a new Parquet file with at most groupRows rows per row group.
 func NewParquet(w io.Writer, cols []Column, groupRows int64) (*ParquetWriter, error) {
 	rows, out := newBuilder(cols), &stickyErrorWriter{w: w}
 	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd),

@@ -36,8 +36,9 @@ type Query struct {
 	// Options.KeepSubqueries to find out whether the error is real.
 	Unnested bool
 
-	// Restartable is true if the plan has leaf joins, and no volatile function whose effects a
-	// restart would repeat.
+	// Restartable is true if an execution may be abandoned and restarted with another plan. That
+	// requires a plan with joins pushed down into its table scans (leaves), and without volatile
+	// functions, whose effects a restart would repeat.
 	Restartable bool
 
 	// Exchanges is true if distributing the plan is expected to add exchanges.
@@ -47,12 +48,14 @@ type Query struct {
 	// table must see the same snapshot.
 	Repeated []uint32
 
-	// TagWarnings describes the inputs that a tag in the query does not cover. The broker sets it.
+	// TagWarnings holds a warning for each input of a FOR TAG query that the tag does not cover.
+	// The broker sets it.
 	TagWarnings []string
 	// Uncacheable is true if the plan depends on a schema as of a relative time, or on the history
 	// horizon of a temporal table.
 	Uncacheable bool
-	// Written is true if the query reads a table that has no stream.
+	// Written is true if the query reads a table that is not ingested from a stream, such as a
+	// table written with SQL.
 	Written bool
 	// NestedLocking is true if a subquery, CTE or view has a locking clause such as FOR UPDATE.
 	NestedLocking bool
@@ -60,8 +63,9 @@ type Query struct {
 	// or masks hide rows or values, and PolicyReads is true if they read tables to do so.
 	Reads              []uint32
 	Hides, PolicyReads bool
-	// Unchecked lists the calls with side effects of a query that was planned without a Guard, so
-	// that sessions which share the plan can check them.
+	// Unchecked lists the side-effecting function calls whose privileges were not checked, because
+	// the query was planned without a plan.Guard. Sessions that share the cached plan check them
+	// instead.
 	Unchecked []plan.SideEffect
 
 	ahead    []plan.Expr // constants that Bind evaluates before any row is read; see package rls
@@ -74,7 +78,8 @@ type Query struct {
 	restart  *restartState // nil unless Restartable
 }
 
-// JoinsInLeaves returns the IDs of the tables whose leaves contain joins.
+// JoinsInLeaves returns the IDs of the tables whose scans (plan leaves) have joins pushed down into
+// them.
 func (q *Query) JoinsInLeaves() []uint32 { return q.joins }
 
 // Prepare binds and optimizes a SELECT, VALUES or TABLE statement, or the query of an EXPLAIN.
@@ -89,9 +94,9 @@ func Prepare(ctx *fn.Context, stmt *sql.Statement, opt plan.Options) (q *Query, 
 	return optimize(ctx, bound, opt)
 }
 
-// Bind substitutes parameters and folds what is constant for one execution:
-// the statement's time, the session. params must have a value per parameter,
-// of the types of ParamTypes.
+// Bind returns the plan for one execution. It substitutes the parameters and folds expressions that
+// depend only on the statement time or the session. params must hold one value per parameter, with
+// the types in ParamTypes.
 func (q *Query) Bind(ctx *fn.Context, params []column.Value) (n plan.Node, err error) {
 	defer sqlbind.RecoverPanic(&err)
 	if len(params) != len(q.ParamTypes) {
@@ -116,7 +121,9 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	rules := enabledRules(&opt)
 	var sampling costmodel.Sampling
 	stats := costmodel.WithoutDistributions(opt.Statistics)
-	if b.Hides { // the plan would reveal which values are common in hidden rows
+	if b.Hides {
+		// Row-level security or masks apply. Ignore value distributions, because the choice of plan
+		// could reveal which values are common in hidden rows.
 		opt.Statistics = stats
 	} else {
 		stats = sampling.Start(opt.Statistics, largestTable(b.Query, opt.Statistics))
@@ -160,8 +167,8 @@ func optimize(ctx *fn.Context, b *sqlbind.Result, opt plan.Options) (*Query, err
 	return q, nil
 }
 
-// PrepareRule plans a query that selects the policy predicate from a table or, if masked is a
-// column ID, that column's mask.
+// PrepareRule plans a query that evaluates a row-level security predicate on a table. If masked is
+// a column ID, the query evaluates that column's masking expression instead.
 func PrepareRule(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (q *Query, err error) {
 	defer sqlbind.RecoverPanic(&err)
 	c := norm.FoldContext(ctx)

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
 
-// FuzzPrepare plans whatever parses: it must give a plan or an error with a
-// SQLSTATE, and the plan must bind, print and encode.
+// FuzzPrepare checks that every statement that parses yields a plan or an error with a SQLSTATE,
+// and that the plan can be bound, printed and encoded.
 func FuzzPrepare(f *testing.F) {
 	files, _ := filepath.Glob("testdata/*.txt")
 	for _, path := range files {

@@ -26,7 +26,8 @@ func (q *Query) CanReplace(old *Query) bool {
 	return q.settings == old.settings && q.Hides == old.Hides && slices.Equal(q.ParamTypes, old.ParamTypes)
 }
 
-// restartState carries what executions have observed from one cached plan to the next.
+// restartState records the tables whose filters passed far more rows than estimated and forced an
+// execution to restart. The next plan for the statement inherits this feedback.
 type restartState struct {
 	distrusted []uint32      // IDs of the tables whose filters the plan assumes to be unselective
 	cause      atomic.Uint32 // ID of another table that has caused a restart, or 0
@@ -50,8 +51,8 @@ func (q *Query) RecordRestart(table uint32) {
 	}
 }
 
-// WithFeedback returns the statistics for the plan that replaces q. They distrust the filters that
-// have caused restarts. q may be nil.
+// WithFeedback adjusts the statistics for re-planning q, so that filters that have caused restarts
+// are assumed to be unselective. q may be nil.
 func (q *Query) WithFeedback(of plan.StatisticsOf) plan.StatisticsOf {
 	if q == nil || q.restart == nil {
 		return of

@@ -71,7 +71,7 @@ func rep(n int, f string) string {
 	return b.String()
 }
 
-// list is rep with commas between.
+// list is like rep, but separates the results with commas.
 func list(n int, f string) string { return strings.TrimSuffix(rep(n, f+","), ",") }
 
 // TestPlanningGrowsWithTheStatement detects quadratic planning time: a statement four times as long
@@ -93,7 +93,7 @@ func TestPlanningGrowsWithTheStatement(t *testing.T) {
 	}
 }
 
-// planTime is the processor time that parsing and planning a text takes.
+// planTime returns the CPU time needed to parse and plan a statement.
 func planTime(t *testing.T, text string) time.Duration {
 	t.Helper()
 	runtime.GC()
@@ -108,7 +108,7 @@ func planTime(t *testing.T, text string) time.Duration {
 	return testutil.CPUTime() - start
 }
 
-// BenchmarkLongStatement parses and plans statements of some megabytes.
+// BenchmarkLongStatement parses and plans statements of several megabytes.
 func BenchmarkLongStatement(b *testing.B) {
 	f := func(name, text string) {
 		b.Run(name, func(b *testing.B) {
@@ -139,7 +139,7 @@ func TestLongListsOfNumbers(t *testing.T) {
 	f := func(column, extra string) {
 		t.Helper()
 		long := "SELECT 1 FROM events WHERE " + column + " IN (" + list(100, "%d") + extra + ")"
-		// Parentheses keep the list in the tree.
+		// Parentheses around one item keep the parser from collapsing the list.
 		short := strings.Replace(long, "IN (1,", "IN ((1),", 1)
 		a, err := plantest.PrepareSQL(t, long, plan.Options{})
 		if err != nil {

@@ -9,13 +9,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// LeafOf plans a query in which every table name means t, and returns its leaf. The leaf is nil
-// unless text is one statement without parameters that scans the table once.
+// LeafOf plans a query in which every table name resolves to t, and returns its table scan
+// (plan.Leaf). The result is nil unless text is a single statement without parameters that scans
+// the table once.
 func LeafOf(ctx *fn.Context, t *schema.Table, text string) (*plan.Leaf, error) {
 	return leafIn(fn.Postgres, ctx, t, text)
 }
 
-// PinotLeafOf is LeafOf in Pinot's dialect, with NULLs as they are stored.
+// PinotLeafOf is like LeafOf, but uses Pinot's SQL dialect. Stored NULLs are read as NULL.
 func PinotLeafOf(ctx *fn.Context, t *schema.Table, text string) (*plan.Leaf, error) {
 	return leafIn(fn.Pinot, ctx, t, text)
 }
@@ -28,7 +29,8 @@ func leafIn(dialect fn.Dialect, ctx *fn.Context, t *schema.Table, text string) (
 	return planLeaf(dialect, ctx, t, &stmts[0])
 }
 
-// FilteredLeafOf is LeafOf for the rows that satisfy a stored condition.
+// FilteredLeafOf returns the table scan of SELECT 1 FROM t WHERE condition. condition is a SQL
+// expression.
 func FilteredLeafOf(ctx *fn.Context, t *schema.Table, condition string) (*plan.Leaf, error) {
 	var b sql.Builder
 	where, err := b.Expression(condition)

@@ -19,7 +19,7 @@ type call struct {
 	vecs []*column.Vector
 	out  column.Vector
 	sel  column.Bitmap
-	held resource.Reservation // memory charged for a large out
+	held resource.Reservation // memory charged for the output vector, if it is large
 }
 
 func compileCall(e *plan.Call, h scope) (node, error) {
@@ -89,7 +89,8 @@ func (x *call) constant() bool {
 	return true
 }
 
-// apply calls the function for n rows and sets the NULLs of a strict one.
+// apply calls the function for n rows. If the function is strict, rows with a NULL argument become
+// NULL.
 func (x *call) apply(fr *frame, n int) error {
 	sel := fr.sel
 	if x.constant() {
@@ -141,7 +142,7 @@ func liveRows(fr *frame, args []*column.Vector, buf *column.Bitmap) column.Bitma
 	return sel
 }
 
-// strictNulls makes rows of out NULL where an argument is.
+// strictNulls sets each row of out to NULL if any argument is NULL in that row.
 func strictNulls(args []*column.Vector, out *column.Vector, n int) {
 	if out.Const {
 		return

@@ -16,7 +16,7 @@ import (
 // reach it, so that a guarded division never fails.
 type caseWhen struct {
 	conds, thens []node
-	orElse       node // nil: NULL
+	orElse       node // nil means ELSE NULL
 	typ          schema.Type
 
 	rest, hit, null column.Bitmap
@@ -234,7 +234,7 @@ func (x *caseWhen) pickBytes(n int) {
 	}
 }
 
-// array is ARRAY[…].
+// array evaluates an ARRAY[…] constructor.
 type array struct {
 	elems []node
 	typ   schema.Type

@@ -13,7 +13,7 @@ import (
 // scope is what an expression can refer to besides its input columns.
 type scope struct {
 	hooks     Hooks     // nil if there are no subqueries or outer rows
-	variables *variable // of the innermost Let, nil outside of one
+	variables *variable // variable of the innermost plan.Let, or nil
 }
 
 func compile(e plan.Expr, h scope) (node, error) {
@@ -87,7 +87,7 @@ func (x *colRef) eval(fr *frame) (*column.Vector, error) {
 
 type constant struct {
 	v *column.Vector
-	// whole caches scaledConst(v).
+	// whole caches the scaled-integer form of v (see scaledConst).
 	whole *column.Vector
 }
 

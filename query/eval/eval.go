@@ -206,7 +206,7 @@ func setSelected(dst column.Bitmap, fr *frame) {
 	dst.SetAll(fr.n)
 }
 
-// words returns b with the words for n bits, contents undefined.
+// words resizes b to hold n bits. The contents are undefined.
 func words(b column.Bitmap, n int) column.Bitmap {
 	w := column.Words(n)
 	if cap(b) < w {

@@ -16,7 +16,8 @@ import (
 
 var errZero = errors.New("division by zero")
 
-// div is integer division that fails on zero, whatever NULL slots hold.
+// div is an integer division that fails on a zero divisor. It ignores the values stored in NULL
+// rows.
 var div = &fn.Func{Name: "/", Args: []schema.Type{schema.Int32, schema.Int32}, Ret: schema.Int32,
 	Eval: func(_ *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		out.Reset(schema.Int32)
@@ -52,7 +53,7 @@ func apply(f *fn.Func, args ...plan.Expr) plan.Expr {
 	return &plan.Call{Fn: f, Args: args, Typ: f.Ret}
 }
 
-// input is three columns: an integer, a text and a boolean, with NULLs.
+// input returns a batch with an integer, a text and a boolean column, including NULLs.
 func input() *column.Batch {
 	a, b, c := column.New(schema.Int32, 0), column.New(schema.Text, 0), column.New(schema.Bool, 0)
 	for i := range 6 {
@@ -89,7 +90,7 @@ func run(t *testing.T, e plan.Expr, sel column.Bitmap) string {
 		return err.Error()
 	}
 	var first string
-	for range 2 { // buffers are used again
+	for range 2 { // the second pass reuses the buffers
 		v, err := p.Eval(&fn.Context{}, input(), sel)
 		if err != nil {
 			return err.Error()
@@ -284,7 +285,8 @@ func TestEvalDoesNotAllocate(t *testing.T) {
 	if err := p.Filter(ctx, in, nil, dst); err != nil {
 		t.Fatal(err)
 	}
-	if n := testing.AllocsPerRun(50, func() { _ = p.Filter(ctx, in, nil, dst) }); n > 1 && !testutil.RaceEnabled { // the frame of the inner argument
+	// One allocation is expected, for the evaluation frame of the nested argument.
+	if n := testing.AllocsPerRun(50, func() { _ = p.Filter(ctx, in, nil, dst) }); n > 1 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -16,7 +16,7 @@ type in struct {
 	negated bool
 	buf     []byte
 	list    *column.Vector
-	plain   column.Vector // a constant argument as a Decimal
+	plain   column.Vector // buffer for converting a constant argument to a Decimal
 	// short holds a list of at most maxShortList items as integers of the argument type shortType.
 	short     []int64
 	shortType schema.Type

@@ -17,7 +17,7 @@ type let struct {
 // variable holds the value of a let while its body is evaluated.
 type variable struct {
 	id     *plan.Variable
-	outer  *variable // of the enclosing let
+	outer  *variable // variable of the enclosing let
 	vector *column.Vector
 }
 

@@ -14,7 +14,7 @@ type logic struct {
 	out            column.Vector
 }
 
-// vector turns the bitmaps that tr computes into a vector.
+// vector converts the TRUE and NULL bitmaps that tr computes to a boolean vector.
 func (l *logic) vector(tr predicateNode, fr *frame) (*column.Vector, error) {
 	l.t, l.null = words(l.t, fr.n), words(l.null, fr.n)
 	if err := tr.truth(fr, l.t, l.null); err != nil {
@@ -29,8 +29,8 @@ func (l *logic) vector(tr predicateNode, fr *frame) (*column.Vector, error) {
 	return &l.out, nil
 }
 
-// and is conjunction: an argument is computed only for the rows that no
-// earlier one made FALSE.
+// and evaluates AND. Each argument is evaluated only for the rows in which no earlier argument was
+// FALSE.
 type and struct{ logic }
 
 func (x *and) eval(fr *frame) (*column.Vector, error) { return x.vector(x, fr) }
@@ -55,8 +55,8 @@ func (x *and) truth(fr *frame, t, null column.Bitmap) error {
 	return nil
 }
 
-// or is disjunction: an argument is computed only for the rows that no earlier
-// one made TRUE.
+// or evaluates OR. Each argument is evaluated only for the rows in which no earlier argument was
+// TRUE.
 type or struct{ logic }
 
 func (x *or) eval(fr *frame) (*column.Vector, error) { return x.vector(x, fr) }

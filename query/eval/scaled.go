@@ -27,7 +27,8 @@ func scaled(x node, fr *frame) (*column.Vector, error) {
 	return x.eval(fr)
 }
 
-// decimals returns v, or its numbers as Decimals in buf if they are scaled.
+// decimals converts a vector of scaled integers to Decimals in buf. It returns any other vector
+// unchanged.
 func decimals(ctx *fn.Context, v, buf *column.Vector) (*column.Vector, error) {
 	if !v.Type.IsScaled() {
 		return v, nil
@@ -35,7 +36,8 @@ func decimals(ctx *fn.Context, v, buf *column.Vector) (*column.Vector, error) {
 	return buf, castfn.Cast(ctx, v, schema.Numeric, nil, buf)
 }
 
-// scaledConst returns the scaled form of a constant, itself if it has none.
+// scaledConst converts a numeric constant to a scaled integer. If that is impossible, it returns
+// the constant unchanged.
 func scaledConst(v *column.Vector) *column.Vector {
 	x := v.Value(0)
 	if x.Null || v.Kind() != schema.KindDecimal || x.D.Scale > column.MaxDecimalScale || !x.D.Coef.IsInt64() {

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// exactNumber is a number as the reference computes it; nil is NULL.
+// exactNumber is an arbitrary-precision number of the reference implementation. nil means NULL.
 type exactNumber struct {
 	coef  *big.Int
 	scale int
@@ -36,7 +36,7 @@ var numericTypes = []schema.Type{
 	schema.NumericOf(15, 2), schema.NumericOf(30, 10), schema.Numeric,
 }
 
-// numericColumns makes a column of each type, with values of all sizes and NULLs.
+// numericColumns generates one column per type, with values of all magnitudes and some NULLs.
 func numericColumns(r *rand.Rand, n int) *column.Batch {
 	b := &column.Batch{N: n}
 	for _, t := range numericTypes {
@@ -46,7 +46,7 @@ func numericColumns(r *rand.Rand, n int) *column.Batch {
 			digits, _ = t.Digits()
 		}
 		if r.IntN(2) == 0 {
-			digits = min(digits, 5) // so that most products fit
+			digits = min(digits, 5) // keep most products from overflowing
 		}
 		nulls := r.IntN(2) == 0
 		for range n {
@@ -74,7 +74,7 @@ func numericColumns(r *rand.Rand, n int) *column.Batch {
 	return b
 }
 
-// randomExpr makes an expression of type numeric over the columns of b.
+// randomExpr generates a numeric expression over the columns of b.
 func randomExpr(t *testing.T, r *rand.Rand, b *column.Batch, depth int) exactExpr {
 	if depth == 0 || r.IntN(5) == 0 {
 		return randomOperand(r, b)
@@ -108,7 +108,7 @@ func randomExpr(t *testing.T, r *rand.Rand, b *column.Batch, depth int) exactExp
 	}}
 }
 
-// randomCase is CASE WHEN y op z THEN x ELSE w END, or without ELSE.
+// randomCase generates CASE WHEN y op z THEN x [ELSE w] END.
 func randomCase(t *testing.T, r *rand.Rand, b *column.Batch, x exactExpr, depth int) exactExpr {
 	y, z, w := randomExpr(t, r, b, depth-1), randomOperand(r, b), randomExpr(t, r, b, depth-1)
 	op := []string{"=", "<>", "<", "<=", ">", ">="}[r.IntN(6)]
@@ -136,7 +136,8 @@ func randomCase(t *testing.T, r *rand.Rand, b *column.Batch, x exactExpr, depth 
 	}}
 }
 
-// randomOperand is a column, cast to numeric as the planner does, or a constant.
+// randomOperand returns a constant, or a column with the cast to numeric that the planner would
+// add.
 func randomOperand(r *rand.Rand, b *column.Batch) exactExpr {
 	if r.IntN(4) == 0 {
 		n := &exactNumber{big.NewInt(r.Int64N(2000) - 1000), r.IntN(4)}
@@ -182,7 +183,7 @@ func TestScaledExpressions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // buffers are used again
+		for range 2 { // the second pass reuses the buffers
 			plain, err := p.Eval(&fn.Context{}, b, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -222,7 +223,8 @@ func compareExact(t *testing.T, x exactExpr, v *column.Vector, n int) {
 	}
 }
 
-// TestScaledDoesNotAllocate guards the steady state of a sum's argument.
+// TestScaledDoesNotAllocate checks that numeric arithmetic on scaled integers does not allocate
+// after warm-up.
 func TestScaledDoesNotAllocate(t *testing.T) {
 	p, b := revenue(t)
 	ctx := &fn.Context{}
@@ -235,7 +237,8 @@ func TestScaledDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// revenue is price * (1 - discount) * (1 + tax) over a batch of 4096 rows.
+// revenue returns the compiled expression price * (1 - discount) * (1 + tax) and an input batch of
+// 4096 rows.
 func revenue(t testing.TB) (*Program, *column.Batch) {
 	money := schema.NumericOf(15, 2)
 	b := &column.Batch{N: 4096}

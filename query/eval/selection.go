@@ -31,7 +31,8 @@ func evalSelected(args []*column.Vector, n int, sel column.Bitmap, typ schema.Ty
 	return nil
 }
 
-// maskUnselected copies args, replacing each unselected row with the selected row one.
+// maskUnselected returns a copy of args in which every unselected row is overwritten with the
+// values of a selected row. The last parameter is the index of that row.
 func maskUnselected(args []*column.Vector, n int, sel column.Bitmap, one int) []*column.Vector {
 	out := make([]*column.Vector, len(args))
 	for k, v := range args {

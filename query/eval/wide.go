@@ -36,7 +36,7 @@ func (p *Program) parts(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*
 	return &w.out, err
 }
 
-// filterParts is the sliced version of Filter.
+// filterParts is like Filter, but evaluates the batch a few rows at a time.
 func (p *Program) filterParts(ctx *fn.Context, in *column.Batch, sel, dst column.Bitmap) error {
 	out := make(column.Bitmap, len(dst))
 	err := p.wide.each(in, sel, func(part *column.Batch, sel column.Bitmap, from int) error {

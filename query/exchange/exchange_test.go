@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// numbers is a batch of the numbers from..to-1.
+// numbers returns a batch with the integers in [from, to).
 func numbers(from, to int) *column.Batch {
 	v := column.New(schema.Int64, to-from)
 	for i := from; i < to; i++ {
@@ -31,7 +31,7 @@ func numbers(from, to int) *column.Batch {
 	return &column.Batch{N: v.N, Cols: []*column.Vector{v}}
 }
 
-// read returns all numbers of a port, sorted.
+// read drains a port and returns the received integers in ascending order.
 func read(t *testing.T, p *Port) (out []int64) {
 	t.Helper()
 	for {

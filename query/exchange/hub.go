@@ -35,7 +35,7 @@ type Config struct {
 
 // Stage is the receiving end of an exchange on one server.
 type Stage struct {
-	// Ports are its inputs, by number.
+	// Ports holds the stage's input queues, indexed by port number.
 	Ports []*Port
 
 	hub  *Hub
@@ -93,8 +93,9 @@ type Inlet struct {
 	from string
 }
 
-// Inlet connects a sender, named from in errors, to a port until ctx is canceled. The broker starts
-// receivers before senders, so an unknown stage has already finished and yields ErrReceiverDone.
+// Inlet connects a sender to a port until ctx is canceled. The argument from identifies the sender
+// in error messages. The broker starts receivers before senders, so an unknown stage must have
+// finished already, and the error is ErrReceiverDone.
 func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*Inlet, error) {
 	h.mu.Lock()
 	s := h.stages[stage]

@@ -14,7 +14,7 @@ import (
 // Rows is a batch, either in memory or encoded by batchcodec.
 type Rows struct {
 	Batch   *column.Batch
-	Encoded []byte // if Batch is nil
+	Encoded []byte // set only if Batch is nil
 }
 
 func (r *Rows) bytes() int64 {
@@ -164,7 +164,7 @@ func (p *Port) next() (*Rows, error) {
 	}
 }
 
-// read returns the next rows of the file.
+// read returns the next batch from the spill file.
 func (p *Port) read() (*Rows, error) {
 	var size [4]byte
 	if _, err := p.file.ReadAt(size[:], p.at); err != nil {

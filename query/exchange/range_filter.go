@@ -22,7 +22,8 @@ func FilterRanges(v *column.Vector, rows []uint32, in []plan.Interval) []uint32 
 	return within(v.Int64s, rows, in)
 }
 
-// within caches the last interval or gap, because consecutive values often share one.
+// within filters values by a list of intervals. It remembers the interval or gap of the previous
+// value, because the next value often falls into it too.
 func within[T int32 | int64](vals []T, rows []uint32, in []plan.Interval) []uint32 {
 	out := rows[:0]
 	lo, hi, inside := int64(1), int64(0), false // initially empty

@@ -40,7 +40,8 @@ func TestBandJoin(t *testing.T) {
 	}
 }
 
-// A residual predicate that rejects every pair produces no output at which to notice a cancellation.
+// A join must notice cancellation even if its residual predicate rejects every pair, so that it
+// never emits a batch.
 func TestJoinWithoutMatchesIsCanceled(t *testing.T) {
 	g, ctx := newGen(7000), testContext()
 	var cancel context.CancelFunc

@@ -78,7 +78,7 @@ func TestBloomPrunes(t *testing.T) {
 	f(call(compareFunc("<", schema.Int64), ref(colLong), konst(lacks)), false)
 }
 
-// BenchmarkBloomPruning is a look-up of an absent key in many segments.
+// BenchmarkBloomPruning measures the lookup of an absent key in many segments.
 func BenchmarkBloomPruning(b *testing.B) {
 	for _, n := range []int{1, 64} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// The benchmark's table has about two million names of 12 to 20 bytes in four
-// segments, of which neighbours share a third.
+// The benchmark table has about two million names of 12 to 20 bytes in four segments. Adjacent
+// segments have a third of their names in common.
 const (
 	namesPerSegment = 750_000
 	namesApart      = 500_000

@@ -11,8 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestDictionarySubexpressions aggregates multi-column expressions with conditions on strings. One
-// branch fails for dictionary values that no row evaluates.
+// TestDictionarySubexpressions aggregates multi-column expressions whose string conditions are
+// precomputed per dictionary value. One branch would fail for some dictionary values, but no row
+// reaches it with such a value.
 func TestDictionarySubexpressions(t *testing.T) {
 	for seed := range testutil.Scale[uint64](20, 100) {
 		g := newGen(seed + 270)

@@ -89,7 +89,8 @@ func TestDocsOfAnonymousMasksAreNotCached(t *testing.T) {
 	table := join.Build(&column.Batch{N: keys.N, Cols: []*column.Vector{keys}}, []int{0})
 	e := New(Config{Workers: -1})
 	for run := range 10 {
-		for _, once := range []int{rows, values} { // later rows all have key 1
+		// The two segments have the same dictionary, but in the second, most rows have key 1.
+		for _, once := range []int{rows, values} {
 			v, want := column.New(schema.Int32, rows), 0
 			for i := range rows {
 				key := i % values

@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// rangeTypes are the columns of the tables here.
+// rangeTypes are the column types of the test tables in this file.
 var rangeTypes = []schema.Type{schema.Int64, schema.Float64, schema.Int32, schema.Text}
 
 // rangeSegment builds n rows, c0 and c1 raw, c2 and c3 with a dictionary, with or
@@ -74,7 +74,7 @@ func rangeRef(c int) *plan.ColRef {
 	return &plan.ColRef{Index: c, Name: fmt.Sprintf("c%d", c), Typ: rangeTypes[c]}
 }
 
-// between is lo <= column <= hi.
+// between returns the condition lo <= column <= hi.
 func between(c int, lo, hi column.Value) plan.Expr {
 	t := rangeTypes[c]
 	return &plan.And{Args: []plan.Expr{

@@ -25,7 +25,8 @@ func TestGroupsBeyondTheLimit(t *testing.T) {
 		if got := mergedWith(t, e, leaf, segs, Options{MemoryLimit: limit}); !slices.Equal(got, want) {
 			t.Errorf("divided from %d groups on: %d groups, want %d, or others", divideAt, len(got), len(want))
 		}
-		// A worker that runs ahead leaves half of the limit to the other.
+		// Even if one of two workers does all the work, it must use at most half of the memory
+		// limit.
 		alone := New(Config{Workers: 1})
 		alone.partitionThreshold, alone.helpers.Inline = divideAt, math.MaxFloat64
 		if _, stats, err := runLeaf(t, alone, leaf, segs, Options{MemoryLimit: limit}); err != nil || stats.PeakBytes > limit/2 {
@@ -38,7 +39,8 @@ func TestGroupsBeyondTheLimit(t *testing.T) {
 	}
 }
 
-// Folding the buffered rows of partitioned groups also leaves half of the limit to the other worker.
+// With radix partitioning, one of two workers must use at most half of the memory limit, even while
+// it aggregates its buffered rows.
 func TestPartitionedGroupsStayWithinTheQuota(t *testing.T) {
 	testutil.Slow(t)
 	const rows, limit = 100_000, 17 << 20

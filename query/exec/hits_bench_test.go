@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// hitsTable has the config of the benchmark's table.
+// hitsTable returns the definition of the benchmark table "hits".
 func hitsTable() *schema.Table {
 	cfg := &schema.TableConfig{}
 	cfg.Indexing.SortedColumn = "EventDate"

@@ -18,10 +18,10 @@ type joinFixture struct {
 	g    *gen
 	leaf *plan.Leaf
 	segs []segment.Segment
-	rows [][]column.Value // joined, before Leaf.After
+	rows [][]column.Value // join output, before the post-join filter Leaf.After
 }
 
-// joinableCols are the columns that joins are made on.
+// joinableCols are the columns that can be join keys.
 var joinableCols = []int{colInt, colText, colDate, colMoney, colBool, colTime, colFloat, colDecimal}
 
 // sideRef refers to column c of the table itself (side 0) or of a build side.
@@ -50,7 +50,8 @@ func newJoinFixture(t *testing.T, seed uint64) *joinFixture {
 	return x
 }
 
-// seen returns a side whose columns expressions may use.
+// seen returns a random join input whose columns are visible to expressions: 0 for the table, or
+// the number of a build side.
 func (x *joinFixture) seen() int {
 	for {
 		side := x.g.r.IntN(len(x.leaf.Joins) + 1)
@@ -60,7 +61,8 @@ func (x *joinFixture) seen() int {
 	}
 }
 
-// shift moves an expression over the table to some side.
+// shift rewrites an expression on the table's columns to read the same columns of the given join
+// input.
 func (x *joinFixture) shift(e plan.Expr) plan.Expr {
 	side := x.seen()
 	return plan.Rewrite(e, func(e plan.Expr) plan.Expr {
@@ -129,8 +131,8 @@ func distinctBy(rows [][]column.Value, cols []int) [][]column.Value {
 	})
 }
 
-// naiveJoin joins by comparing all pairs of rows. Rows of joins without columns get
-// NULLs in their place.
+// naiveJoin is the reference nested-loop join. Semi and anti joins output no build columns, so
+// their rows are padded with NULLs.
 func naiveJoin(t *testing.T, rows [][]column.Value, j *plan.LeafJoin, build [][]column.Value) [][]column.Value {
 	t.Helper()
 	var out [][]column.Value

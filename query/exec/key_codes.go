@@ -16,9 +16,11 @@ import (
 )
 
 const (
-	// minCodedRows is the estimated number of rows from which global codes pay.
+	// minCodedRows is the minimum estimated row count for which strings are replaced by global
+	// dictionary codes.
 	minCodedRows = 1 << 13
-	// maxCodedValueBytes bounds the size of a decoded batch.
+	// maxCodedValueBytes is the length of the longest string that a column may have to be returned
+	// as codes. It bounds the size of a decoded batch.
 	maxCodedValueBytes = 1 << 10
 )
 
@@ -37,7 +39,8 @@ func estimatedRows(segs []*filter.Filter) (rows float64) {
 // dictionary-encoded string column in all segments, with not many more values than matching rows.
 func (q *query) globalCodes(segs []*filter.Filter, i int) (*domain.Dict, segmentCodes) {
 	rows := estimatedRows(segs)
-	// Remote segments are planned in waves, so segs may be incomplete.
+	// Remote segments are planned in several batches, so segs may not be all of the query's
+	// segments.
 	if q.remote != nil || rows < minCodedRows || !kernel.IsBytewise(q.Exprs[i].Expr.Type()) {
 		return nil, nil
 	}
@@ -53,7 +56,8 @@ func (q *query) globalCodes(segs []*filter.Filter, i int) (*domain.Dict, segment
 		return nil, nil
 	}
 	dict, tables := q.e.domains.Share(key, sources, true, func() bool { return pool.Canceled(q.Ctx) != nil })
-	if dict == nil || float64(dict.Size()) > 4*rows { // it can also cover other segments
+	// Check the size again, because the cached dictionary may also hold values of other segments.
+	if dict == nil || float64(dict.Size()) > 4*rows {
 		return nil, nil
 	}
 	codes := segmentCodes{}
@@ -65,7 +69,9 @@ func (q *query) globalCodes(segs []*filter.Filter, i int) (*domain.Dict, segment
 	return dict, codes
 }
 
-// planOutputCodes answers Options.Codes. out holds the expression of each output column.
+// planOutputCodes decides which of the string columns requested in Options.Codes are returned as
+// dictionary codes, and stores their dictionaries there. out holds the expression of each output
+// column.
 func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
 	req := q.opt.Codes
 	if req == nil || q.Leaf.Limit >= 0 {
@@ -78,7 +84,9 @@ func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
 			continue
 		}
 		var sorted []uint32
-		if !dict.Ascends { // as with consuming segments
+		if !dict.Ascends {
+			// The codes are not in value order, for example because of a consuming segment, so sort
+			// them.
 			if float64(dict.Size()) > estimatedRows(segs)/4 || !q.reserveOptional(codes.sortBytes(dict)) {
 				continue
 			}

@@ -350,7 +350,7 @@ type orderer interface {
 	orderMorsels(m []morsel)
 }
 
-// sortKeys returns the sort key expressions if the operator is a top-N of either kind.
+// sortKeys returns the sort key expressions if the operator is a topN or a partitionTopN.
 func (q *query) sortKeys() []int {
 	switch op := q.op.(type) {
 	case *topN:
@@ -363,7 +363,8 @@ func (q *query) sortKeys() []int {
 
 func (q *query) morsels(segs []*segPlan) ([]morsel, float64) {
 	var out []morsel
-	picks := len(q.sortKeys()) > 0 // top-N skips individual blocks
+	// A top-N skips individual blocks, so its blocks must not be coalesced.
+	picks := len(q.sortKeys()) > 0
 	work := 0.0
 	for _, sp := range segs {
 		work += sp.work()

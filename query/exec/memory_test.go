@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// manySegment has n rows of different numbers and strings from number first on.
+// manySegment returns a segment of n rows with distinct numbers and strings, numbered from first.
 func manySegment(name string, first, n int, dict bool) *testseg.Segment {
 	a, b := column.New(schema.Int64, n), column.New(schema.Text, n)
 	for i := range n {
@@ -117,7 +117,8 @@ func TestMemoryIsCounted(t *testing.T) {
 			limit := stats.PeakBytes / 4
 			start := allocated()
 			_, err = e().RunLeaf(testContext(), &h.leaf, segs, Options{Pushdown: h.want, MemoryLimit: limit}, func(*column.Batch) error { return nil })
-			if h.want == nil && len(h.leaf.GroupBy) > 0 { // flushes, unless it uses a dense array
+			if h.want == nil && len(h.leaf.GroupBy) > 0 {
+				// A partial GROUP BY flushes instead of failing, unless it uses a dense array.
 				if err != nil && !dict {
 					t.Errorf("%s with a limit of %d kB: %v", name, limit>>10, err)
 				}

@@ -17,13 +17,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// orderDependent are aggregations whose results may differ a little, or in
-// order, with the order of the rows.
+// orderDependent lists the aggregates whose results depend on row order, either in their element
+// order or in their approximation error.
 var orderDependent = []string{
 	"any_value", "array_agg", "string_agg", "approx_percentile", "percentiletdigest", "percentilekll", "percentileest",
 }
 
-// constantArgs are constant arguments that some aggregation takes.
+// constantArgs holds candidate lists of constant arguments. Each is valid for at least one
+// aggregate.
 var constantArgs = [][]column.Value{
 	nil, {column.FloatValue(schema.Float64, 0.75)}, {column.TextValue("LONG")},
 	{column.FloatValue(schema.Float64, -10), column.FloatValue(schema.Float64, 30), column.IntValue(schema.Int32, 7)},
@@ -73,7 +74,7 @@ func (g *gen) setParams(s *agg.Spec) bool {
 	return false
 }
 
-// plainSegment is the rows as they are in one segment without dictionaries.
+// plainSegment returns a single segment that stores the rows without dictionaries.
 func plainSegment(rows [][]column.Value) segment.Segment {
 	var cols []testseg.Col
 	for c, t := range tableTypes {
@@ -110,7 +111,7 @@ func TestEveryAggregationMetamorphic(t *testing.T) {
 	}
 }
 
-// compareNear is compareTexts that lets floats differ in their last digits.
+// compareNear is like compareTexts, but tolerates floating-point rounding differences.
 func compareNear(t *testing.T, what string, got, want []string) {
 	t.Helper()
 	if len(got) == len(want) {

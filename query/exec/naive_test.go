@@ -17,16 +17,16 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// This file is the reference: expressions and leaves evaluated one row at a
-// time over plain values, with no regard to speed and no code of the engine.
+// This file is the reference implementation for tests. It evaluates expressions and leaves one row
+// at a time, and shares no code with the engine.
 
 // scalar is the reference implementation of a function, for non-NULL arguments.
 type scalar func(args []column.Value) (column.Value, error)
 
-// scalars gives the naive form of each test function.
+// scalars maps each test function to its reference implementation.
 var scalars = map[*fn.Func]scalar{}
 
-// testFunc makes a strict function whose vector form calls f row by row.
+// testFunc returns a strict vectorized function that calls f for each row.
 func testFunc(name string, ret schema.Type, args []schema.Type, f scalar) *fn.Func {
 	x := &fn.Func{Name: name, Args: args, Ret: ret}
 	x.Eval = func(_ *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
@@ -192,7 +192,7 @@ func naiveRows(leaf *plan.Leaf, table [][]column.Value) ([][]column.Value, error
 	return out, nil
 }
 
-// show prints a value so that equal values print alike.
+// show formats a value such that equal values produce the same string.
 func show(v column.Value) string {
 	if v.Null {
 		return "NULL"

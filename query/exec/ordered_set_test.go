@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestOrderedSetsOverSegments merges the counted values of two segments, each
-// with 0, NULL, 7 and twice 3, or three times x, y and z.
+// TestOrderedSetsOverSegments checks that percentile_disc and mode merge the value frequencies of
+// two segments.
 func TestOrderedSetsOverSegments(t *testing.T) {
 	f := func(name string, typ schema.Type, arg plan.Expr, want string, params ...column.Value) {
 		t.Helper()

@@ -90,7 +90,8 @@ func firstCounts(t *testing.T, groups []string, col, n int) []int {
 	return out[:min(n, len(out))]
 }
 
-// TestCountOfValues counts distinct numbers of a wide range, in few and many groups.
+// TestCountOfValues checks count(DISTINCT) on integers with a wide range, with few and with many
+// distinct values.
 func TestCountOfValues(t *testing.T) {
 	const rows = 50_000
 	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}

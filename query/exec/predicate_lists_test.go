@@ -11,8 +11,8 @@ import (
 
 var numbers = schema.Int32.AsList()
 
-// quantifiedTest is constant op ANY (list) or ALL (list) over elements that are
-// not NULL.
+// quantifiedTest returns a test function for constant op ANY (list) or ALL (list), over non-NULL
+// elements.
 func quantifiedTest(op string, all bool) *fn.Func {
 	name := plan.AnyPrefix + op
 	if all {

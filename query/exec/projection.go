@@ -21,7 +21,7 @@ const maxBatchBytes = 4 << 20
 // rows is the projection operator. It emits up to Limit matching rows, unordered.
 type rows struct {
 	q    *query
-	out  []int // expressions
+	out  []int // indexes of the output expressions
 	emit func(*column.Batch) error
 
 	mu sync.Mutex // held while a batch is emitted, which may take long

@@ -41,7 +41,7 @@ const (
 	colList
 )
 
-// gen makes random tables, segments and leaves from one seed.
+// gen generates random tables, segments and leaves from one seed.
 type gen struct{ r *rand.Rand }
 
 func newGen(seed uint64) *gen { return &gen{r: rand.New(rand.NewPCG(seed, 7))} }
@@ -101,9 +101,9 @@ func (g *gen) table(n int) [][]column.Value {
 	return rows
 }
 
-// segments cuts the rows into segments of random encodings. A column may be
-// missing in a segment, stored narrower, or sorted; the rows are changed to
-// what queries must then see.
+// segments splits the rows into segments with random encodings. In a segment, a column may be
+// missing, stored in a narrower type, or sorted. The rows are updated in place to match what
+// queries should then return.
 func (g *gen) segments(rows [][]column.Value, n int) []segment.Segment {
 	var out []segment.Segment
 	for i := range n {
@@ -154,7 +154,7 @@ func (g *gen) interleaveDeleted(rows [][]column.Value) (all [][]column.Value, vi
 	return all, visible
 }
 
-// sortColumn makes one column ascend without NULLs.
+// sortColumn rewrites one column so that it is sorted and has no NULLs.
 func (g *gen) sortColumn(rows [][]column.Value, c int) {
 	for i, row := range rows {
 		row[c] = column.IntValue(tableTypes[c], int64(i*40/max(len(rows), 1)))
@@ -163,7 +163,7 @@ func (g *gen) sortColumn(rows [][]column.Value, c int) {
 
 func (g *gen) encode(rows [][]column.Value, c int) testseg.Col {
 	t := tableTypes[c]
-	if c == colLong && g.chance(0.2) { // stored before it was widened
+	if c == colLong && g.chance(0.2) { // simulate a segment written before the type was widened
 		t = schema.Int32
 	}
 	v := column.New(t, len(rows))
@@ -195,7 +195,8 @@ func ref(c int) *plan.ColRef {
 	return &plan.ColRef{Index: c, Name: fmt.Sprintf("c%d", c), Typ: tableTypes[c]}
 }
 
-// The test functions. Comparisons are made per type, as query/fn has them.
+// These are the functions that random expressions call. As in query/fn, each type has its own
+// comparison functions.
 var (
 	compareFuncs = map[string]*fn.Func{}
 	lengthFunc   = testFunc("length", schema.Int32, []schema.Type{schema.Text}, func(a []column.Value) (column.Value, error) {

@@ -15,7 +15,8 @@ const (
 	// maxFetchGroupBytes is the size at which a fetch group stops accepting morsels.
 	maxFetchGroupBytes = 16 << 20
 	// denseRows is the number of matching rows per block at which output columns are prefetched
-	// with the filter columns, because lazy fetching would skip almost no stripes.
+	// together with the filter columns. Fetching them only after filtering would then skip almost
+	// no data.
 	denseRows = 2
 )
 

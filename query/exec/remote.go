@@ -28,14 +28,17 @@ const planners = 32
 type remoteLeaf struct {
 	// budget limits the bytes of a wave's segments and, separately, of prefetched rows.
 	budget int64
-	// read is the bytes of rows that earlier waves have read.
+	// read is the number of bytes of row data read from earlier batches (waves) of segments.
 	read int64
 	// costs holds an upper bound on the memory of each segment not pruned by metadata.
 	costs map[segment.Segment]int64
 	// charged holds the bytes reserved for each planned segment.
 	charged map[*scan.Segment]int64
-	// Leaf columns by use: opened need their dictionaries, keys are join keys, joined are read by
-	// joins, and ordered make up the first sort key.
+	// These lists classify the leaf's columns by use:
+	//   - opened: columns whose dictionaries are needed
+	//   - keys: join keys
+	//   - joined: columns that joins read
+	//   - ordered: inputs of the first sort key
 	opened, keys, joined, ordered []int
 }
 
@@ -157,8 +160,9 @@ func (far *remoteLeaf) reads(seg segment.Segment) bool {
 	return ok
 }
 
-// wave returns the length of the longest prefix of segs that fits the budget. The parameter most
-// limits the number of remote segments in it. The first segment is always included.
+// wave returns how many of segs to process in the next batch: the longest prefix that fits the
+// memory budget, but at least one segment. The parameter most limits the number of remote segments
+// in the batch.
 func (far *remoteLeaf) wave(segs []segment.Segment, most int) int {
 	if far == nil {
 		return len(segs)
@@ -250,8 +254,8 @@ func (q *query) uncharge() {
 	}
 }
 
-// readWave plans and scans one wave of a non-aggregating leaf. If the leaf has remote segments, it
-// then discards the wave's plans.
+// readWave plans and scans one batch of segments for a non-aggregating leaf. If the leaf has remote
+// segments, it then discards the plans of the batch.
 func (q *query) readWave(segs []segment.Segment) error {
 	planned := len(q.segs)
 	if err := q.planSegments(segs); err != nil {

@@ -126,8 +126,8 @@ func checkRemoteRows(t *testing.T, g *gen, rows [][]column.Value, segs []segment
 
 const wideRows = 8 * segment.BlockRows
 
-// wideSegments returns segments of ascending times, random numbers of 40 bits, and a number of
-// few values.
+// wideSegments returns n sealed segments with three columns: a low-cardinality integer, a random
+// 40-bit integer and an ascending timestamp.
 func wideSegments(t *testing.T, n int) (segs []segment.Segment) {
 	table := &schema.Table{ID: 1, Name: "t", Schema: &schema.Schema{Name: "t"}, Config: &schema.TableConfig{}}
 	for _, c := range []int{colInt, colLong, colTime} {
@@ -205,7 +205,9 @@ func TestRemoteReads(t *testing.T) {
 		const memory = 1 << 20
 		far := newRemoteStore(t, memory, local...)
 		far.before = func(context.Context) error {
-			if n := far.cache.Stats().MemoryBytes; n > 3*memory { // two morsels already exceed the cache
+			// Allow some overshoot, because the data of two running morsels alone exceeds the
+			// cache.
+			if n := far.cache.Stats().MemoryBytes; n > 3*memory {
 				return fmt.Errorf("%d bytes in memory", n)
 			}
 			return nil

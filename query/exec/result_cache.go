@@ -29,8 +29,9 @@ const (
 	maxLeafResults, maxLeafPartials = 8, 4
 	// costPartGroup is the estimated cost per group of building and merging a partial result.
 	costPartGroup = 150 * time.Nanosecond
-	// windowChurn multiplies the cost of a sliding window's partial result, which is rebuilt
-	// synchronously whenever a segment enters or leaves the window.
+	// windowChurn multiplies the estimated cost of a cached partial result for a sliding time
+	// window. Such a result is rebuilt synchronously whenever a segment enters or leaves the
+	// window.
 	windowChurn = 8
 	// backoffRuns is the number of runs before unprofitable partial results are retried.
 	backoffRuns = 64
@@ -55,7 +56,7 @@ type cachedLeaf struct {
 
 // cacheEntry is a partial result if part is set, and a full result otherwise.
 type cacheEntry struct {
-	item *cache.Item // nil until it is in the cache
+	item *cache.Item // nil until the entry is in the cache
 	leaf *cachedLeaf
 	segs segmentSet
 	// wanted is the canonical encoding of Options.Pushdown for a full result.
@@ -70,7 +71,7 @@ type cacheEntry struct {
 type runHistory struct {
 	leaf uint64 // hash of the leaf's cache key
 	took time.Duration
-	rows int // groups, or rows emitted
+	rows int // number of groups, or of emitted rows
 	segs int
 	// backoff is the number of runs left in which no partial result is built, because the last one
 	// was too large or too slow to merge.
@@ -79,14 +80,15 @@ type runHistory struct {
 
 // leafCost holds the measurements used for cache admission.
 type leafCost struct {
-	groups int // before HAVING and top-N
+	groups int // number of groups before HAVING and top-N
 	// reading is the time spent on segments, merging the time spent on partial results.
 	reading, merging time.Duration
 }
 
-// coverage describes the partial results usable by a run.
+// coverage divides the segments of an execution into those that cached partial results cover and
+// those that must be scanned.
 type coverage struct {
-	parts []*cacheEntry     // disjoint
+	parts []*cacheEntry     // partial results with disjoint sets of segments
 	rest  []segment.Segment // uncovered segments
 	// churned is set if a multi-segment partial result includes a segment that is no longer
 	// queried. known is set if the leaf has any entry.
@@ -236,7 +238,8 @@ func (c *resultCache) add(key []byte, e *cacheEntry) {
 	for _, old := range l.replaced(e) {
 		c.remove(old)
 	}
-	c.leaves[l.key] = l // removing may have dropped it
+	// Register the leaf again, because remove deletes a leaf together with its last entry.
+	c.leaves[l.key] = l
 	l.entries = append(l.entries, e)
 }
 

@@ -11,8 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// resultCacheOff is the value of the setting result_cache that switches the
-// cache off for a leaf.
+// resultCacheOff is the value of the result_cache setting that disables the result cache.
 const resultCacheOff = "off"
 
 // maxTopN is the largest LIMIT of a cacheable top-N leaf.
@@ -24,9 +23,10 @@ type cachedRun struct {
 	ctx  *fn.Context
 	leaf *plan.Leaf
 	opt  Options
-	// partLeaf is the leaf whose partial results are cached. It equals leaf unless windowed is set;
-	// it then omits the predicates that all rows of sealed satisfy, and full is the hash of the
-	// original leaf.
+	// partLeaf is the leaf under which partial results are cached, normally the executed leaf
+	// itself. If windowed is set, partLeaf omits the predicates that hold for every row of
+	// r.sealed, such as the bounds of a sliding time window. full is then the hash of the original
+	// leaf.
 	partLeaf *plan.Leaf
 	windowed bool
 	// uncached bypasses the cache; shared enables deduplication.
@@ -37,7 +37,7 @@ type cachedRun struct {
 	key, wanted []byte
 	hash        uint64 // hash of key
 	sealed      []segment.Segment
-	segs        segmentSet // identifies the segments of sealed, in the same order
+	segs        segmentSet // identities of the sealed segments, in the same order
 	tail        []segment.Segment
 }
 
@@ -50,7 +50,9 @@ func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segm
 	if uncached && !shared || !cacheable(leaf, opt.Pushdown) {
 		return nil
 	}
-	opt.Codes = nil // other queries could not decode the result
+	// Return strings instead of dictionary codes, which other queries that reuse the result could
+	// not decode.
+	opt.Codes = nil
 	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, uncached: uncached}
 	r.split(segs)
 	r.shared = shared && len(r.tail) == 0

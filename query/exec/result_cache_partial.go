@@ -20,7 +20,7 @@ type partialResult struct {
 	rows   uint32
 	meta   segment.Metadata
 	keys   []*memColumn
-	states [][]segment.Column // by aggregation
+	states [][]segment.Column // state columns, indexed by aggregate
 	size   int64
 }
 
@@ -95,7 +95,7 @@ func newKeyColumn(v *column.Vector, id uint32) *memColumn {
 	return c
 }
 
-// segPlan plans a partial result as a segment.
+// segPlan returns a plan that scans a cached partial result as if it were a segment.
 func (e *cacheEntry) segPlan(q *query, op *group.Operator) *segPlan {
 	p := e.part
 	view := &scan.Segment{Task: q.Task, Meta: &p.meta, Docs: p.rows}
@@ -127,7 +127,8 @@ func (e *cacheEntry) segPlan(q *query, op *group.Operator) *segPlan {
 		sp.Exprs = append(sp.Exprs, s)
 	}
 	sp.tree = &treeScan{raw: sp, rows: int(p.rows), runs: []segment.DocRange{{To: p.rows}}}
-	sp.Stored = make([]scan.Stored, 0, len(op.Calls)) // must be non-nil even if empty
+	// A non-nil Stored marks the rows as pre-aggregated, even if there are no aggregates.
+	sp.Stored = make([]scan.Stored, 0, len(op.Calls))
 	for i := range op.Calls {
 		sp.Stored = append(sp.Stored, scan.Stored{Terms: []scan.Term{{Cols: p.states[i]}}, Filtered: true})
 	}
@@ -183,7 +184,7 @@ func addBase(s *stats.Leaf, b *stats.Leaf) {
 	s.SegmentsCached += b.SegmentsQueried
 }
 
-// memColumn is a column in memory, with a dictionary where ids is set.
+// memColumn is an in-memory segment.Column. It is dictionary-encoded if ids is set.
 type memColumn struct {
 	meta  segment.ColumnMeta
 	all   *column.Vector // all rows
@@ -218,7 +219,7 @@ func (c *memColumn) bytes() int64 {
 	return n
 }
 
-// Meta implements segment.Column, as the methods below do.
+// Meta implements segment.Column.
 func (c *memColumn) Meta() *segment.ColumnMeta { return &c.meta }
 
 // Dictionary returns the column's dictionary.
@@ -232,17 +233,17 @@ func (c *memColumn) Dictionary() segment.Dictionary {
 // Nulls returns the rows that are NULL.
 func (c *memColumn) Nulls() *roaring.Bitmap { return c.nulls }
 
-// ReadIDs copies ids.
+// ReadIDs implements segment.Column.
 func (c *memColumn) ReadIDs(from uint32, dst []uint32) { copy(dst, c.ids[from:]) }
 
-// GatherIDs copies the ids of some rows.
+// GatherIDs implements segment.Column.
 func (c *memColumn) GatherIDs(docs, dst []uint32) {
 	for i, d := range docs {
 		dst[i] = c.ids[d]
 	}
 }
 
-// MatchIDs tests ids.
+// MatchIDs implements segment.Column.
 func (c *memColumn) MatchIDs(from uint32, n int, set segment.IDSet, dst column.Bitmap) {
 	clear(dst[:column.Words(n)])
 	for i, id := range c.ids[from : int(from)+n] {
@@ -252,14 +253,14 @@ func (c *memColumn) MatchIDs(from uint32, n int, set segment.IDSet, dst column.B
 	}
 }
 
-// Read copies values.
+// Read implements segment.Column.
 func (c *memColumn) Read(from uint32, n int, dst *column.Vector) error {
 	dst.Reset(c.all.Type)
 	kernel.Concat(dst, c.all.Slice(int(from), int(from)+n))
 	return nil
 }
 
-// Gather copies the values of some rows.
+// Gather implements segment.Column.
 func (c *memColumn) Gather(docs []uint32, dst *column.Vector) error {
 	kernel.Gather(c.all, docs, dst)
 	return nil
@@ -285,7 +286,7 @@ type memDict struct {
 	identity *segment.Identity
 }
 
-// Len implements segment.Dictionary, as the methods below do.
+// Len implements segment.Dictionary.
 func (d *memDict) Len() int { return d.vals.N }
 
 // Sorted returns false.
@@ -309,5 +310,6 @@ func (d *memDict) Lookup(v column.Value) (uint32, bool) {
 // LowerBound is meaningless for an unsorted dictionary and returns Len.
 func (d *memDict) LowerBound(column.Value) uint32 { return uint32(d.vals.N) }
 
-// Identity is nil for the values of an expression.
+// Identity implements segment.Dictionary. It returns nil if the group key is an expression rather
+// than a column.
 func (d *memDict) Identity() *segment.Identity { return d.identity }

@@ -56,8 +56,9 @@ func (r *cachedRun) runParts(emit func(*column.Batch) error) (stats.Leaf, leafCo
 	return r.runUncached(emit)
 }
 
-// shouldBuildPartial reports whether to build a partial result of all sealed segments: either some
-// are already covered, or the leaf recurs and a full result cannot serve it.
+// shouldBuildPartial reports whether to build and cache one partial result for all sealed segments.
+// That is worthwhile if cached partial results already cover some of them, or if the leaf recurs
+// and a cached full result cannot serve it.
 func (r *cachedRun) shouldBuildPartial(seen *runHistory, again bool, c *coverage) bool {
 	switch {
 	case seen.backoff > 0:
@@ -85,15 +86,15 @@ func (r *cachedRun) sealedShare() float64 {
 	return sealed / max(sealed+rows(r.tail), 1)
 }
 
-// shouldCachePerSegment reports whether segments are being replaced and are slow enough to justify
-// one partial result each.
+// shouldCachePerSegment reports whether to cache a separate partial result for each segment. That
+// is worthwhile if segments are being replaced and each is slow to scan.
 func shouldCachePerSegment(cache *resultCache, seen *runHistory, c *coverage) bool {
 	cheap := time.Duration(seen.rows)*costPartGroup <= seen.perSegment() || cache.minTime < 0
 	return c.churned && cheap && seen.perSegment() >= cache.minTime
 }
 
 // runBuilding executes the leaf and caches a partial result of all sealed segments, so that the
-// next run scans only the tail.
+// next run scans only the mutable segments.
 func (r *cachedRun) runBuilding(c *coverage, each bool, emit func(*column.Batch) error) (stats.Leaf, leafCost, error) {
 	b := partialBuilder{run: r, each: each}
 	e, err := b.build(c.parts, c.rest)
@@ -137,7 +138,7 @@ func (r *cachedRun) runUncached(emit func(*column.Batch) error) (stats.Leaf, lea
 	return st, cost, err
 }
 
-// segments returns sealed followed by the tail.
+// segments returns the given sealed segments followed by the run's mutable segments.
 func (r *cachedRun) segments(sealed []segment.Segment) []segment.Segment {
 	return append(slices.Clip(sealed), r.tail...)
 }
@@ -195,7 +196,7 @@ func addBuilt(s *stats.Leaf, o *stats.Leaf) {
 type partialBuilder struct {
 	run   *cachedRun
 	each  bool       // also cache each segment separately
-	stats stats.Leaf // of the segments that were read
+	stats stats.Leaf // statistics of the scanned segments
 }
 
 // build combines existing partial results with a scan of rest.

@@ -47,7 +47,7 @@ func sealedSegment(g *gen, name string, rows [][]column.Value) *testseg.Segment 
 	return testseg.New(name, len(rows), cols...)
 }
 
-// sealedSegments returns n of them, of size rows each.
+// sealedSegments returns n immutable segments with size rows each.
 func sealedSegments(g *gen, n, size int) []segment.Segment {
 	var out []segment.Segment
 	for i := range n {
@@ -56,8 +56,8 @@ func sealedSegments(g *gen, n, size int) []segment.Segment {
 	return out
 }
 
-// growing returns views of one consuming segment that grows, as segments that
-// may change.
+// growing returns three consuming segments with increasing prefixes of rows, to simulate one
+// segment that grows.
 func growing(g *gen, rows [][]column.Value) []segment.Segment {
 	var out []segment.Segment
 	for _, n := range []int{len(rows) / 3, len(rows) / 2, len(rows)} {
@@ -105,7 +105,8 @@ func TestResultCacheMetamorphic(t *testing.T) {
 	}
 }
 
-// countLeaf counts rows by text; filters make leaves differ.
+// countLeaf returns a leaf that groups by the text column and filters on colInt >= least. Different
+// values of least give different cache keys.
 func countLeaf(t *testing.T, least int64) *plan.Leaf {
 	return &plan.Leaf{
 		Table: cacheTable, Cols: leafCols(), Aggregate: true, Limit: -1,
@@ -305,8 +306,7 @@ func TestResultCacheBackoff(t *testing.T) {
 	}
 }
 
-// TestResultCacheWindow moves the bounds of a filter over segments in order of
-// time.
+// TestResultCacheWindow slides a time range filter over time-ordered segments.
 func TestResultCacheWindow(t *testing.T) {
 	g := newGen(8)
 	rows := g.table(3000)

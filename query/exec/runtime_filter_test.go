@@ -113,7 +113,7 @@ func TestJoinWithoutMemoryForKeyBitmap(t *testing.T) {
 	k := &plan.ColRef{Index: 0, Typ: schema.Int64}
 	leaf := &plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}}, Limit: -1, Output: []plan.Expr{k},
 		Joins: []plan.LeafJoin{{Kind: plan.JoinSemi, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: join.Build(&column.Batch{N: build.N, Cols: []*column.Vector{build}}, []int{0})}}}
-	for _, limit := range []int64{0, 1500 << 10} { // the set takes 2 MB
+	for _, limit := range []int64{0, 1500 << 10} { // the key bitmap needs 2 MB
 		batches, _, err := runLeaf(t, New(Config{Workers: -1}), leaf, []segment.Segment{keySegment("s", v)}, Options{MemoryLimit: limit})
 		if err != nil {
 			t.Fatalf("limit %d: %v", limit, err)
@@ -143,7 +143,8 @@ func TestJoinSearchesUnevenKeys(t *testing.T) {
 			v.Append(column.IntValue(schema.Int64, value(i)))
 		}
 		want := 0
-		for i := range rows / 1000 { // more would not be searched for
+		// With more build keys, the join would scan the column instead of searching it.
+		for i := range rows / 1000 {
 			x := value(i*1001) + int64(i%2)
 			build.Append(column.IntValue(schema.Int64, x))
 			lo, _ := slices.BinarySearch(v.Int64s, x)

@@ -32,7 +32,7 @@ type segPlan struct {
 
 // newSegPlan opens the columns of the leaf and plans its filter.
 func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
-	var alloc struct { // one allocation
+	var alloc struct { // combines several allocations into one
 		plan   segPlan
 		filter filter.Filter
 		view   scan.Segment

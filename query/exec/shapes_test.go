@@ -43,8 +43,8 @@ func (g *gen) shape(rows [][]column.Value) {
 	}
 }
 
-// withoutNulls puts a number in the place of NULLs, which sorted columns cannot
-// have.
+// withoutNulls replaces the NULLs of a column with a number, because a sorted column cannot have
+// NULLs.
 func withoutNulls(rows [][]column.Value, c int) {
 	for _, row := range rows {
 		if row[c].Null {

@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// gatedSegment is a sealed segment that is read once its gate is open, and
-// counts the leaves that open it.
+// gatedSegment is a sealed segment whose readers block until the test opens its gate. It counts how
+// many leaves have read it.
 type gatedSegment struct {
 	*testseg.Segment
 	gate  chan struct{}
@@ -33,8 +33,8 @@ func (s *gatedSegment) Column(id uint32) (segment.Column, error) {
 	return s.Segment.Column(id)
 }
 
-// sharedTable returns an engine for which every leaf is worth sharing, a gated
-// segment, and a leaf over it.
+// sharedTable returns an engine that deduplicates even the smallest concurrent leaves, a
+// gatedSegment, and a leaf that reads it.
 func sharedTable(t *testing.T) (*Engine, *gatedSegment, *plan.Leaf) {
 	g := newGen(7)
 	e := New(Config{Workers: -1})
@@ -42,8 +42,8 @@ func sharedTable(t *testing.T) (*Engine, *gatedSegment, *plan.Leaf) {
 	return e, &gatedSegment{Segment: sealedSegment(g, "s", g.table(500)), gate: make(chan struct{})}, countLeaf(t, 0)
 }
 
-// waiting checks that n statements wait for flights of e once every goroutine of the bubble is
-// blocked.
+// waiting waits until all goroutines of the synctest bubble are blocked, and checks that n
+// statements are waiting for an in-flight leaf of e.
 func waiting(t *testing.T, e *Engine, n int) {
 	t.Helper()
 	synctest.Wait()

@@ -24,8 +24,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// ssbRows and ssbSegments are the size of the benchmark table;
-// ALLUVIUM_BENCH_ROWS changes the rows, ALLUVIUM_BENCH_DIR keeps the segments.
+// ssbRows and ssbSegments give the size of the Star Schema Benchmark table. ALLUVIUM_BENCH_ROWS
+// overrides the row count. ALLUVIUM_BENCH_DIR names a directory that retains the segments between
+// runs.
 var ssbRows = envInt("ALLUVIUM_BENCH_ROWS", 400_000)
 
 const ssbSegments = 4
@@ -39,8 +40,8 @@ func envInt(name string, otherwise int) int {
 	return otherwise
 }
 
-// ssbTable has the peers' inverted indexes and is sorted by date, as
-// ClickHouse's table is.
+// ssbTable returns the benchmark table. It has the same inverted indexes as the systems that
+// Alluvium is compared with, and is sorted by date like the ClickHouse table.
 func ssbTable() *schema.Table {
 	cfg := &schema.TableConfig{}
 	cfg.Indexing.SortedColumn = "lo_orderdate"
@@ -62,7 +63,7 @@ func benchSegs(name string, table *schema.Table, g data.Source) ([]segment.Segme
 		if err != nil {
 			return nil, err
 		}
-		defer os.RemoveAll(d) // the files stay mapped
+		defer os.RemoveAll(d) // mapped files stay readable after removal
 		dir = d
 	}
 	var out []segment.Segment
@@ -145,7 +146,7 @@ func leafOf(text string) (*plan.Leaf, *plan.GroupPushdown, error) {
 	}
 }
 
-// runQuery runs a leaf to its finished groups or rows and returns their number.
+// runQuery executes a leaf, including final aggregation, and returns the number of result rows.
 func runQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, segs []segment.Segment) (int, error) {
 	rows := 0
 	_, err := e.RunLeaf(ctx, leaf, segs, Options{Pushdown: want}, func(b *column.Batch) error {
@@ -187,18 +188,19 @@ func BenchmarkRepeatedWithTail(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer tail.Release()
-	changing := struct{ segment.Segment }{tail} // without an identity
+	// The wrapper hides the Identity method, so the result cache treats the segment as mutable.
+	changing := struct{ segment.Segment }{tail}
 	benchmarkQueries(b, New(Config{}), append(segs[:len(segs):len(segs)], changing), ssbQueries, 3)
 }
 
-// benchmarkQueries runs each query, first warm times without measuring.
+// benchmarkQueries benchmarks each query. warm is the number of unmeasured warm-up runs.
 func benchmarkQueries(b *testing.B, e *Engine, segs []segment.Segment, queries []ssb.Query, warm int) {
 	ctx := testContext()
 	for _, q := range queries {
 		b.Run(q.Name, func(b *testing.B) {
 			leaf, want, err := leafOf(q.SQL)
 			if err != nil {
-				b.Logf("not planned: %v", err) // an aggregation that does not exist yet
+				b.Logf("not planned: %v", err) // the query uses an unsupported aggregate
 				return
 			}
 			for range warm {

@@ -33,7 +33,7 @@ const (
 	costTreeStart  = 5_000.0
 )
 
-// starTreeOff is the value of the setting star_tree that forbids star-trees.
+// starTreeOff is the value of the star_tree setting that disables star-trees.
 const starTreeOff = "off"
 
 // starTree returns a star-tree plan if one covers the leaf and is estimated to be cheaper than a

@@ -27,7 +27,7 @@ var starTreeSegs = sync.OnceValues(func() ([]segment.Segment, error) {
 		if err != nil {
 			return nil, err
 		}
-		defer os.RemoveAll(d) // the files stay mapped
+		defer os.RemoveAll(d) // mapped files stay readable after removal
 		dir = d
 	}
 	g := ssb.New(ssbRows)

@@ -50,7 +50,7 @@ func (g *gen) starTrees(table *schema.Table) {
 	ix.DefaultStarTree = g.chance(0.3)
 }
 
-// typeOf returns the type of a column by name, bigint for an expression.
+// typeOf returns the type of the named column, or bigint if the name is an expression.
 func typeOf(name string) schema.Type {
 	for c, t := range tableTypes {
 		if name == fmt.Sprintf("c%d", c) {

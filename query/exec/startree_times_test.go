@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestStarTreeOfTruncatedTimes groups and filters by units of time with trees that hold
-// truncated times, and compares with the rows.
+// TestStarTreeOfTruncatedTimes groups and filters by date_trunc on star-trees with truncated
+// timestamp dimensions, and compares the results with a scan.
 func TestStarTreeOfTruncatedTimes(t *testing.T) {
 	sum := []schema.StarTreeMetric{{Function: "SUM", Column: "c2"}}
 	trees := []schema.StarTreeConfig{

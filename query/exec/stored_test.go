@@ -95,7 +95,9 @@ func TestStoredSegments(t *testing.T) {
 		rows := g.table(tableSize(g, seed))
 		g.shape(rows)
 		table := g.storedTable()
-		if seed == 1 { // chance alone may leave sorted columns out
+		if seed == 1 {
+			// Force a sorted column for one seed, because the random configs might never produce
+			// one.
 			withoutNulls(rows, colInt)
 			table.Config.Indexing = schema.IndexingConfig{SortedColumn: "c0", NoDictionary: []string{"c1", "c2"}}
 		}

@@ -156,7 +156,8 @@ func within(blocks []scan.Block, from, to uint32) []scan.Block {
 // span aggregates a span and outputs its groups.
 func (w *worker) span(s span) error {
 	sink := w.sink.(*group.Sink)
-	// Probe stages may reorder rows, but resolved joins bypass them.
+	// Rows arrive in key order if they come from one segment and skip the hash join probes, which
+	// may reorder them.
 	sink.BeginSpan(len(s) == 1 && (w.joins == nil || s[0].sp.joins.Resolved()))
 	for i := range s {
 		if err := w.do(&s[i]); err != nil {

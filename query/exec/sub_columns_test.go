@@ -41,8 +41,9 @@ func documentSegment(t *testing.T, first int, format uint32) segment.Segment {
 	return seg
 }
 
-// TestSubColumns checks the access paths for local and remote segments with sub-columns, alongside a
-// segment in the previous format, and compares the results with those of that format alone.
+// TestSubColumns queries local and remote segments with JSON sub-columns, together with an older
+// segment that has none. It checks the access paths, and compares the results with the same data
+// stored without sub-columns.
 func TestSubColumns(t *testing.T) {
 	op := func(name string, left plan.Expr, right column.Value) plan.Expr {
 		f, err := plan.ResolveExact(name, []schema.Type{left.Type(), right.Type}, fn.Postgres)

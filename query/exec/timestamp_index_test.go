@@ -27,13 +27,14 @@ import (
 
 var timeTypes = []schema.Type{schema.Timestamp, schema.TimestampTZ, schema.Int64}
 
-// timeSegment builds rows of two years, with hidden columns of the granularities.
+// timeSegment builds a segment whose timestamps span two years, with a timestamp index of the given
+// granularities.
 func timeSegment(tb testing.TB, n int, seed uint64, granularities ...schema.Granularity) segment.Segment {
 	tb.Helper()
 	return timeSegmentWith(tb, n, seed, nil, granularities...)
 }
 
-// timeSegmentWith is timeSegment with star-trees.
+// timeSegmentWith is like timeSegment, but also builds star-trees.
 func timeSegmentWith(tb testing.TB, n int, seed uint64, trees []schema.StarTreeConfig, granularities ...schema.Granularity) segment.Segment {
 	tb.Helper()
 	s := &schema.Schema{Name: "t", Version: 1}
@@ -78,7 +79,7 @@ func timeRef(c int) *plan.ColRef {
 	return &plan.ColRef{Index: c, Name: fmt.Sprintf("c%d", c), Typ: timeTypes[c]}
 }
 
-// trunc is date_trunc(unit, column, zone...).
+// trunc returns the expression date_trunc(unit, column [, zone]).
 func trunc(tb testing.TB, d fn.Dialect, name, unit string, c int, zone ...string) plan.Expr {
 	tb.Helper()
 	args := []plan.Expr{konst(column.TextValue(unit)), timeRef(c)}
@@ -96,7 +97,8 @@ func trunc(tb testing.TB, d fn.Dialect, name, unit string, c int, zone ...string
 	return call(f, args...)
 }
 
-// runTimes returns the rows, or groups, of a leaf in one zone as sorted text.
+// runTimes executes a leaf in the given session time zone, and returns its rows or groups as sorted
+// strings.
 func runTimes(t *testing.T, leaf *plan.Leaf, zone string, segs ...segment.Segment) ([]string, stats.Leaf) {
 	t.Helper()
 	ctx := testContext()
@@ -142,8 +144,8 @@ func timeLeaf(tb testing.TB, filter plan.Expr, groupBy ...plan.Expr) *plan.Leaf 
 	return leaf
 }
 
-// TestTimestampIndexAnswers runs leaves over segments with and without hidden
-// columns, in several zones, and looks for the column that was used.
+// TestTimestampIndexAnswers compares results with and without a timestamp index in several time
+// zones, and checks which column each query reads.
 func TestTimestampIndexAnswers(t *testing.T) {
 	day, week, month := schema.GranularityDay, schema.GranularityWeek, schema.GranularityMonth
 	rows := testutil.Scale(1000, 6000)

@@ -41,7 +41,7 @@ func newTopN(q *query) *topN {
 }
 
 const (
-	// largeTopN is the limit from which the heaps outgrow the CPU cache.
+	// largeTopN is the LIMIT at which the top-N heaps no longer fit in the CPU cache.
 	largeTopN = 1 << 16
 	// heapRowCost is the cost of a row of a large top-N, relative to that of sending one value to
 	// the broker's sort.
@@ -58,8 +58,8 @@ func dropUnselectiveTopN(leaf *plan.Leaf, segs []segment.Segment, memoryLimit in
 	if leaf.Aggregate || len(leaf.OrderBy) == 0 || leaf.Limit < largeTopN || len(leaf.Joins) > 0 {
 		return leaf
 	}
-	// A top-N computes other outputs only for the rows that it retains. They may be expensive, or
-	// fail on the remaining rows.
+	// Keep the top-N if there are computed output columns. It evaluates them only for the retained
+	// rows, and they may be expensive or fail on other rows.
 	for _, e := range leaf.Output {
 		_, isColumn := e.(*plan.ColRef)
 		if !isColumn && !slices.ContainsFunc(leaf.OrderBy, func(k plan.SortKey) bool { return plan.SameExpr(e, k.Expr) }) {
@@ -178,7 +178,7 @@ func isInteger(k schema.Kind) bool { return k == schema.KindInt32 || k == schema
 
 // topRow is a top-N candidate: its byte-comparable sort key and its location.
 type topRow struct {
-	abbrev uint64 // see abbreviateKeys
+	abbrev uint64 // 64-bit prefix of the sort order; see abbreviateKeys
 	key    []byte
 	sp     *scan.Segment
 	doc    uint32
@@ -237,13 +237,14 @@ type topSink struct {
 	op      *topN
 	r       *scan.Reader
 	rows    []topRow
-	buffer  *topBuffer // if set, it replaces rows
+	buffer  *topBuffer // if set, used instead of the heap in rows
 	mem     int64
 	key     []byte
 	pos     []uint32
 	abbrevs []uint64
 	vecs    []*column.Vector
-	// worst is the first key of the worst row, if the heap is full and the key is an integer.
+	// worst is the first sort key of the row that sorts last. It is valid if the heap is full and
+	// that key is an integer.
 	worst      int64
 	worstKnown bool
 	text       stringBound
@@ -305,7 +306,7 @@ func (s *topSink) beats(best int64) bool {
 	return best > s.worst
 }
 
-// consumeBuffered is Consume for a sink with a topBuffer.
+// consumeBuffered adds a chunk to the sink's topBuffer, which replaces the heap for a large LIMIT.
 func (s *topSink) consumeBuffered(c *scan.Chunk) (err error) {
 	if s.vecs, err = appendVectors(s.vecs[:0], s.r, s.op.keys, c); err != nil {
 		return err
@@ -366,9 +367,9 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 	return nil
 }
 
-// chunkBound returns an abbreviated key above which no row of the chunk is in the top N: the worst of
-// the last N candidates. Without it, every row would enter the heap if the rows arrive in reverse
-// order, as they do for ORDER BY ts DESC.
+// chunkBound returns a cutoff for the current chunk: the largest abbreviated key among its last N
+// candidates. A row above the cutoff cannot be in the top N. Without the cutoff, every row would
+// enter the heap if rows arrive worst first, as they do for ORDER BY ts DESC.
 func (s *topSink) chunkBound() (bound uint64) {
 	if len(s.pos)/2 < s.op.limit {
 		return math.MaxUint64

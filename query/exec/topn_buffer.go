@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// bufferedTopN is the limit from which a topBuffer is faster than a heap.
+// bufferedTopN is the smallest LIMIT for which a topBuffer is faster than a heap.
 const bufferedTopN = 1 << 13
 
 // usesTopBuffer reports whether the top-N of leaf keeps its candidates in a topBuffer.

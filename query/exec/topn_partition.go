@@ -88,8 +88,8 @@ func (op *partitionTopN) NewSink(r *scan.Reader) (scan.Sink, error) {
 }
 
 const (
-	// passThroughRows is the number of retained rows above which a worker considers passing rows
-	// through.
+	// passThroughRows is the number of retained rows above which a worker may give up pruning and
+	// emit all remaining rows.
 	passThroughRows = 1 << 17
 	// A worker switches to pass-through if it drops fewer than one in minDropRatio rows.
 	minDropRatio = 4
@@ -133,7 +133,8 @@ func (s *partitionTopSink) Open(sp *scan.Segment) error {
 
 func (s *partitionTopSink) Done() bool { return s.op.limit <= 0 }
 
-// PrefersReverse implements reverser, under the same assumption as orderMorsels.
+// PrefersReverse implements reverser. It assumes that the sort key grows with the document number,
+// as timestamps do.
 func (s *partitionTopSink) PrefersReverse() bool { return len(s.op.order) > 0 && s.op.order[0].Desc }
 
 func (s *partitionTopSink) Bytes() int64 {
@@ -178,7 +179,9 @@ func (s *partitionTopSink) Consume(c *scan.Chunk) error {
 			continue
 		}
 		s.key = s.key[:0]
-		if !exact || abbrev == 0 || abbrev == math.MaxUint64 { // otherwise abbrev decides alone
+		// Build the full sort key only if the abbreviation is ambiguous: it is inexact, or it may
+		// stand for NULL.
+		if !exact || abbrev == 0 || abbrev == math.MaxUint64 {
 			s.key = s.op.appendKey(s.key, s.vecs, i)
 		}
 		s.offer(ids[i], c, i)
@@ -210,7 +213,8 @@ func (s *partitionTopSink) offer(id uint32, c *scan.Chunk, i int) {
 		}
 		return
 	}
-	// If the evicted row has a tie in the heap, then one of its children is a tie.
+	// Retain the evicted root if it ties with a row that stays in the heap. By the heap property,
+	// it is enough to check the root's two children.
 	if ties && slices.ContainsFunc(top[1:min(n, 3)], func(r topRow) bool { return r.compare(top[0].abbrev, top[0].key) == 0 }) {
 		last := s.extend(id)
 		top = s.parts[id][:n]

@@ -13,9 +13,11 @@ const (
 	maxFilterLimit = 16
 	// filterRows is the number of candidates above which a worker tries a cutoffFilter.
 	filterRows = 1 << 13
-	// maxFilterExcess is the number of emitted rows per heap entry above which heaps are cheaper.
+	// maxFilterExcess is the ratio of rows that a cutoffFilter emits to rows that heaps would
+	// retain, above which heaps are cheaper.
 	maxFilterExcess = 6
-	// filterTrialRows is the number of rows after which a worker with a cutoffFilter may pass rows through.
+	// filterTrialRows is the number of rows after which a worker may give up on an ineffective
+	// cutoffFilter and emit all remaining rows.
 	filterTrialRows = 1 << 20
 )
 

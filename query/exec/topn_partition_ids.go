@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// maxPartitionCodes limits the work per dictionary value, which may recur for every morsel, to the
-// size of a morsel.
+// maxPartitionCodes is the largest dictionary for which partition IDs are cached per value. That
+// cache may be rebuilt for every morsel, so it must not be larger than a morsel.
 const maxPartitionCodes = morselBlocks * segment.BlockRows
 
 // partitionIDs assigns dense IDs to the partition keys that one worker reads.
@@ -32,7 +32,8 @@ type partitionIDs struct {
 	base       int64
 	codes, ids []uint32
 	vecs       []*column.Vector
-	// The rows of a chunk that byCode lacks, their keys and their IDs.
+	// Scratch space for the rows that miss the byCode cache: their positions, partition IDs and
+	// keys.
 	missed, found []uint32
 	missedKeys    []column.Vector
 }
@@ -155,7 +156,7 @@ func (p *partitionIDs) assign(c *scan.Chunk) ([]uint32, error) {
 	return ids, nil
 }
 
-// assignGlobal is assign for global codes. It reads no strings.
+// assignGlobal assigns partition IDs by global dictionary code, without reading any strings.
 func (p *partitionIDs) assignGlobal(c *scan.Chunk) []uint32 {
 	ids, codes := p.ids[:c.N], p.codes[:c.N]
 	kernel.SetTable(codes, p.r.IDs(p.exprs[0], c), p.global[p.r.Segment])
@@ -191,8 +192,9 @@ func (p *partitionIDs) assignUncached(ids, codes []uint32) {
 	}
 }
 
-// findValues returns the partition IDs of up to cutoffBatch dictionary values of the single partition
-// key, from ID from on, with kernel.NoRow for unseen values. The result is valid until the next call.
+// findValues returns the partition IDs of up to cutoffBatch dictionary values of the single
+// partition key, starting at the given dictionary ID. Values without a partition get kernel.NoRow.
+// The result is valid until the next call.
 func (p *partitionIDs) findValues(col *scan.Column, from int) []uint32 {
 	end := min(from+cutoffBatch, col.Values.N)
 	if p.global != nil {
@@ -203,7 +205,8 @@ func (p *partitionIDs) findValues(col *scan.Column, from int) []uint32 {
 	return p.find(part.Slice(from-first, min(end-first, part.N)))
 }
 
-// findNull is findValues for NULL.
+// findNull looks up the partition ID of the NULL key, which is kernel.NoRow if no such row has been
+// seen.
 func (p *partitionIDs) findNull(col *scan.Column) []uint32 {
 	if p.global != nil {
 		return p.byCode[:1]

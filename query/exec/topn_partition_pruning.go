@@ -5,8 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// segmentCutoff records that the partitions of a segment's first checked dictionary values have
-// cutoffs of at most worst. It stays true because cutoffs only decrease.
+// segmentCutoff saves the progress of SkipBlock through a segment's dictionary. The partitions of
+// dictionary IDs [0, checked) all have a cutoff <= worst. That stays true, because cutoffs only
+// decrease.
 type segmentCutoff struct {
 	checked int
 	worst   uint64
@@ -31,7 +32,7 @@ func (s *partitionTopSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
 	if !col.IsDict() || col.Values.N > maxPartitionCodes {
 		return false
 	}
-	best := uint64(lo) ^ 1<<63 // as in abbreviateKeys
+	best := uint64(lo) ^ 1<<63 // same encoding as abbreviateKeys
 	if s.op.order[0].Desc {
 		best = ^(uint64(hi) ^ 1<<63)
 	}

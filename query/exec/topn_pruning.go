@@ -12,8 +12,7 @@ import (
 // waveSegment is a segment that has not been scanned yet.
 type waveSegment struct {
 	seg segment.Segment
-	// best is the value of the first key that sorts first in the segment, if
-	// it is known.
+	// best is the segment's minimum of the first sort key, or its maximum for DESC, if known.
 	best  int64
 	known bool
 }
@@ -58,8 +57,8 @@ func (op *topN) inOrder(segs []segment.Segment) []waveSegment {
 	return out
 }
 
-// bestOf returns the first key's best value in a segment, if the key is an integer column without
-// NULLs.
+// bestOf returns a segment's minimum of the first sort key, or its maximum for DESC. The key must
+// be an integer column without NULLs.
 func (op *topN) bestOf(seg segment.Segment) (int64, bool) {
 	key := op.order[0].Expr
 	if p := op.q.SubColumns(seg); p != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestTopNReadsTheBestSegmentsFirst counts the segments that are not planned.
+// TestTopNReadsTheBestSegmentsFirst checks how many segments a top-N prunes by their min/max
+// values.
 func TestTopNReadsTheBestSegmentsFirst(t *testing.T) {
 	g := newGen(4)
 	table := g.storedTable()
@@ -24,7 +25,8 @@ func TestTopNReadsTheBestSegmentsFirst(t *testing.T) {
 			row[colTime] = column.IntValue(schema.Timestamp, int64(1000*k+i/2))
 			row[colInt] = column.IntValue(schema.Int32, int64(i%10))
 		}
-		if k == 3 { // its NULLs come first or last
+		if k == 3 {
+			// Give one segment a NULL key, which sorts outside the segment's min/max range.
 			rows[0][colTime] = column.NullValue(schema.Timestamp)
 		}
 		all = append(all, rows...)

@@ -20,8 +20,8 @@ type stringBound struct {
 	sub      scan.Chunk
 }
 
-// textKey returns the column of the first key if it has a sorted dictionary of strings in a
-// segment.
+// textKey returns the column of the first sort key if, in this segment, it is a string column with
+// a sorted dictionary.
 func (s *topSink) textKey(sp *scan.Segment) *scan.Column {
 	x := sp.Exprs[s.op.keys[0]]
 	if x.Mode != scan.ModeColumn {

@@ -205,8 +205,8 @@ func (w *worker) selected(b scan.Block, sel column.Bitmap) error {
 	return nil
 }
 
-// A block is reversed only if one in minReversedDensity rows matches, because the rows of reversed
-// chunks cannot be coalesced.
+// The chunks of a block are forwarded in reverse order only if at least one in minReversedDensity
+// rows matches. Reversed chunks cannot be coalesced, so sparse matches would produce tiny chunks.
 const minReversedDensity = 8
 
 // reverses reports whether to forward the chunks of a block last to first. Joins buffer documents,
@@ -342,9 +342,10 @@ func (w *worker) consume() error {
 }
 
 const (
-	// firstStep is the initial step when computed strings have unknown size.
+	// firstStep is the number of rows in the first Consume call, while the size of computed strings
+	// is still unknown.
 	firstStep = 8
-	// stepBytes is the target size of the computed strings of one step.
+	// stepBytes is the target size of the strings that one Consume call computes.
 	stepBytes = 4 << 20
 )
 

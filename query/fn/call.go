@@ -28,8 +28,9 @@ type Call struct {
 	steps int
 }
 
-// CountSteps counts n steps of a loop that is not linear in the size of the arguments, and returns an
-// error once the statement has been canceled. A nil call counts nothing.
+// CountSteps records n steps of work and periodically checks for cancellation, returning an error
+// if the statement was canceled. Call it from loops whose cost is superlinear in the argument size.
+// It does nothing if c is nil.
 func (c *Call) CountSteps(n int) error {
 	const stepsPerCheck = 1 << 16
 	if c == nil {
@@ -200,7 +201,8 @@ func (c *Call) List(k, i int) *column.Vector {
 	return v.Elems.Slice(int(v.Offsets[i]), int(v.Offsets[i+1]))
 }
 
-// constArgs reports whether all of the arguments ks that are present are constant.
+// constArgs reports whether the arguments at the indexes ks are all constant. It ignores optional
+// arguments that the call omits.
 func (c *Call) constArgs(ks ...int) bool {
 	for _, k := range ks {
 		if k < len(c.Args) && !c.Args[k].Const {
@@ -245,7 +247,7 @@ func (c *Call) PutFloat64(x float64) error {
 	return nil
 }
 
-// PutDecimal appends a numeric result that is not wide.
+// PutDecimal appends a numeric result of at most 38 digits.
 func (c *Call) PutDecimal(x column.Decimal) error {
 	c.Out.Decimals = append(c.Out.Decimals, x)
 	c.Out.N++

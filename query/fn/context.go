@@ -27,7 +27,8 @@ type Context struct {
 	// Memory is the statement's memory account, in which functions reserve large allocations. Nil
 	// means unlimited.
 	Memory *resource.Account
-	// UncheckedJSONB lets text that fails jsonb.Check convert to jsonb, as it does in older releases.
+	// UncheckedJSONB skips jsonb.Check when text is converted to jsonb, which matches the behavior
+	// of older releases.
 	UncheckedJSONB bool
 }
 

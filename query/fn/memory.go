@@ -156,8 +156,9 @@ func (c *Call) TotalArgSize(i int) int {
 	return n
 }
 
-// ArgSize returns the size of an argument in bytes, or 0 for a fixed-width type. A wide numeric counts
-// with its digits, which printing or comparing it produces.
+// ArgSize returns the size of an argument in bytes, or 0 for a fixed-width type. A numeric with
+// more than 38 digits counts as its number of digits, because printing or comparing it expands
+// them.
 func (c *Call) ArgSize(k, i int) int {
 	v := c.Args[k]
 	switch v.Kind() {

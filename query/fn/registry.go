@@ -128,7 +128,8 @@ func (r *Registry) AddSignature(f *Func, args ...schema.Type) {
 	r.Base[f.Name] = append(r.Base[f.Name], Overload{Args: args, Func: f})
 }
 
-// Alias copies the overloads that name has so far to other names.
+// Alias registers other names for a function. It copies only the overloads that have been
+// registered so far.
 func (r *Registry) Alias(name string, others ...string) {
 	for _, o := range others {
 		r.Base[o] = append(r.Base[o], r.Base[name]...)
@@ -159,7 +160,7 @@ func (r *Registry) PinotVec(sig string, eval EvalFunc, others ...string) *Func {
 	return def
 }
 
-// PinotRow is PinotVec for a function that is computed row by row.
+// PinotRow registers a row-by-row function of the Pinot dialect under one or more names.
 func (r *Registry) PinotRow(sig string, f RowFunc, others ...string) *Func {
 	def := r.PinotVec(sig, nil, others...)
 	def.Eval = Rowwise(def, f)

@@ -11,7 +11,8 @@ type builder struct {
 	t *Table
 }
 
-// longBuildRows is the size from which a build yields to short queries.
+// longBuildRows is the row count at which building a hash table starts to yield the CPU to short
+// queries.
 const longBuildRows = 1 << 18
 
 // yield is called once per chunk.

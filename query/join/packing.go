@@ -31,7 +31,8 @@ func packingOf(cols []*column.Vector, n int) (packing, bool) {
 		p[i] = packedColumn{least: least, span: uint64(most) - uint64(least), shift: uint(used)}
 		used += bits.Len64(p[i].span)
 	}
-	// Multi-column keys reserve all ones for out-of-range values.
+	// Multi-column keys need a spare bit, because the all-ones word marks an out-of-range probe
+	// key.
 	return p, len(cols) == 1 || used < 64
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// FirstOfSorted is First for the sorted, distinct values of a large dictionary. It searches vals
-// for each build row instead of probing with each value. It returns false if that is unsupported or
-// not faster.
+// FirstOfSorted computes the same result as First for the sorted, distinct values of a large
+// dictionary. It searches vals for each build row instead of probing with each value. It returns
+// false if that is unsupported or not faster.
 func (t *Table) FirstOfSorted(vals *column.Vector, dst []uint32) bool {
 	if t.words == nil || len(t.cols) != 1 || vals.Const || t.cols[0].Const || 8*t.rows.N > vals.N {
 		return false

@@ -73,13 +73,13 @@ func rankedBytes(rows int) int64 { return min(int64(rows)*32, 1<<20) }
 // Rows returns the rows of the build side. Read-only.
 func (t *Table) Rows() *column.Batch { return t.rows }
 
-// Keys returns the columns of Rows that are the key. Read-only.
+// Keys returns the indexes of the key columns in Rows. The caller must not modify the slice.
 func (t *Table) Keys() []int { return t.keys }
 
 // Unique reports whether every key has exactly one row.
 func (t *Table) Unique() bool { return t.next == nil }
 
-// Distinct returns the number of different keys without a NULL.
+// Distinct returns the number of distinct keys, excluding keys that contain a NULL.
 func (t *Table) Distinct() int { return t.distinct }
 
 // HasNull reports whether any key contains a NULL.
@@ -155,8 +155,8 @@ func dropNulls(v *column.Vector, dst []uint32) {
 	}
 }
 
-// Next returns the row after r with the same key, None after the last. Rows of a key
-// follow each other in their order.
+// Next returns the next build row with the same key as row r, or None. The rows of a key are
+// returned in ascending order.
 func (t *Table) Next(r uint32) uint32 {
 	if t.next == nil {
 		return None

@@ -35,7 +35,7 @@ func rowKey(dst []byte, cols []*column.Vector, i int) (key []byte, null bool) {
 	return dst, false
 }
 
-// spread draws n values from distinct multiples of step.
+// spread returns n random multiples of step, with at most the given number of distinct values.
 func spread(r *rand.Rand, t schema.Type, n int, distinct int, step int64, nulls bool) *column.Vector {
 	v := column.New(t, n)
 	for range n {
@@ -99,7 +99,8 @@ func TestTableEqualsMap(t *testing.T) {
 			return
 		}
 	}
-	if len(forms) != 4 && !testing.Short() { // one form is too rare for the fast tier
+	// With -short, there are too few rounds to reach all four index types.
+	if len(forms) != 4 && !testing.Short() {
 		t.Errorf("not every table representation was covered: %v", forms)
 	}
 }

@@ -62,7 +62,7 @@ func (f fileProvider) newKey(_ context.Context, id string) (secret, wrapped []by
 		return nil, nil, err
 	}
 	secret = make([]byte, SecretBytes)
-	rand.Read(secret) // it never fails
+	rand.Read(secret) // crypto/rand.Read never fails
 	return secret, aead.Seal(nil, nil, secret, []byte(purpose)), nil
 }
 

@@ -55,7 +55,8 @@ func TestMotoKMS(t *testing.T) {
 			"Authorization": {"AWS4-HMAC-SHA256 Credential=k/20240101/" + region + "/kms/aws4_request, SignedHeaders=host, Signature=0"}}, body, into)
 		return out.KeyMetadata.Arn
 	}
-	roundTrip(t, Config{ClusterKey: "aws-kms:" + kms("eu-west-1", "CreateKey", "{}"), KMSEndpoint: url}) // in another region
+	// The key's ARN names a region other than the default one.
+	roundTrip(t, Config{ClusterKey: "aws-kms:" + kms("eu-west-1", "CreateKey", "{}"), KMSEndpoint: url})
 
 	kms("us-east-1", "CreateAlias", `{"AliasName":"alias/ring","TargetKeyId":"`+kms("us-east-1", "CreateKey", "{}")+`"}`)
 	cfg := Config{ClusterKey: "aws-kms:alias/ring", KMSEndpoint: url}

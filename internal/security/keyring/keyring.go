@@ -49,7 +49,7 @@ type Config struct {
 	// Dir holds the file:<name> keys; "" disables them.
 	Dir   string
 	Vault Vault
-	// KMSEndpoint replaces the address of AWS KMS.
+	// KMSEndpoint overrides the endpoint URL of AWS KMS.
 	KMSEndpoint string
 	// CheckEvery is Watch's poll interval; zero means DefaultCheckEvery.
 	CheckEvery time.Duration
@@ -128,7 +128,7 @@ func New(cfg Config) (*Ring, error) {
 	return r, nil
 }
 
-// Close ends idle connections.
+// Close closes idle connections to the key providers.
 func (r *Ring) Close() {
 	if r == nil {
 		return
@@ -221,8 +221,9 @@ func (r *Ring) cachedError(s Status) error {
 	return nil
 }
 
-// obtain calls ask until known, which runs under mu, reports a result or error. Concurrent callers
-// share one provider call.
+// obtain fills the cache on a miss. known looks in the cache while r.mu is held, and ask calls the
+// key provider. obtain repeats both until known reports a hit or an error. Concurrent callers share
+// one provider call.
 func (r *Ring) obtain(ctx context.Context, k *key, known func() (bool, error), ask func(context.Context)) error {
 	look := func() (bool, error) {
 		r.mu.Lock()
@@ -260,13 +261,14 @@ func (k *key) serialized(ctx context.Context, call func(context.Context)) error 
 
 var errSlow = errors.New("timed out waiting for the key provider")
 
-// abandoned reports whether the caller canceled, which says nothing about the key.
+// abandoned reports whether the caller canceled ctx, as opposed to the provider timing out. Such a
+// failure must not change the key's status.
 func abandoned(ctx context.Context) bool {
 	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), errSlow)
 }
 
-// unwrap decrypts one data key. A rejection does not affect the others, because an alias may have
-// been retargeted.
+// unwrap decrypts one data key and caches the outcome. If the provider rejects it, the other data
+// keys of k stay usable: k may be an alias that now points to a different master key.
 func (r *Ring) unwrap(ctx context.Context, k *key, wrapped []byte) {
 	secret, err := sized(k.provider.unwrap(ctx, k.id, wrapped))
 	r.mu.Lock()
@@ -296,7 +298,8 @@ func (r *Ring) check(ctx context.Context, k *key) {
 			err = fmt.Errorf("the wrapped data key has %d bytes, but only 1 to %d are supported", len(wrapped), MaxWrapped)
 		}
 	}
-	if err == nil { // even a new key: never write data that cannot be decrypted
+	// Unwrap even a newly generated key, to avoid writing data that this process cannot decrypt.
+	if err == nil {
 		secret, err = sized(k.provider.unwrap(ctx, k.id, wrapped))
 	}
 	if err != nil && abandoned(ctx) {
@@ -387,8 +390,9 @@ func (r *Ring) checkAll(ctx context.Context) {
 	wg.Wait()
 }
 
-// inUse returns the recently used keys and evicts the data keys of the rest, which are not
-// monitored.
+// inUse returns the master keys that Watch must check: the cluster key and recently used keys. It
+// evicts the cached data keys of all other master keys, because their revocation would go
+// unnoticed.
 func (r *Ring) inUse() (out []*key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -197,7 +197,7 @@ func TestCallerCancellation(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	current(t, r) // succeeds immediately: the key's state is unaffected
+	current(t, r) // the canceled calls did not cache a failure
 }
 
 func TestVaultToken(t *testing.T) {

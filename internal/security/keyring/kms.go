@@ -49,7 +49,8 @@ func (a *awsKMS) open(ctx context.Context) (*kms.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Region, cfg.RetryMaxAttempts = cmp.Or(cfg.Region, awsconf.DefaultRegion), 2 // callers retry
+	// Allow the SDK only two attempts, because callers retry on their own.
+	cfg.Region, cfg.RetryMaxAttempts = cmp.Or(cfg.Region, awsconf.DefaultRegion), 2
 	a.transport, a.client = transport, kms.NewFromConfig(cfg, func(o *kms.Options) {
 		if a.endpoint != "" {
 			o.BaseEndpoint = &a.endpoint

@@ -15,8 +15,8 @@ type State string
 const (
 	Usable      State = "USABLE"
 	Disabled    State = "DISABLED"
-	Deleted     State = "DELETED"     // also pending deletion or nonexistent
-	Denied      State = "DENIED"      // this process may not use it
+	Deleted     State = "DELETED"     // deleted, pending deletion, or never created
+	Denied      State = "DENIED"      // this process lacks permission to use the key
 	Replaced    State = "REPLACED"    // different key material under the same name
 	Unreachable State = "UNREACHABLE" // no conclusive response from the provider
 )
@@ -63,7 +63,8 @@ func (k *key) explain(err error) *Error {
 	return &Error{Key: k.name, State: Unreachable, Err: err}
 }
 
-// Health adds the keys that are in use to the components of a role's health.
+// Health adds one entry per key in use to the components of a health report. The value is "ok" or
+// the key's error.
 func (r *Ring) Health(components map[string]string) {
 	for _, s := range r.Statuses() {
 		components["key "+s.Key] = "ok"

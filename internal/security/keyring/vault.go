@@ -18,7 +18,8 @@ import (
 
 // Vault configures access to the transit engine of Vault or OpenBao.
 type Vault struct {
-	// Addr is like https://vault.example.com:8200; "" means that there is none.
+	// Addr is the server's URL, such as https://vault.example.com:8200. It is empty if Vault is not
+	// used.
 	Addr      string
 	Namespace string
 	// TokenFile is reread on each call so that an agent can renew it. Token is the fallback.
@@ -152,7 +153,8 @@ func vaultError(res *http.Response, said []string) error {
 		return &Error{State: Deleted, Err: err}
 	case status == http.StatusBadRequest && (strings.Contains(text, "authentication failed") || strings.Contains(text, "invalid ciphertext")):
 		return &Error{State: Replaced, Err: err}
-	case status == http.StatusBadRequest: // its version is no longer allowed, or it cannot encrypt
+	case status == http.StatusBadRequest:
+		// The key version is no longer allowed, or the key does not support encryption.
 		return &Error{State: Disabled, Err: err}
 	}
 	return err

@@ -65,7 +65,8 @@ func Columns(cfg *schema.TableConfig, s *schema.Schema) (columns []*Column, err 
 	return columns, nil
 }
 
-// Erased returns, by column index, IsErased for each column with erased subjects. It needs no keys.
+// Erased returns a predicate for each column that has erased data subjects, keyed by column index.
+// The predicate is the column's IsErased method. Unlike Columns, Erased does not read any HMAC key.
 func Erased(cfg *schema.TableConfig, s *schema.Schema) map[int]func(column.Value) bool {
 	out := map[int]func(column.Value) bool{}
 	for _, rule := range cfg.Ingestion.Privacy {
@@ -80,7 +81,7 @@ func newColumn(rule schema.Protection, s *schema.Schema) *Column {
 	c := &Column{Index: s.Index(rule.Column), rule: rule, erased: map[[digestBytes]byte]bool{}}
 	for _, text := range rule.Erased {
 		var digest [digestBytes]byte
-		hex.Decode(digest[:], []byte(text)) // checked when the config was read
+		hex.Decode(digest[:], []byte(text)) // validated when the config was parsed
 		c.erased[digest] = true
 	}
 	return c
@@ -107,10 +108,10 @@ func readKey(reference string) (key []byte, err error) {
 	return key, nil
 }
 
-// Treats reports whether values are changed.
+// Treats reports whether the rule hashes, truncates or drops the column's values.
 func (c *Column) Treats() bool { return c.rule.Treatment != "" }
 
-// Treat overwrites dst with the treated values of v.
+// Treat applies the privacy rule to each value of v and writes the results to dst.
 func (c *Column) Treat(dst, v *column.Vector) {
 	dst.Reset(v.Type)
 	for i := range v.N {
@@ -118,7 +119,8 @@ func (c *Column) Treat(dst, v *column.Vector) {
 	}
 }
 
-// Stored returns a value as it is stored. Its bytes are valid until the next call.
+// Stored applies the privacy rule to one value and returns the value to store. The bytes of the
+// result are valid until the next call.
 func (c *Column) Stored(x column.Value) column.Value {
 	switch {
 	case x.Null || !c.Treats():
@@ -193,7 +195,8 @@ func digestOf(x column.Value) [digestBytes]byte {
 	return [digestBytes]byte(sum[:])
 }
 
-// Digest returns the erased-list entry for a stored value.
+// Digest returns the hex digest that identifies a stored value in a rule's list of erased data
+// subjects.
 func Digest(x column.Value) string {
 	digest := digestOf(x)
 	return hex.EncodeToString(digest[:])

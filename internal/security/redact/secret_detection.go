@@ -21,8 +21,8 @@ var (
 	publicWords = setOf("location", "type", "class", "mechanism", "path", "url", "uri", "file", "source", "provider", "enabled")
 )
 
-// isSecretKey reports whether the value of a key is a secret, whatever way the key is written:
-// sasl.jaas.config, SASL_JAAS_CONFIG, secretKey, secret-key.
+// isSecretKey reports whether a config key names a secret. It accepts any naming style, such as
+// sasl.jaas.config, SASL_JAAS_CONFIG, secretKey and secret-key.
 func isSecretKey(key string) bool {
 	words := keyWords(key)
 	joined := strings.Join(words, "")
@@ -32,7 +32,8 @@ func isSecretKey(key string) bool {
 	if slices.ContainsFunc(secretParts, func(p string) bool { return strings.Contains(joined, p) }) {
 		return true
 	}
-	if len(words) > 0 && words[len(words)-1] == "auth" { // user:password, or a header
+	if len(words) > 0 && words[len(words)-1] == "auth" {
+		// Such a key holds user:password or an authorization header.
 		return true
 	}
 	return slices.ContainsFunc(words, func(w string) bool { return secretWords[w] })
@@ -85,5 +86,5 @@ func secretPairs(text string) []string {
 
 var reference = regexp.MustCompile(`^\$\{(env|file):([^{}]+)\}$`)
 
-// isReference reports whether a value is nothing but a reference to a secret.
+// isReference reports whether the whole value is a reference to a secret, such as ${env:NAME}.
 func isReference(v string) bool { return reference.MatchString(v) }

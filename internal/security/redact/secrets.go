@@ -57,7 +57,9 @@ func RestoreSecrets(doc []byte, kept Secrets) ([]byte, error) {
 
 const quotedHidden = `"` + HiddenSecret + `"`
 
-// find returns the secret at a path, or else the only one with the same key.
+// find returns the secret that was removed from a document path. If the path is unknown, the
+// placeholder may have moved, so find falls back to the secrets whose paths end in the same key,
+// provided that they all have the same value.
 func (s Secrets) find(place string) (string, bool) {
 	if v, ok := s[place]; ok {
 		return v, true
@@ -117,8 +119,8 @@ func parts(v string) []string {
 // minRedacted is the shortest secret that is redacted. Shorter ones would garble messages.
 const minRedacted = 3
 
-// Values replaces every given secret in a text, also where it is quoted or
-// its case was changed.
+// Values redacts every occurrence of the given secrets in a string, including quoted occurrences
+// and those that differ in case.
 func Values(text string, secrets []string) string {
 	var forms []string
 	for _, v := range secrets {
@@ -243,7 +245,7 @@ func (e *secretEditor) replace(place string, before int64) error {
 	return nil
 }
 
-// below returns the rules for the value of a key.
+// below returns the detection rules for the subtree under an object key.
 func (r rules) below(key string) rules {
 	if r.names {
 		return rules{secret: r.secret, code: r.code}
@@ -255,8 +257,8 @@ func (r rules) below(key string) rules {
 	}
 }
 
-// columnKeys are keys of Pinot's table config whose objects have names of
-// columns as keys; expressionKeys hold expressions.
+// These keys of Pinot's table config need special detection rules. The value of a key in columnKeys
+// is an object keyed by column name. The value of a key in expressionKeys is an expression.
 var (
 	columnKeys = setOf("columnPartitionMap", "partialUpsertStrategies", "noDictionaryConfig", "bloomFilterConfigs",
 		"jsonIndexConfigs", "jsonPathIndexes", "multiColumnTextIndexConfig", "columnMajorSegmentBuilder", "fieldToFunctionMap", "prefixesToRename")

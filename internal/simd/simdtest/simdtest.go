@@ -12,12 +12,12 @@ import (
 // slowest is the maximum allowed ratio of a kernel's time to that of its scalar version.
 const slowest = 1.5
 
-// CheckInPlace fails when a registered kernel is much slower than its plain
-// version in the best of five comparisons, so that other work on the machine
-// does not count. With names it looks at those kernels only.
+// CheckInPlace fails the test if the active variant of a registered kernel is much slower than its
+// scalar version. If names are given, it checks only those kernels. It is skipped with -short.
 //
-// Each comparison takes the minimum of samples that last microseconds, far less than a scheduler
-// time slice, so preemption cannot inflate all of them. The check belongs to the slow tier.
+// To tolerate a busy machine, it uses the best of five comparisons. Each comparison takes the
+// minimum of samples that last microseconds, far less than a scheduler time slice, so preemption
+// cannot inflate all of them.
 func CheckInPlace(t *testing.T, names ...string) {
 	t.Helper()
 	testutil.Slow(t)

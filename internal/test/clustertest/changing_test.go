@@ -40,7 +40,9 @@ func TestChangingRows(t *testing.T) {
 	for round := range scale(1, 20) {
 		tables, histories := []string{"orders"}, []*temporaltest.Table(nil)
 		for seed := uint64(6 * round); seed < uint64(6*round+6); seed++ {
-			buckets := [...]int{1, 2, 5}[seed%3] // each count has a FORWARD table and one with periods
+			// Each bucket count is tested with one FORWARD table and one table with explicit
+			// periods.
+			buckets := [...]int{1, 2, 5}[seed%3]
 			h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, "replication = 2", temporaltest.Buckets(buckets))
 			h.Keys = max(h.Keys, buckets)
 			tables, histories = append(tables, h.Name), append(histories, h)
@@ -69,7 +71,8 @@ func upsets(t *testing.T, c *Cluster, round int, tables []string) []func() {
 		until(t, method+" "+path+" succeeds", func() error {
 			var refused *RefusedError
 			err := c.Call(context.Background(), method, path, body, nil)
-			if errors.As(err, &refused) && refused.Status == http.StatusConflict { // it is under way, or there is nothing to do
+			if errors.As(err, &refused) && refused.Status == http.StatusConflict {
+				// The operation is already running, or there is nothing to do.
 				return nil
 			}
 			return err
@@ -103,7 +106,7 @@ type orderStream struct {
 	rng    *rand.Rand
 	latest map[int]int64
 	sent   int64
-	shown  atomic.Int64 // keys that the table has shown
+	shown  atomic.Int64 // number of keys that queries have already seen
 }
 
 func newOrderStream(t *testing.T, c *Cluster) *orderStream {
@@ -118,7 +121,8 @@ func newOrderStream(t *testing.T, c *Cluster) *orderStream {
 	return s
 }
 
-// send sends changes, of which some are late and change nothing.
+// send produces 1,000 order updates. About a tenth are out of order and must not replace a newer
+// update.
 func (s *orderStream) send(t *testing.T) {
 	var records []*kgo.Record
 	for range 1000 {

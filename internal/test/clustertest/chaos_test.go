@@ -80,7 +80,7 @@ func workloadConfig(t *testing.T, c *Cluster, seed uint64) workload.Config {
 type chaosCluster struct {
 	*Cluster
 	t         *testing.T
-	producers map[string]*kgo.Client // by table; complete before the first Produce
+	producers map[string]*kgo.Client // by table name; read-only once Produce is called
 }
 
 func newChaosCluster(t *testing.T, c *Cluster) *chaosCluster {
@@ -121,7 +121,8 @@ func (c *chaosCluster) Ready(ctx context.Context) error {
 	return nil
 }
 
-// faultOf returns a fault of the processes of a role that lasts from begin to end.
+// faultOf returns a fault that can hit any process of the given role. begin injects the fault, and
+// end heals it.
 func faultOf(t *testing.T, c *Cluster, role, name string, begin, end func(t *testing.T, victim string)) workload.Fault {
 	fault := workload.Fault{Name: name, Inject: func(victim string) func() {
 		begin(t, victim)

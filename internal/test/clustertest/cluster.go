@@ -1,6 +1,6 @@
-// Package clustertest runs a cluster of real processes (scripts/services/cluster.sh)
-// for tests: it starts and kills them, produces records with a ledger of what
-// was acknowledged, and asks the cluster what it holds.
+// Package clustertest runs a cluster of real processes (scripts/services/cluster.sh) for tests. It
+// starts and kills the processes, produces records, tracks which records were acknowledged, and
+// queries the cluster.
 //
 // The tests need bin/alluvium (`make build`) and the build tag "integration". By default they run
 // in their short form, several clusters at a time. The flag -long selects the long form.
@@ -46,7 +46,7 @@ type Cluster struct {
 	failures  failureLog
 
 	mu        sync.Mutex
-	processes []Process // replaced as a whole when one starts
+	processes []Process // copy-on-write; replaced when a process starts
 }
 
 // failureLog collects test errors to repeat them after the process logs, because readers look at
@@ -88,7 +88,7 @@ func (w *failureLog) log(t *testing.T) {
 // Password is the password of user admin.
 const Password = "cluster-test"
 
-// Standalone is the setting of Up for a cluster of one process with all roles.
+// Standalone is an argument for Up that runs all roles in a single process.
 const Standalone = "CLUSTER_LAYOUT=standalone"
 
 // upMutex serializes the starts of clusters, because the first start installs the S3 server.
@@ -172,7 +172,7 @@ func (c *Cluster) reload(t *testing.T) {
 	c.processes, c.S3 = now.Processes, now.S3
 }
 
-// Processes returns all processes of the cluster as they run now.
+// Processes returns the current list of the cluster's processes.
 func (c *Cluster) Processes() []Process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -192,7 +192,7 @@ func (c *Cluster) waitExit(t *testing.T, name string) {
 	c.waitExitWithin(t, name, testutil.Timeout)
 }
 
-// waitExitWithin is waitExit with another timeout.
+// waitExitWithin is like waitExit, but takes a custom timeout.
 func (c *Cluster) waitExitWithin(t *testing.T, name string, timeout time.Duration) {
 	t.Helper()
 	waitProcessExit(t, name, c.process(t, name).PID, timeout)
@@ -235,7 +235,7 @@ func (c *Cluster) process(t *testing.T, name string) Process {
 	return Process{}
 }
 
-// Role returns the processes of a role. A standalone one has all roles.
+// Role returns the processes that have the given role. A standalone process has all roles.
 func (c *Cluster) Role(role string) []Process {
 	var out []Process
 	for _, p := range c.Processes() {

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// describedBytes bounds each section of a description: a response, or the tail of a log.
+	// describedBytes limits the size of each HTTP response and log tail in the output of describe.
 	describedBytes = 6000
-	// describeTimeout bounds the requests for a description, since the cluster may be hung.
+	// describeTimeout limits the HTTP requests of describe, because the cluster may be hung.
 	describeTimeout = 10 * time.Second
 )
 
@@ -37,7 +37,8 @@ func (c *Cluster) describe() string {
 		}
 		fmt.Fprintf(&out, "== GET %s\n%s\n", path, body[:min(len(body), describedBytes)])
 	}
-	logs, _ := filepath.Glob(filepath.Join(c.Dir, "*", "log")) // also of processes that never were ready
+	// Search the directory, to include the logs of processes that never became ready.
+	logs, _ := filepath.Glob(filepath.Join(c.Dir, "*", "log"))
 	for _, name := range logs {
 		if raw, err := os.ReadFile(name); err == nil {
 			fmt.Fprintf(&out, "== log of %s\n%s\n", filepath.Base(filepath.Dir(name)), raw[max(len(raw)-describedBytes, 0):])

@@ -21,13 +21,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Ann is identified by her email address, and the text of her rows contains the secret.
+// Ann is the person whose data the test erases. Her email address identifies her, and her rows
+// contain the secret string.
 const (
 	ann    = "ann.Qz7Kx@example.org"
 	secret = "Jv3Wp9Hs"
 )
 
-// erasure is a cluster with tables of every kind, each of which has two replicas.
+// erasure is the fixture of TestErasure: a cluster with tables of every kind, each with two
+// replicas.
 type erasure struct {
 	*Cluster
 	t     *testing.T
@@ -66,8 +68,8 @@ func TestErasure(t *testing.T) {
 	e.expectAll(left)
 	e.expect("SELECT string_agg(note, ' ' ORDER BY note) FROM quoted", "new old own x")
 
-	// Ingestion now drops Ann's records. Her keys accept rows with older timestamps, but other keys
-	// do not.
+	// Ingestion now drops Ann's records (key 6). In upsert tables, her erased key 4 accepts a row
+	// with an older timestamp, whereas Bob's key 3 still ignores such a row.
 	for _, topic := range []string{"events", "changes"} {
 		e.produce(topic, row(6, ann, secret, 9), row(4, "eve", "early", 0), row(3, "eve", "late", 0))
 	}
@@ -76,7 +78,7 @@ func TestErasure(t *testing.T) {
 		left[table] += ", 4 eve early"
 	}
 	left["first"] = "1 bob old, 3 bob own, 4 eve early, 5 bob x"
-	delete(left, "seen") // the view has not been refreshed since
+	delete(left, "seen") // this materialized view has not been refreshed, so skip it
 	e.expectAll(left)
 
 	e.rewind("clicks")
@@ -120,7 +122,7 @@ func newErasure(t *testing.T) *erasure {
 	return e
 }
 
-// run runs a command of the program as the administrator.
+// run runs an alluvium CLI command as the administrator.
 func (e *erasure) run(args ...string) ([]byte, error) {
 	cmd := exec.Command(filepath.Join(e.Root, "bin/alluvium"), append(args, "--controller", "http://"+e.Role("controller")[0].Addresses["http"])...)
 	cmd.Env = append(os.Environ(), "ALLUVIUM_USER=admin", "ALLUVIUM_PASSWORD="+Password)
@@ -208,7 +210,7 @@ func (e *erasure) filesOfAnn() (names []string) {
 	must(e.t, err)
 	defer z.Close()
 	filepath.WalkDir(e.Dir, func(path string, _ fs.DirEntry, _ error) error {
-		data, _ := os.ReadFile(path) // files come and go
+		data, _ := os.ReadFile(path) // the file may have been deleted concurrently
 		if plain, _ := z.DecodeAll(data, nil); len(plain) > 0 {
 			data = plain
 		}

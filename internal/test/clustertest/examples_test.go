@@ -103,7 +103,7 @@ func (s *standalone) start() {
 
 func (s *standalone) kill() {
 	if s.cmd == nil || s.cmd.Process == nil {
-		return // it never started
+		return // the process never started
 	}
 	s.cmd.Process.Kill()
 	s.cmd.Wait()
@@ -127,7 +127,8 @@ func (s *standalone) sh(ctx context.Context, text string) (string, error) {
 	return string(out), err
 }
 
-// stillRight returns the queries of a page whose results no later block has changed.
+// stillRight returns the queries of a documentation page that still produce their documented result
+// after all of the page's code blocks have run.
 func (s *standalone) stillRight(blocks []pages.Block) (out []*pages.Block) {
 	for i := range blocks {
 		b := &blocks[i]
@@ -140,8 +141,8 @@ func (s *standalone) stillRight(blocks []pages.Block) (out []*pages.Block) {
 	return out
 }
 
-// run executes a block. It retries until any expected result appears, because rows may need to be
-// re-ingested.
+// run executes a code block of a documentation page. If the block has an expected result, run
+// retries until it matches, because rows may need to be re-ingested.
 func (s *standalone) run(b *pages.Block) {
 	s.t.Helper()
 	action := pages.Action{Do: s.ask}

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// Apart is the setting of Up that runs each process as a separate OS user, for CutOff, and gives
-// each server a small disk, for FillDisk. It requires root.
+// Apart is an argument for Up that isolates the processes. Each runs as a separate OS user, which
+// CutOff requires, and each server gets a small disk, which FillDisk requires. It needs root.
 const Apart = "CLUSTER_APART=1"
 
 // table is the nftables table for network partitions.
@@ -46,13 +46,13 @@ func (c *Cluster) CutOff(t *testing.T, name string) {
 // chain names the nft chain that cuts one process off.
 func chain(process string) string { return strings.ReplaceAll(process, "-", "_") }
 
-// Reconnect ends CutOff for one process.
+// Reconnect undoes CutOff for one process.
 func (c *Cluster) Reconnect(t *testing.T, name string) {
 	t.Helper()
 	nft(t, "flush chain inet "+table+" "+chain(name))
 }
 
-// ReconnectAll ends CutOff for all processes.
+// ReconnectAll undoes CutOff for all processes.
 func (c *Cluster) ReconnectAll(t *testing.T) {
 	t.Helper()
 	nft(t, "add table inet "+table, "delete table inet "+table)
@@ -99,7 +99,7 @@ func (c *Cluster) FillDisk(t *testing.T, name string) {
 	}
 }
 
-// EmptyDisk ends FillDisk.
+// EmptyDisk undoes FillDisk.
 func (c *Cluster) EmptyDisk(t *testing.T, name string) {
 	t.Helper()
 	if err := os.Remove(c.ballast(name)); err != nil {

@@ -18,7 +18,7 @@ const insertTable = `{"tableName":"written","tableType":"OFFLINE","segmentsConfi
  "tableIndexConfig":{},"tenants":{},"metadata":{}}`
 
 // TestKillsDuringInserts kills processes of every role with SIGKILL while clients insert rows.
-// Every row that was acknowledged is there once, every other one at most once.
+// Acknowledged rows must be present exactly once, and unacknowledged rows at most once.
 func TestKillsDuringInserts(t *testing.T) {
 	t.Parallel()
 	t.Run("roles apart", func(t *testing.T) { t.Parallel(); killInserts(t, Up(t), 2, scale(12, 20)) })
@@ -53,8 +53,8 @@ func killInserts(t *testing.T, c *Cluster, replicas, kills int) {
 	verifyInserts(t, c, acknowledged)
 }
 
-// insertUntil inserts rising numbers by one statement each and returns those that were
-// acknowledged. After an error the number is not used again.
+// insertUntil inserts increasing numbers, one per statement, and returns the acknowledged numbers.
+// It does not retry a number after an error.
 func insertUntil(ctx context.Context, c *Cluster, client int, count *atomic.Int64) (done []int32) {
 	for n := int32(0); ctx.Err() == nil; {
 		conn, err := connect(ctx, c.Role("broker")[client%len(c.Role("broker"))].Addresses["pg"])

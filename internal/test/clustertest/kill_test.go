@@ -42,10 +42,9 @@ func createKillTable(t *testing.T, c *Cluster, edits ...string) Topic {
 	return topic
 }
 
-// TestKillLoop kills processes of every role with SIGKILL at random moments
-// while records flow in and queries run, then compares the table with what was
-// acknowledged to the producer: count, sum, and the offsets of each partition. No
-// count may be below an earlier one.
+// TestKillLoop kills processes of every role with SIGKILL at random times during ingestion and
+// queries. The row count must never decrease. At the end, the table's row count, sum and partition
+// offsets must match the records that Kafka acknowledged.
 func TestKillLoop(t *testing.T) {
 	t.Parallel()
 	t.Run("roles apart", func(t *testing.T) { t.Parallel(); killLoop(t, Up(t)) })
@@ -155,7 +154,7 @@ func waitProgress(t *testing.T, counter *atomic.Int64, n int64, limit time.Durat
 func verify(t *testing.T, c *Cluster, l *Ledger) {
 	t.Helper()
 	waitRows(t, c, l.Records.Load(), 2*time.Minute)
-	time.Sleep(2 * time.Second) // a doubled row would arrive late
+	time.Sleep(2 * time.Second) // give duplicate rows time to appear
 	var n, sum, distinct int64
 	must(t, c.Query(context.Background(), "SELECT count(*), sum(price)::bigint, count(DISTINCT seq) FROM kills", &n, &sum, &distinct))
 	if n != l.Records.Load() || sum != l.Price.Load() || distinct != n {

@@ -20,8 +20,8 @@ type Ledger struct {
 	Next map[int32]int64
 }
 
-// Produce sends records of the web-transactions kind at a rate per second
-// until ctx ends, and waits for every acknowledgement.
+// Produce sends rate synthetic purchase records per second until ctx ends. It waits for all
+// acknowledgements and adds the acknowledged records to l.
 func Produce(ctx context.Context, topic Topic, rate int, l *Ledger) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(topic.Broker), kgo.DefaultProduceTopic(topic.Name), kgo.ProducerLinger(5*time.Millisecond))
 	if err != nil {

@@ -21,11 +21,11 @@ type Content struct{ Rows, Sum int64 }
 type Orders struct {
 	rng  *rand.Rand
 	next int64
-	// Made is the content of all rows so far.
+	// Made is the fingerprint of all rows generated so far.
 	Made Content
 }
 
-// NewOrders returns a source with a seed.
+// NewOrders returns a generator with the given random seed.
 func NewOrders(seed uint64) *Orders { return &Orders{rng: rand.New(rand.NewPCG(seed, 1))} }
 
 // Schema implements data.Source.

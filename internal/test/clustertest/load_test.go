@@ -32,11 +32,11 @@ type loads struct {
 	*Cluster
 	t       *testing.T
 	rng     *rand.Rand
-	brokers []string // PostgreSQL addresses; they stay, unlike the list of processes
-	urls    string   // of the controllers
+	brokers []string // the brokers' PostgreSQL addresses, stable across restarts
+	urls    string   // controller URLs
 
 	mu      sync.Mutex // guards allowed
-	allowed []Content  // what a query may see now
+	allowed []Content  // table contents that a query may currently return
 	asked   atomic.Int64
 	failed  atomic.Int64
 }
@@ -132,7 +132,7 @@ func (l *loads) watch(ctx context.Context, pg string) {
 	}
 }
 
-// settled waits until all brokers show the content.
+// settled waits until every broker reports the expected fingerprint for the table "orders".
 func (l *loads) settled(want Content) {
 	l.t.Helper()
 	for _, pg := range l.brokers {
@@ -147,7 +147,8 @@ func (l *loads) settled(want Content) {
 	}
 }
 
-// command is a run of alluvium ingest.
+// command starts `alluvium ingest` with additional arguments, and returns the process and its
+// combined output.
 func (l *loads) command(args ...string) (*exec.Cmd, *bytes.Buffer) {
 	cmd := exec.Command(filepath.Join(l.Root, "bin/alluvium"), append([]string{"ingest", "--controller", l.urls, "--table", "orders",
 		"--rows-per-segment", "1000", "--workers", "1", "--temp-dir", l.Dir}, args...)...)
@@ -188,7 +189,7 @@ func (l *loads) load(args []string) (kills, runs int) {
 func (l *loads) killOne(cmd *exec.Cmd) {
 	role := []string{"", "server", "controller"}[l.rng.IntN(3)]
 	if role == "" {
-		cmd.Process.Kill() // it may have ended
+		cmd.Process.Kill() // the command may already have exited
 		return
 	}
 	list := l.Role(role)
@@ -204,7 +205,8 @@ func (l *loads) liveIndexes() {
 	ctx := l.t.Context()
 	const byCity = "SELECT count(*) FROM orders WHERE city = 'city 7'"
 	dir := l.t.TempDir()
-	large := NewOrders(3).Write(l.t, dir, 3, 100_000) // scans of small segments are as cheap as indexes
+	// Use large segments, because on a small segment an index is no cheaper than a scan.
+	large := NewOrders(3).Write(l.t, dir, 3, 100_000)
 	cmd, out := l.command("--replace", "--yes", "--rows-per-segment", "100000", dir)
 	if err := cmd.Wait(); err != nil {
 		l.t.Fatalf("%v\n%s", err, out)
@@ -245,7 +247,8 @@ func (l *loads) liveIndexes() {
 		return fmt.Errorf("its status is %+v", state)
 	})
 	stop()
-	l.uses("SELECT count(*) FROM orders WHERE city = 'city 8'", "by inverted", true) // the earlier query's result is cached
+	// Query a different city, because the result for city 7 is cached.
+	l.uses("SELECT count(*) FROM orders WHERE city = 'city 8'", "by inverted", true)
 	l.uses("SELECT count(*) FROM orders WHERE price BETWEEN 1000000 AND 100000000", "by range index", true)
 	l.uses("SELECT count(*) FROM orders WHERE city = 'city 35x'", "pruned by bloom filter", true)
 	var got int64
@@ -267,7 +270,8 @@ func (l *loads) reload() string {
 	return tables["orders_OFFLINE"].Job
 }
 
-// uses checks whether EXPLAIN ANALYZE names a method.
+// uses checks that the EXPLAIN ANALYZE output of a query mentions an access method, such as "by
+// range index", exactly if want is true.
 func (l *loads) uses(sql, method string, want bool) {
 	l.t.Helper()
 	lines, err := Texts(l.t.Context(), l.brokers[0], "EXPLAIN ANALYZE "+sql)
@@ -304,7 +308,8 @@ func (l *loads) nothingLeft() {
 	})
 }
 
-// loads counts the loads by status, and the segments of open ones.
+// loads returns the number of batch loads by status, and the number of segments that open loads
+// have staged.
 func (l *loads) loads() (out map[string]int, staged int) {
 	var doc struct {
 		Loads []struct {
@@ -314,7 +319,7 @@ func (l *loads) loads() (out map[string]int, staged int) {
 	}
 	out = map[string]int{}
 	if err := l.Call(l.t.Context(), "GET", "/v1/tables/orders/loads", nil, &doc); err != nil {
-		out["OPEN"] = -1 // unknown
+		out["OPEN"] = -1 // the count is unknown
 	}
 	for _, x := range doc.Loads {
 		out[x.Status]++

@@ -47,14 +47,14 @@ func must(t *testing.T, err error) {
 // recoveryTimeout is how long a cluster may take to recover from a fault.
 const recoveryTimeout = 2 * time.Minute
 
-// until waits for recoveryTimeout at most until check succeeds. The error of check should describe
-// the observed state.
+// until polls check until it succeeds, for at most recoveryTimeout. The error of check should
+// describe the observed state.
 func until(t *testing.T, what string, check func() error) {
 	t.Helper()
 	untilWithin(t, recoveryTimeout, what, check)
 }
 
-// untilWithin is until with another timeout.
+// untilWithin is like until, but takes a custom timeout.
 func untilWithin(t *testing.T, timeout time.Duration, what string, check func() error) {
 	t.Helper()
 	testutil.EventuallyWithin(t, timeout, func() error {

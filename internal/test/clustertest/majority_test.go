@@ -45,8 +45,9 @@ func TestMajorityOfControllersDown(t *testing.T) {
 	c.Kill(t, leader.Name)
 	c.Kill(t, follower.Name)
 
-	// A statement that has reached the commit cannot know its outcome. Such a statement must not
-	// change the IDs of t, because the surviving controller could still commit it.
+	// The INSERT gets as far as its commit, so its outcome is unknown (08007), and the surviving
+	// controller may still commit it later. It therefore writes to a scratch table instead of t,
+	// whose contents the test checks.
 	var rejected sync.WaitGroup
 	defer rejected.Wait()
 	for sql, state := range map[string]string{

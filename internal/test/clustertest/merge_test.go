@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// TestMerges lets tasks merge the segments of a stream while records flow in and queries
-// run. The minion and the leader are killed in the middle. No query may fail or count
-// less than one before, and in the end the account is exact.
+// TestMerges runs merge tasks on a stream table during ingestion and queries, and kills the minion
+// and the leader midway. No query may fail, the row count must never decrease, and the final totals
+// must match the produced records.
 func TestMerges(t *testing.T) {
 	t.Parallel()
 	c := Up(t)

@@ -44,7 +44,7 @@ type service struct {
 	surge bool
 }
 
-// documentedOrder is the order of docs/operations/upgrade.md.
+// documentedOrder is the order in which docs/operations/upgrade.md upgrades the roles.
 var documentedOrder = []string{"controller", "server", "minion", "broker"}
 
 func readDeployFile(t *testing.T, name string) []byte {
@@ -64,7 +64,8 @@ func extract(t *testing.T, text []byte, pattern string) string {
 	return string(match[1])
 }
 
-// systemdPlatform is an operator who follows docs/operations/upgrade.md with systemctl restart.
+// systemdPlatform models an operator who follows docs/operations/upgrade.md using systemctl
+// restart.
 func systemdPlatform(t *testing.T) platform {
 	var p platform
 	for _, role := range documentedOrder {
@@ -82,8 +83,8 @@ func systemdPlatform(t *testing.T) platform {
 	return p
 }
 
-// helmPlatform is the rollout job of the chart and the StatefulSet controller. It omits
-// minReadySeconds, which only waits for DNS and would give the cluster more time to recover.
+// helmPlatform models an upgrade by the Helm chart's rollout job and the StatefulSet controller. It
+// omits minReadySeconds, which only waits for DNS and would give the cluster more time to recover.
 func helmPlatform(t *testing.T) platform {
 	var values map[string]yaml.Node
 	must(t, yaml.Unmarshal(readDeployFile(t, "helm/alluvium/values.yaml"), &values))
@@ -114,8 +115,9 @@ func helmPlatform(t *testing.T) platform {
 	return p
 }
 
-// ecsPlatform is an operator who updates the services as deploy/README.md says. Tasks without a
-// fixed name belong to ordinary services, which ECS updates with maximumPercent=200.
+// ecsPlatform models an operator who updates the ECS services as described in deploy/README.md.
+// Tasks without a fixed name belong to ordinary services, which ECS updates with
+// maximumPercent=200.
 func ecsPlatform(t *testing.T) platform {
 	p := platform{balanced: true}
 	for _, role := range documentedOrder {

@@ -55,7 +55,8 @@ func buildProgram(t *testing.T, tree, output, version, ldflags string) {
 	}
 }
 
-// previousCommit reads the only line of a file that is no comment.
+// previousCommit returns the commit of the previous release, which is the only non-comment line of
+// the file.
 func previousCommit(t *testing.T, path string) string {
 	t.Helper()
 	f, err := os.Open(path)

@@ -90,7 +90,8 @@ func expectNoErrorLogs(t *testing.T, c *Cluster) {
 	}
 }
 
-// rollout plays the platform: it replaces processes and routes new connections to brokers.
+// rollout simulates a deployment platform: it replaces processes and routes new connections to
+// brokers.
 type rollout struct {
 	*chaosCluster
 	platform platform
@@ -163,7 +164,8 @@ func (r *rollout) surge(s service) {
 	}
 }
 
-// stop fails the test where the platform would send SIGKILL.
+// stop runs the preStop hook and sends SIGTERM to a process. It fails the test if the process
+// outlives the grace period, after which a real platform would send SIGKILL.
 func (r *rollout) stop(s service, p Process) {
 	r.logf("stopping %s", p.Name)
 	deadline := time.Now().Add(s.gracePeriod)
@@ -185,7 +187,8 @@ func (r *rollout) stop(s service, p Process) {
 	r.logf("%s has exited", p.Name)
 }
 
-// runPreStop runs the hook against a Kubernetes API whose StatefulSet keeps its size.
+// runPreStop runs the preStop hook against a fake Kubernetes API. The API reports an unchanged
+// replica count, so the hook sees a restart rather than a scale-down.
 func (r *rollout) runPreStop(s service, p Process) {
 	replicas := len(r.Role(s.role))
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -22,7 +22,8 @@ func TestRecoverQuorum(t *testing.T) {
 	survivor := c.Role("controller")[0]
 	c.mustExec(t, "CREATE TABLE t (id int) WITH (replication = 3)")
 	c.mustExec(t, "INSERT INTO t SELECT generate_series(1, 20000)")
-	// A controller responds to a change only when it has applied all earlier ones.
+	// This config change is a barrier: the controller responds only after it has applied all
+	// earlier commands, including the INSERT.
 	must(t, c.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off"}`), nil))
 	c.Kill(t, survivor.Name)
 
@@ -52,7 +53,7 @@ func TestRecoverQuorum(t *testing.T) {
 		})
 	}
 
-	// These statements reuse the row numbers and the table ID of the lost ones.
+	// These statements reuse the row numbers and the table ID that the lost commits had allocated.
 	c.mustExec(t, "INSERT INTO t SELECT generate_series(20001, 40000)")
 	c.mustExec(t, "CREATE TABLE lost (id int) WITH (replication = 3)")
 	c.mustExec(t, "INSERT INTO lost VALUES (1), (2)")
@@ -93,8 +94,8 @@ func (c *Cluster) destroy(t *testing.T, p Process) {
 	must(t, os.RemoveAll(filepath.Join(c.Dir, p.Name, "data")))
 }
 
-// recoverQuorum runs the command on a controller's data directory and returns its output. Only a
-// dry run may fail.
+// recoverQuorum runs the quorum recovery command on a controller's data directory and returns its
+// output. Only a dry run may fail.
 func (c *Cluster) recoverQuorum(t *testing.T, p Process, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(c.Root, "bin/alluvium"),

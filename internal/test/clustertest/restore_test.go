@@ -35,8 +35,8 @@ func restore(t *testing.T, c *Cluster) {
 	topic := createKillTable(t, c)
 	var ledger Ledger
 	stop := startProducer(t, topic, 3000, &ledger)
-	// Segments should be in every state: each partition has ended about two, and one has only just
-	// ended another.
+	// Wait for nine completed segments, about two per partition. The ninth has then only just
+	// stopped consuming, so the restore should find segments in every state.
 	waitCount(t, c, "SELECT count(*) FROM system.segments WHERE table_name = 'kills_REALTIME' AND state <> 'CONSUMING'", 9, recoveryTimeout)
 	stop()
 	waitRows(t, c, ledger.Records.Load(), 2*time.Minute)
@@ -201,7 +201,9 @@ func (c *Cluster) wipeAndRestore(t *testing.T) {
 func (c *Cluster) startGuest(t *testing.T, p Process) {
 	t.Helper()
 	started := make(chan error, 1)
-	go func() { // it is not ready before it was added
+	// Start the controller in the background, because it becomes ready only after it has been
+	// added.
+	go func() {
 		cmd := exec.Command(filepath.Join(c.Root, "scripts/services/cluster.sh"), "start", p.Name)
 		cmd.Env = c.env
 		started <- cmd.Run()

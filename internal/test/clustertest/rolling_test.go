@@ -30,10 +30,11 @@ func TestRollingUpgrade(t *testing.T) {
 
 	var ledger Ledger
 	stopProducer := startProducer(t, topic, 1500, &ledger)
-	waitRows(t, c, 20_000, 2*time.Minute) // some of them in segments of the old release
+	// Ingest enough rows for the old release to write some segments.
+	waitRows(t, c, 20_000, 2*time.Minute)
 
 	var asked, failed atomic.Int64
-	var now atomic.Value // what is being replaced
+	var now atomic.Value // names the process that is being replaced
 	now.Store("nothing")
 	stopQueries := background(t, func(pctx context.Context) {
 		for pctx.Err() == nil {

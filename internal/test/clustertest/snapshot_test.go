@@ -79,7 +79,7 @@ func TestSnapshots(t *testing.T) {
 		checkSnapshot(t, c, rng, &taken[i])
 	}
 	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"1s"}`), nil))
-	old := &taken[0] // its segments have since been merged
+	old := &taken[0] // the segments of this snapshot have since been merged
 	until(t, "the first snapshot expires", func() error {
 		var rows string
 		err := c.Query(ctx, old.query+" AS OF SNAPSHOT '"+old.token+"'", &rows)

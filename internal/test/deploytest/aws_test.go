@@ -15,8 +15,8 @@ import (
 	"testing"
 )
 
-// TestStack boots the machines of a synthesized stack from their user data, and runs the sample
-// while machines are replaced.
+// TestStack boots the machines of the synthesized CloudFormation stack from their user data
+// scripts, and runs the workload of AWS's Pinot sample while machines are replaced.
 func TestStack(t *testing.T) {
 	t.Parallel()
 	c := newCloud(t, readTemplate(t, requireEnv(t, "ALLUVIUM_TEST_TEMPLATE")))
@@ -101,9 +101,11 @@ func checkMonitoring(t *testing.T, c *cloud, roles map[string][]*machine) {
 			limit, below := alarm.at("Threshold").v.(float64), strings.HasPrefix(alarm.at("ComparisonOperator").text(), "Less")
 			rings := below && value < limit || !below && value > limit
 			if !measured && alarm.at("MetricName").text() == "LossHorizon" {
-				continue // It is published only while a partition is behind.
+				continue // This metric is published only while a partition lags.
 			}
-			if !measured || rings && !strings.Contains(id, "DiskFills") { // this machine's disk may be full
+			// Allow the disk alarm to fire, because the test machine's disk may really be nearly
+			// full.
+			if !measured || rings && !strings.Contains(id, "DiskFills") {
 				return fmt.Errorf("%s would ring, or has no figure: %v", id, line.v)
 			}
 		}
@@ -142,7 +144,7 @@ func hasSeries(metrics, expr string) error {
 	parts := []string{m[2]}
 	if by := grouping.FindStringSubmatch(expr); by != nil {
 		for label := range strings.SplitSeq(by[1], ", ") {
-			if label != "instance" { // Prometheus adds it
+			if label != "instance" { // Prometheus adds this label when it scrapes
 				parts = append(parts, label+`="`)
 			}
 		}

@@ -44,7 +44,7 @@ type cloud struct {
 
 	mu       sync.Mutex // guards the fields below, and those of machines
 	machines map[string]*machine
-	attached map[string]*machine // by interface or volume
+	attached map[string]*machine // keyed by network interface or volume ID
 	actions  []string            // results of lifecycle actions
 }
 
@@ -80,7 +80,7 @@ func (c *cloud) secret(role, id string) (string, error) {
 	return "the-secret-of-" + id, c.permit(role, "secretsmanager:GetSecretValue", id)
 }
 
-// machine is an instance of EC2.
+// machine is a fake EC2 instance.
 type machine struct {
 	*host
 	cloud                *cloud
@@ -105,7 +105,9 @@ func (c *cloud) launch(group, zone string) *machine {
 	m.host = newHost(c.t, fmt.Sprint("i-", len(c.machines)), regexp.MustCompile(`(?m)^start (\w+)`).FindStringSubmatch(script)[1])
 	m.endpoint, c.machines[m.name] = endpoint.URL, m
 	if id := regexp.MustCompile(`(?m)^take_place (\w+)`).FindStringSubmatch(script); id != nil {
-		m.address = c.addresses[id[1]] // a process here listens at one address only
+		// An emulated machine has only one address, so use the address of the network interface
+		// that the script attaches.
+		m.address = c.addresses[id[1]]
 	}
 	for _, dir := range []string{"/etc/logrotate.d", "/etc/systemd/system", "/usr/local/bin", "/dev/disk/by-id", "/var/lib"} {
 		must(c.t, os.MkdirAll(m.path(dir), 0o755))

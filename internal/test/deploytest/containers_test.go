@@ -21,7 +21,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// container is an instance of the image, as a deployment configures it.
+// container emulates one container of the Alluvium image, configured as in a deployment.
 type container struct {
 	*host
 	args, env []string
@@ -47,7 +47,7 @@ func (d *containers) add(name string, args []string) *container {
 	for _, line := range regexp.MustCompile(`(?m)^ENV (.*)`).FindAllStringSubmatch(read(d.t, "deploy/container/Dockerfile"), -1) {
 		c.env = append(c.env, strings.Fields(line[1])...)
 	}
-	// Roles advertise their host name by default, which is the same for all of them here.
+	// Nodes advertise their host name by default, but all emulated containers share one host name.
 	c.env = append(c.env, "ALLUVIUM_ADVERTISE_HOST="+c.address, "AWS_ENDPOINT_URL="+d.s3, "AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b")
 	must(d.t, os.MkdirAll(c.path("/var/lib/alluvium"), 0o700))
 	d.names[name], d.all = c.address, append(d.all, c)
@@ -128,7 +128,8 @@ func parseYAML(t *testing.T, text string) (documents []tree) {
 func TestCompose(t *testing.T) {
 	t.Parallel()
 	d := newContainers(t)
-	d.names["/var/lib/deep-store"] = "/." + t.TempDir() // the prefix distinguishes it from a container path
+	// The "/." prefix keeps this real directory from being mistaken for a path inside a container.
+	d.names["/var/lib/deep-store"] = "/." + t.TempDir()
 	text := os.Expand(read(t, "deploy/container/compose.yaml"), func(v string) string {
 		if strings.HasPrefix(v, "ALLUVIUM_ADMIN_PASSWORD") {
 			return password
@@ -220,7 +221,8 @@ func TestChart(t *testing.T) {
 	drained(false)
 }
 
-// addPod does what Kubernetes does for a pod of a StatefulSet: its name, environment and secrets.
+// addPod creates the container of a StatefulSet pod, with the name, environment and secrets that
+// Kubernetes would give it.
 func addPod(d *containers, set, service tree, ordinal int) *container {
 	if service.at("spec/clusterIP").text() != "None" || service.at("spec/publishNotReadyAddresses").v != true ||
 		fmt.Sprint(service.at("spec/selector")) != fmt.Sprint(set.at("spec/template/metadata/labels")) {

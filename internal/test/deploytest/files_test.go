@@ -8,7 +8,7 @@ import (
 
 const root = "../../.."
 
-// read returns a file of the project.
+// read returns the contents of a file in the repository.
 func read(t *testing.T, name string) string {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(root, name))

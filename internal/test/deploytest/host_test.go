@@ -116,7 +116,7 @@ func (h *host) call(method, path, body string) (string, error) {
 	return string(raw), err
 }
 
-// query runs a statement at a broker; rows are lines, with spaces between their values.
+// query runs a statement on a broker and returns one line per row, with space-separated values.
 func (h *host) query(sslmode, sql string) (string, error) {
 	ctx := h.t.Context()
 	conn, err := pgx.Connect(ctx, "postgres://admin:"+password+"@"+h.address+":5433/alluvium?sslmode="+sslmode)
@@ -203,7 +203,7 @@ func requireEnv(t *testing.T, variable string) string {
 	return os.Getenv(variable)
 }
 
-// tree is a value of JSON or YAML.
+// tree is a decoded JSON or YAML value.
 type tree struct{ v any }
 
 // at returns the value at a slash-separated path, or an empty tree if it is missing.

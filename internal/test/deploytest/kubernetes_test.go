@@ -112,8 +112,8 @@ func (k *controlPlane) asPod(pod tree, args ...string) *exec.Cmd {
 	return exec.CommandContext(k.t.Context(), binary, append(args, "--kubernetes-api", k.url, "--service-account", dir)...)
 }
 
-// helm runs a Helm command while it plays the kubelet, until the command has ended and the given
-// number of pods has started. It returns their components, in the order in which they started.
+// helm runs a Helm command and acts as the kubelet until the command has exited and the given
+// number of pods has started. It returns the component name of each pod, in start order.
 func (k *controlPlane) helm(pods int, args ...string) (started []string) {
 	t := k.t
 	results := make(chan error, 8)
@@ -187,7 +187,8 @@ func TestChartOnKubernetes(t *testing.T) {
 		t.Errorf("the rollback replaced pods in the order %v, want %v", got, order)
 	}
 
-	// A server's service account can find out that its pod is only restarting.
+	// The preStop hook must be able to tell a restart from a scale-down with only the permissions
+	// of the server's service account.
 	server, err := k.call("GET", podsPath+"/alluvium-server-1", "")
 	must(t, err)
 	if out, err := k.asPod(server, "prestop", "--pod=alluvium-server-1", "--instance=unused").CombinedOutput(); err != nil {

@@ -28,14 +28,16 @@ var iamActions = map[string][]string{
 	"sqs:DeleteMessageBatch":     {"sqs:DeleteMessage"},
 }
 
-// helpers are libraries that make calls on our behalf, by the end of their import path.
+// helpers lists the IAM actions of libraries that call AWS on our behalf, keyed by import path
+// suffix.
 var helpers = map[string][]string{
 	"/credentials/stscreds": {"sts:AssumeRole"},
-	// What franz-go needs to read partitions without a consumer group.
+	// franz-go needs these actions to read partitions without a consumer group.
 	"/franz-go/pkg/sasl/aws": {"kafka-cluster:Connect", "kafka-cluster:DescribeTopic", "kafka-cluster:DescribeTopicDynamicConfiguration", "kafka-cluster:ReadData"},
 }
 
-// notRoles lists the directories of stream producers, whose AWS calls no role needs.
+// notRoles lists directories whose code only produces records to streams. Cluster nodes never run
+// that code, so the IAM policy need not allow its AWS calls.
 var notRoles = []string{"bench", "examples", "internal/demo", "internal/test/clustertest"}
 
 // TestPolicy checks that deploy/aws/policy.json allows exactly the AWS SDK calls in the source.
@@ -90,7 +92,7 @@ func neededActions(t *testing.T) map[string]string {
 func actionsOf(t *testing.T, name, text string) (actions []string) {
 	file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 	must(t, err)
-	services := map[string]string{} // by their names in this file
+	services := map[string]string{} // AWS services by their import name in this file
 	for _, spec := range file.Imports {
 		imported := strings.Trim(spec.Path.Value, `"`)
 		for end, its := range helpers {

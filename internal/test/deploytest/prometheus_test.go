@@ -34,7 +34,8 @@ func TestPrometheus(t *testing.T) {
 	program := requireEnv(t, "ALLUVIUM_TEST_PROMETHEUS")
 	node := startNodeWithIngestionProblems(t)
 
-	prometheus := newHost(t, "prometheus", "controller") // borrows the controller's port
+	// The role only selects the HTTP port on which Prometheus is queried.
+	prometheus := newHost(t, "prometheus", "controller")
 	rules, err := filepath.Abs(root + "/deploy/prometheus/alerts.yml")
 	must(t, err)
 	must(t, os.WriteFile(prometheus.path("prometheus.yml"), fmt.Appendf(nil, `

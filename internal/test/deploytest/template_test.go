@@ -18,7 +18,7 @@ const region = "eu-west-1"
 type template struct {
 	t         *testing.T
 	resources map[string]tree
-	addresses map[string]string // of network interfaces
+	addresses map[string]string // IP addresses of the network interfaces
 }
 
 func readTemplate(t *testing.T, name string) *template {
@@ -108,7 +108,7 @@ func (s *template) allows(role, action, resource string) bool {
 	return false
 }
 
-// groups returns the Auto Scaling groups in the order in which CloudFormation makes them.
+// groups returns the Auto Scaling groups in the order in which CloudFormation creates them.
 func (s *template) groups() (out []string) {
 	for left := s.all("AutoScaling::AutoScalingGroup"); len(left) > 0; {
 		i := slices.IndexFunc(left, func(id string) bool {

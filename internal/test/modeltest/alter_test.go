@@ -9,7 +9,8 @@ import (
 
 const dependentObjectsStillExist = "2BP01"
 
-// alter executes the ALTER TABLE that plan returns for the table's columns. plan may modify them.
+// alter calls plan with the table's columns, which plan may modify, and executes the ALTER TABLE
+// action that plan returns.
 func (r *runner) alter(st step, plan func(columns []column) (action string, a *alteration)) error {
 	session := r.session(st)
 	view, ok := r.view(session)
@@ -27,7 +28,8 @@ func (r *runner) alter(st step, plan func(columns []column) (action string, a *a
 	return r.write(st, session, statement{sql: "ALTER TABLE " + r.name + " " + action, change: change{alteration: a}, rejections: rejections})
 }
 
-// alterColumn is alter for an action on one of the random columns.
+// alterColumn picks one of the randomly generated columns, and executes the ALTER TABLE action that
+// plan returns for it.
 func (r *runner) alterColumn(st step, plan func(columns []column, i int) (action string, a *alteration)) error {
 	return r.alter(st, func(columns []column) (string, *alteration) {
 		c, ok := pickColumn(st.seed, columns, isRandom)
@@ -74,7 +76,8 @@ func (r *runner) retypeColumn(st step) error {
 		switch {
 		case len(from.widensTo) > 0 && st.seed.chance("widen", 70):
 			c.typ = typeNamed(pick(st.seed, "wider", from.widensTo...))
-		case c.hasDefault: // The default would have to be converted too.
+		case c.hasDefault:
+			// Skip the column, because its default would have to be converted too.
 			return "", nil
 		case from != textType && !from.castDiffers && st.seed.chance("text", 50):
 			c.typ, using = textType, fmt.Sprintf(" USING %s::text", c.name)
@@ -97,7 +100,8 @@ func (r *runner) retypeColumn(st step) error {
 	})
 }
 
-// index changes how a column is stored. No query may notice, so the model stays as it is.
+// index changes how a column is stored or indexed. That must not affect any query result, so the
+// model stays unchanged.
 func (r *runner) index(st step) error {
 	s, columns := st.seed, r.committed.columns
 	kind := pick(s, "kind", "inverted", "inverted", "range", "bloom", "json_index", "text_index", "no_dictionary", "sorted_by", "btree", "star-tree")

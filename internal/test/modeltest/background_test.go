@@ -36,7 +36,7 @@ func (r *runner) seal(step) error {
 
 // runTask runs a minion task to its end. ran is false if the task found nothing to do.
 func (r *runner) runTask(kind string, settings map[string]string) (ran bool, err error) {
-	// Tasks take only segments that are in the deep store.
+	// Tasks process only segments that have been uploaded to the deep store.
 	if err := r.await("SELECT count(*) = 0 FROM system.segments WHERE state IN ('ENDED', 'COMMITTED') AND " + r.segmentsOfTable()); err != nil {
 		return false, err
 	}
@@ -76,8 +76,8 @@ func (r *runner) runInvisibleTask(st step, kind string, settings map[string]stri
 	return err
 }
 
-// mergeLevel returns the settings of a merge whose one bucket covers all rows. The level's name is
-// new, so that it also takes segments that were merged before.
+// mergeLevel returns the config of a MergeRollupTask level whose single time bucket covers all
+// rows. Each step uses a new level name, so that segments from earlier merges are eligible again.
 func mergeLevel(st step, mergeType string) map[string]string {
 	level := fmt.Sprint("level", st.number)
 	return map[string]string{level + ".mergeType": mergeType, level + ".bucketTimePeriod": "36500d", level + ".bufferTimePeriod": "0s"}
@@ -147,7 +147,8 @@ func (r *runner) readRows() (rows []row, err error) {
 	return rows, err
 }
 
-// rollup may combine rows that agree in every column but n. It must preserve their sum.
+// rollup runs a rollup task, which may combine rows that are equal in every column except n. It
+// checks that sum(n) is unchanged for each such group of rows.
 func (r *runner) rollup(st step) error {
 	if r.hasPendingChanges() {
 		return nil

@@ -23,10 +23,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
 
-// A cluster is a standalone node and a Kafka broker that a batch of programs shares.
+// A cluster is a standalone node and a Kafka broker, shared by a batch of random test programs.
 //
-// A restart is a barrier: it happens when every unfinished program is waiting for one. A program is
-// therefore restarted only at its own restart steps, and behaves the same in any batch.
+// A restart is a barrier: the node restarts only when every unfinished program has reached a
+// restart step. A program therefore never sees a restart that it did not request, and behaves the
+// same in any batch.
 type cluster struct {
 	config   node.Config
 	node     *node.Node
@@ -193,10 +194,11 @@ func (c *cluster) send(line, contentType, body string, out any) error {
 // segment builder, which yields to their queries.
 const pollTimeout = 5 * testutil.Timeout
 
-// errPending marks an error after which poll tries again.
+// errPending marks an error that poll retries.
 var errPending = errors.New("timed out")
 
-// poll is testutil.Eventually for goroutines that report a failure as an error.
+// poll is like testutil.Eventually, but returns an error instead of failing the test, so any
+// goroutine can call it.
 func poll(check func() error) error {
 	deadline := time.Now().Add(pollTimeout)
 	for interval := 2 * time.Millisecond; ; interval = min(2*interval, 500*time.Millisecond) {

@@ -7,12 +7,14 @@ import (
 	"strings"
 )
 
-// documentSeeds is the bit of a seed that selects a document program. Such a program has only JSON
-// columns, reads them by path, and writes enough rows for sealed segments to get sub-columns.
+// documentSeeds is a flag bit in a seed. If it is set, the generated program has only JSON columns,
+// reads them by path, and writes enough rows for sealed segments to store JSON paths as
+// sub-columns.
 const documentSeeds = 1 << 41
 
 var (
-	// documents are canonical jsonb. Their paths are missing, null, or of varying types.
+	// documents are sample values in canonical jsonb form. A given path is missing in some, null in
+	// others, and varies in type.
 	documents = []string{
 		`{"k": "x", "n": 1}`, `{"k": "y", "n": 7, "o": {"a": "x"}}`, `{"k": "x", "n": -3, "o": {"a": 1, "b": true}}`,
 		`{"k": null, "o": {"a": 2.50}}`, `{"k": 1, "l": [1, {"a": 2}], "n": null}`, `{"n": 5000000000, "o": "x"}`, `{}`, `["k"]`,
@@ -45,7 +47,7 @@ func newDocumentType(name string) *columnType {
 func textAt(doc, path string) string {
 	for key := range strings.SplitSeq(path, ",") {
 		var members map[string]json.RawMessage
-		_ = json.Unmarshal([]byte(doc), &members) // NULL and other values have no members.
+		_ = json.Unmarshal([]byte(doc), &members) // Ignore the error: NULL and other non-objects have no members.
 		doc = string(members[key])
 	}
 	if doc == "" || doc == "null" {

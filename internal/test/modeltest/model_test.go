@@ -30,7 +30,8 @@ const (
 	batchSize = 13
 	// shortPrograms is the number of programs in the short form, whose seeds start at 1.
 	shortPrograms = 3 * batchSize
-	// maxFindings ends a run, because further findings are usually the same bug.
+	// maxFindings is the number of failures after which a run stops. Further failures are usually
+	// the same bug.
 	maxFindings = 3
 )
 
@@ -58,7 +59,7 @@ func TestModel(t *testing.T) {
 		}
 		for i := range programs {
 			number := first + uint64(done+i)
-			if done/batchSize%3 == 2 { // Every third batch has document programs.
+			if done/batchSize%3 == 2 { // Every third batch tests JSON columns (see documentSeeds).
 				number |= documentSeeds
 			}
 			programs[i] = generate(number)
@@ -88,7 +89,8 @@ func TestModel(t *testing.T) {
 	if done < shortPrograms || findings > 0 {
 		return
 	}
-	// A step may be rejected as unsupported, so a product that rejected every step would match the model.
+	// The model allows the node to reject a step as unsupported, so a node that rejected everything
+	// would pass. Check that the basic operations took effect.
 	for _, step := range []string{opInsert.name, opModify.name, opAdd.name, opRetype.name, "index inverted", opSeal.name, opMerge.name, opRestart.name, opQuery.name} {
 		if coverage[step] == 0 {
 			t.Errorf("no %q step had an effect in %d programs", step, done)
@@ -114,7 +116,8 @@ func runBatch(t *testing.T, cfg node.Config, programs []program) []outcome {
 	return outcomes
 }
 
-// TestShrinker uses a fake failure that needs a seal after a certain row.
+// TestShrinker shrinks a program with a fake failure, which occurs only if a seal follows the
+// insertion of a particular row.
 func TestShrinker(t *testing.T) {
 	p := generate(1)
 	inserts := filter(p.steps, func(st step) bool { return st.op == opInsert })

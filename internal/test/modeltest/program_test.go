@@ -22,7 +22,7 @@ type definition struct {
 	model tableModel
 	// partitions is the number of partitions of the table's topic, or 0 if SQL writes the table.
 	partitions int
-	// flushRows seals a stream's segments at this size, unless it is 0.
+	// flushRows is the row count at which a stream segment is sealed, or 0 for the default.
 	flushRows       int
 	buckets         int
 	hasTimeColumn   bool
@@ -30,7 +30,8 @@ type definition struct {
 	// jsonTypesOnly restricts the columns to types that stream records and files can contain.
 	jsonTypesOnly bool
 	keys          int // number of distinct keys
-	// documentsOnly is true for documentSeeds.
+	// documentsOnly restricts the random columns to JSON. It is set if the seed has the
+	// documentSeeds bit.
 	documentsOnly bool
 }
 
@@ -63,14 +64,15 @@ func (d definition) newColumn(id int, s seed) column {
 type program struct {
 	seed uint64
 	definition
-	columns []column // without the three that every table has
+	columns []column // excludes the fixed ID, time and number columns
 	steps   []step
 }
 
 type step struct {
 	op   *operation
 	seed seed
-	// number is unique in the program. A column that the step adds takes it as its ID.
+	// number identifies the step within the program. If the step adds a column, it is also the
+	// column's ID.
 	number int
 	// concurrent selects the second session, which never runs a transaction.
 	concurrent bool
@@ -120,7 +122,8 @@ var (
 	}
 )
 
-// tableKinds are the combinations of a model and a source. Consecutive seeds cycle through them.
+// tableKinds are the tested combinations of table model and data source (stream or SQL).
+// Consecutive seeds cycle through them.
 var tableKinds = []struct {
 	model  tableModel
 	stream bool
@@ -228,7 +231,8 @@ func (g *generator) addAction(inTransaction bool) {
 		}
 		g.add(opEnd, false)
 	case op == opMerge && !g.hasTimeColumn:
-		// Without time buckets, only a long run of segments is merged.
+		// In a table without a time column, the merge task runs only if there are many consecutive
+		// segments, so create them first.
 		for range 9 {
 			g.add(opInsert, true)
 			g.add(opSeal, true)

@@ -104,7 +104,7 @@ func constant(s seed, c column) string {
 type query struct {
 	sql  string
 	eval func([]row) []string
-	// normalize rewrites a row of the node's result, if it is not nil.
+	// normalize, if not nil, rewrites each row of the node's result before it is compared.
 	normalize func([]string) []string
 	ordered   bool
 }
@@ -181,7 +181,7 @@ func countAndSum(rows []row) string {
 func newQuery(s seed, from string, columns []column) query {
 	p, q := newPredicate(s.derive("first"), columns), newPredicate(s.derive("second"), columns)
 	c, _ := pickColumn(s, columns, isComparable)
-	if s.chance("unfiltered", 15) { // Such a query can be answered from metadata or a star-tree.
+	if s.chance("unfiltered", 15) { // An unfiltered query can be computed from segment metadata or a star-tree index.
 		p = everyRow
 	}
 	if doc, ok := pickColumn(s, columns, func(c column) bool { return c.typ.isDocument }); ok && s.chance("by path", 40) {

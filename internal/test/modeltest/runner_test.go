@@ -22,17 +22,19 @@ const (
 type runner struct {
 	definition
 	cluster  *cluster
-	name     string // of the table and of its topic
+	name     string // name of the table and of its topic
 	sessions [2]*pgconn.PgConn
 
 	committed table
-	tx        *transaction // of the main session, or nil
+	tx        *transaction // the main session's open transaction, or nil
 	history   []pastState
 
-	serial int // of the latest row
-	// markers counts the rows that produce has added to learn when the node has read a partition.
+	serial int // serial number of the most recently created row
+	// markers counts the marker rows. produce appends one to each partition to detect when the node
+	// has consumed that partition.
 	markers int
-	// frozenKeys may have been forgotten by retention, so the effect of writing them is unspecified.
+	// frozenKeys are keys that retention may have removed from the node's key index. The effect of
+	// writing them again is unspecified.
 	frozenKeys map[string]bool
 	// movedDays is the number of days that a hybrid table has moved to its OFFLINE table.
 	movedDays int
@@ -40,7 +42,7 @@ type runner struct {
 	outcome
 }
 
-// A pastState is an earlier state that a clause after the table's name selects.
+// A pastState is an earlier state of the table, with the time travel clause that reads it.
 type pastState struct {
 	clause string
 	table
@@ -211,7 +213,8 @@ func (r *runner) createTable(columns []column) error {
 // segmentsOfTable returns the condition on system.segments that selects the table's segments.
 func (r *runner) segmentsOfTable() string { return fmt.Sprintf("table_name ~ '^%s(_|$)'", r.name) }
 
-// remember makes the committed state available to later queries.
+// remember records the committed state, so that later queries can read it with the given time
+// travel clause.
 func (r *runner) remember(clause string) {
 	r.history = append(r.history, pastState{clause, r.committed})
 }
@@ -278,7 +281,8 @@ func (r *runner) check(session int, q query, rows []row) error {
 	return q.verify(result, rows)
 }
 
-// failureClass distinguishes failures, so that the shrinker does not move from one bug to another.
+// failureClass categorizes a failure. The shrinker accepts only failures of the original class, so
+// that it does not drift to a different bug.
 func failureClass(err error) string {
 	if _, ok := errors.AsType[wrongResult](err); ok {
 		return "wrong result"

@@ -75,11 +75,13 @@ func withoutRows(rows []seed) reduction {
 	}
 }
 
-// try applies those reductions that preserve the failure. Programs mostly wait, so it runs a batch
-// with one reduction each, and then a batch that accumulates the successful ones.
+// try applies the reductions that preserve the failure. Programs mostly wait, so try runs them in
+// parallel: first a batch in which each program has one reduction, then a batch that applies the
+// successful reductions cumulatively.
 func (s *shrinker) try(reductions []reduction) {
 	reductions = filter(reductions, func(reduce reduction) bool { return reduce(s.program).size() < s.program.size() })
-	// The largest reductions come first, because two that exclude each other end the accumulation.
+	// Try the largest reductions first. Reductions are applied cumulatively, and that stops at the
+	// first pair that does not preserve the failure in combination.
 	slices.SortStableFunc(reductions, func(a, b reduction) int { return a(s.program).size() - b(s.program).size() })
 	for batch := range slices.Chunk(reductions, batchSize) {
 		if time.Now().After(s.deadline) {

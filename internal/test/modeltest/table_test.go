@@ -85,11 +85,12 @@ func filter[T any](items []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !keep(item) })
 }
 
-// A change is the effect of one statement. A transaction applies its changes again whenever the
-// committed state below it has changed.
+// A change is the effect of one statement. An open transaction replays its changes on top of the
+// committed state whenever that state changes.
 type change struct {
 	removed, added []row
-	// overwrites is true if added rows replace the rows with their keys instead of conflicting.
+	// overwrites is true if an added row replaces an existing row with the same key instead of
+	// conflicting with it.
 	overwrites bool
 	truncates  bool
 	alteration *alteration

@@ -54,8 +54,8 @@ func (r *runner) view(session int) (_ table, ok bool) {
 	return r.committed.apply(r.hasKey(), r.tx.changes...)
 }
 
-// readAfterConflict is called when a session has no view. If the reason is that its READ COMMITTED
-// transaction conflicts with a concurrent commit, reading the table must fail.
+// readAfterConflict handles a read for which the model has no expected result. If that is because
+// the session's READ COMMITTED transaction conflicts with a concurrent commit, the read must fail.
 func (r *runner) readAfterConflict(session int) error {
 	if r.tx.unspecified || r.tx.snapshot != nil || r.model == temporalModel {
 		return nil
@@ -195,7 +195,9 @@ func (r *runner) commit(session int, changes ...change) error {
 	return err
 }
 
-// alterSnapshots gives snapshots the current columns. Their values after a rewrite are unspecified.
+// alterSnapshots applies a schema change to the recorded past states, because time travel queries
+// use the current columns. If the change rewrites rows, past values are unspecified, so the states
+// are discarded.
 func (r *runner) alterSnapshots(a *alteration) {
 	if a.rewrite != nil {
 		r.history = nil

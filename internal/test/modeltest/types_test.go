@@ -28,11 +28,12 @@ type columnType struct {
 	hasMinMax bool
 	// castDiffers is true if a cast to text differs from the text output.
 	castDiffers bool
-	// isDocument is true for documentTypes.
+	// isDocument is true for the JSON types in documentTypes.
 	isDocument bool
 }
 
-// A search is a predicate that is specific to a type. format has a verb for the column's name.
+// A search is a predicate that is specific to a type. format is its SQL, with %s for the column
+// name.
 type search struct {
 	format  string
 	matches func(value string) bool
@@ -102,7 +103,8 @@ var columnTypes = []*columnType{
 	enumerate(columnType{name: "boolean[]"}, "{}", "{f,NULL}", "{t}"),
 }
 
-// enumerate completes a type from its values in ascending order. A bar separates equal values.
+// enumerate sets the sample values and the comparison function of t from values in ascending order.
+// Values that compare equal are separated by a bar, as in "2.5|2.50".
 func enumerate(t columnType, ascending ...string) *columnType {
 	rank := map[string]int{}
 	for i, equal := range ascending {
@@ -114,7 +116,8 @@ func enumerate(t columnType, ascending ...string) *columnType {
 	return &t
 }
 
-// array returns an array type whose second value has one element, for which it can be searched.
+// array returns an array type with the given sample values. Its search predicates look for the only
+// element of the second value.
 func array(name string, elementToJSON func(string) string, ascending ...string) *columnType {
 	elements := func(v string) []string {
 		return strings.FieldsFunc(v, func(r rune) bool { return strings.ContainsRune("{,}", r) })

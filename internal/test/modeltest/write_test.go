@@ -33,7 +33,9 @@ func timeText(year, day, hour int) string {
 // values, so that segments differ in their statistics.
 func (r *runner) newRows(st step, columns []column) (rows []row) {
 	year, day := pick(st.seed, "year", expiredYear, retainedYear), 0
-	if r.model == hybridModel { // A row for a day that was moved would be late.
+	if r.model == hybridModel {
+		// Write to the current day. Rows for a day that has already moved to the OFFLINE table
+		// would be late.
 		year, day = retainedYear, r.movedDays
 	}
 	similar := st.seed.chance("similar", 35) // Each row deviates from a shared row in one column.
@@ -68,7 +70,7 @@ func (r *runner) newRows(st step, columns []column) (rows []row) {
 	return rows
 }
 
-// renew gives a row a new identity.
+// renew returns a copy of a row with a new serial number.
 func (r *runner) renew(old row) row {
 	r.serial++
 	old.serial = r.serial
@@ -80,7 +82,9 @@ func (r *runner) insert(st step) error {
 		return r.produce(st)
 	}
 	if r.hasKey() && r.inTransaction(r.session(st)) && r.tx.snapshot != nil && r.tx.mayFail {
-		return nil // INSERT looks for its keys in the latest state, which the transaction cannot read.
+		// Skip the step: INSERT checks for duplicate keys in the latest committed state, which may
+		// differ from the transaction's snapshot.
+		return nil
 	}
 	return r.writePlanned(st, r.planInsert)
 }
@@ -185,7 +189,8 @@ func (r *runner) planModify(st step, view table) statement {
 	}}
 }
 
-// toJSON encodes a row for a stream or a file. It omits every other NULL.
+// toJSON encodes a row for a stream or a file. Half of the NULLs become JSON nulls, and the other
+// half are omitted.
 func toJSON(r row, columns []column) string {
 	var fields []string
 	for _, c := range columns {
@@ -196,7 +201,8 @@ func toJSON(r row, columns []column) string {
 			continue
 		}
 		fields = append(fields, fmt.Sprintf("%q:%s", c.name, value))
-		if c.field != c.name { // A renamed column of a stream table keeps reading its field.
+		if c.field != c.name {
+			// A renamed column of a stream table still reads the JSON field with its original name.
 			fields = append(fields, fmt.Sprintf("%q:%s", c.field, value))
 		}
 	}
@@ -206,9 +212,9 @@ func toJSON(r row, columns []column) string {
 	return "{" + strings.Join(fields, ",") + "}"
 }
 
-// produce sends rows to the table's topic and waits until the node has read them. A row can lose to
-// an earlier one and never become visible, so each partition ends with a marker: a copy of its last
-// row under a new, negative key.
+// produce sends rows to the table's topic and waits until the node has consumed them. Upsert or
+// deduplication can hide a new row, so produce waits for a marker row at the end of each partition
+// instead. The marker is a copy of the partition's last row with a new, negative key.
 func (r *runner) produce(st step) error {
 	columns := r.committed.columns
 	byPartition := make([][]row, r.partitions)
@@ -276,7 +282,8 @@ func (r *runner) load(st step) error {
 }
 
 // race runs writes and seals in parallel with queries. Each query must see the state after some
-// write that was not acknowledged before the query began, or after the last one that was.
+// prefix of the writes, and that prefix must include every write acknowledged before the query
+// began.
 func (r *runner) race(st step) error {
 	if r.tx != nil {
 		return nil

@@ -46,8 +46,8 @@ var (
 type machine struct {
 	name, role string
 	ip         netip.Addr
-	disk       disk   // of a server
-	dataDir    string // of a controller
+	disk       disk   // used only by servers
+	dataDir    string // used only by controllers
 	// join makes a controller with an empty data directory wait until it is added to the cluster.
 	join bool
 
@@ -140,7 +140,8 @@ func (c *cluster) config(m *machine) node.Config {
 		SpillBytes: -1, BlockDiskBytes: -1, DrainTime: 5 * time.Second, Logger: c.log.With("node", m.name),
 	}
 	if cfg.DataDir == "" {
-		// A new directory, because a killed process may still hold the lock of the previous one.
+		// Use a new directory, because a killed process may still hold the lock on the previous
+		// directory.
 		cfg.DataDir = c.t.TempDir()
 	}
 	for _, peer := range c.role("controller") {
@@ -236,7 +237,8 @@ func (c *cluster) restore(ctx context.Context) error {
 		return err
 	}
 	for _, table := range restored.Tables {
-		// DROP TABLE deletes files immediately (docs/known-limitations.md), and migrations drop tables.
+		// Ignore the tables of the migrations workload. It drops tables, and DROP TABLE deletes
+		// files immediately, so a restore cannot recover them (docs/known-limitations.md).
 		if missing := table.MissingSegmentRows + table.MissingUnsealedRows; missing > 0 && !strings.HasPrefix(table.Name, "migration_") {
 			return fmt.Errorf("the deep store lacks %d rows of %s that were committed before the recovery point", missing, table.Name)
 		}

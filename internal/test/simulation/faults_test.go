@@ -55,7 +55,8 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 			c.replaceServers(ctx)
 			return func() {}
 		}})
-	faults = append(faults, faults...) // or the many link faults would dominate
+	// Double the weight of the faults so far. Otherwise the many link faults below would dominate.
+	faults = append(faults, faults...)
 
 	for _, link := range []struct{ role, peers string }{
 		{"controller", "controller"}, {"controller", "broker"}, {"broker", "controller"}, {"broker", "server"},
@@ -101,7 +102,7 @@ func (c *cluster) pause(m *machine) (heal func()) {
 	return c.net.inject(&linkFault{matches: func(from, to string) bool { return from == m.name || to == m.name }})
 }
 
-// stutter pauses a node again and again, each time too briefly for its peers to give up on it.
+// stutter pauses a node repeatedly, each time too briefly for its peers to declare it dead.
 func (c *cluster) stutter(m *machine) (heal func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	go func() {
@@ -122,7 +123,7 @@ func (c *cluster) loseResponses(m *machine) (heal func()) {
 	}})
 }
 
-// losePower discards what the node has not synced. Its peers are not told that it is gone.
+// losePower kills a node and discards its unsynced writes. Its peers get no notification.
 func (c *cluster) losePower(m *machine) (heal func()) {
 	reconnect := c.pause(m)
 	c.kill(m)

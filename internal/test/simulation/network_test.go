@@ -33,8 +33,8 @@ type network struct {
 	listeners map[string]listener
 }
 
-// linkFault affects the directions for which matches is true. It cuts them unless delay or
-// resetRate is set.
+// linkFault affects the traffic from one host to another if matches is true for the pair. It blocks
+// that traffic, unless delay or resetRate selects a milder fault.
 type linkFault struct {
 	matches func(from, to string) bool
 	// delay bounds the random latency that is added to each message.
@@ -65,7 +65,7 @@ func (n *network) inject(fault *linkFault) (heal func()) {
 	}
 }
 
-// transmit waits for as long as a message takes from one host to another.
+// transmit blocks for the simulated travel time of a message from one host to another.
 func (n *network) transmit(ctx context.Context, from, to string) error {
 	for {
 		cut, reset, latency := false, false, randomLatency()
@@ -111,7 +111,8 @@ func (n *network) roundTrip(ctx context.Context, from, to string) error {
 	return n.transmit(ctx, to, from)
 }
 
-// process is one run of a node, or the clients. Killing it closes its listeners and connections.
+// process is one incarnation of a node, from start to exit. The test clients together count as one
+// more process. Killing a process closes its listeners and connections.
 type process struct {
 	net  *network
 	host string
@@ -179,8 +180,8 @@ func (n *network) owner(addr string) *process {
 	return n.listeners[addr].owner
 }
 
-// relay copies what p sends on src to dst, which leads to peer. The end of the connection crosses
-// the link like data.
+// relay forwards the data that p sends from src to dst, the connection to peer. Closing the
+// connection is subject to the same link faults as data.
 func (p *process) relay(src, dst net.Conn, peer *process) {
 	defer dst.Close()
 	stop := context.AfterFunc(p.ctx, func() { src.Close() })

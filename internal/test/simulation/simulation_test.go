@@ -35,7 +35,7 @@ var (
 	faultFilter = flag.String("sim-faults", "", "inject only the faults whose \"victim: name\" matches this regular expression")
 )
 
-// recoveryPointObjective is how old an acknowledged SQL write must be for a restore to have it.
+// recoveryPointObjective is the age after which an acknowledged SQL write must survive a restore.
 const recoveryPointObjective = 10 * time.Second
 
 // Environment variables that TestSimulation passes to the process of a seed.
@@ -105,7 +105,7 @@ func runSeed(t *testing.T, seed uint64) error {
 		fmt.Sprint("-sim-overlap=", *overlap), fmt.Sprint("-sim-fault-time=", *faultTime)}
 	cmd := exec.CommandContext(t.Context(), os.Args[0],
 		slices.Concat(args, []string{"-test.run=^TestSimulation$", "-test.v"})...)
-	// Virtual time leaves little to run in parallel, so seeds use one core each.
+	// A simulation in virtual time has little parallelism, so each seed gets one core.
 	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), logEnv+"="+logPath, "TMPDIR="+scratch, "GOMAXPROCS=1", "GOGC=200")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -165,7 +165,8 @@ func startWatchdog(log io.Writer) (tick func(context.Context)) {
 
 func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 	ctx, began := t.Context(), time.Now()
-	// record writes the history to the output at once, so that it survives a panic, and to the log.
+	// record writes an event of the fault history to the log and to stdout. The unbuffered output
+	// survives a panic.
 	record := func(format string, args ...any) {
 		line := fmt.Sprintf(format, args...)
 		fmt.Println(time.Now().Format("15:04:05.000"), line)

@@ -68,7 +68,8 @@ const fetchMaxWait = 500 * time.Millisecond
 type remoteReader struct {
 	ingest.Reader
 	client *process
-	// inFlight has left the stream but has not arrived. It survives a canceled Fetch.
+	// inFlight is a response that the stream has sent and the reader has not received yet. It
+	// survives a canceled Fetch.
 	inFlight *fetchResponse
 	latest   atomic.Pointer[fetchResponse] // the last response received
 }

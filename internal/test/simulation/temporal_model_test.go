@@ -20,7 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
-// commitsPerHistory is the length of a history, which takes about a minute of virtual time.
+// commitsPerHistory is the number of random commits per table. They take about a minute of virtual
+// time.
 const commitsPerHistory = 12
 
 // temporalModel writes random histories to tables with several buckets, one after another, and
@@ -39,7 +40,9 @@ func startTemporalModel(ctx context.Context, c *cluster, seed uint64) *temporalM
 	go func() {
 		defer close(m.done)
 		for n := uint64(0); ctx.Err() == nil && !c.t.Failed() && (m.verified == 0 || !m.finishing.Load()); n++ {
-			var history sync.WaitGroup // a goroutine of its own, which modelConn may end
+			// Run the history in its own goroutine, because modelConn abandons a history by exiting
+			// the goroutine.
+			var history sync.WaitGroup
 			history.Go(func() { m.runHistory(ctx, fmt.Sprint("model", n), seed+n) })
 			history.Wait()
 		}

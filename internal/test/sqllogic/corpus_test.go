@@ -56,7 +56,8 @@ func TestCorpus(t *testing.T) {
 	}
 }
 
-// connect returns a connection to the database that a variable names, nil for none.
+// connect connects to the DSN in an environment variable. It returns nil if the variable is not
+// set.
 func connect(t *testing.T, variable string) *wire {
 	dsn := os.Getenv(variable)
 	if dsn == "" {

@@ -1,21 +1,20 @@
-// Package sqllogic reads and runs tests in the format of sqllogictest: statements and
-// queries with the results that every SQL database gives. It knows the format and a
-// connection; it knows nothing of Alluvium.
+// Package sqllogic parses and runs sqllogictest files, which hold statements and queries with the
+// results that any SQL database should return. It does not depend on Alluvium.
 //
-// A file is a list of records, divided by empty lines:
+// A file is a list of records, separated by empty lines:
 //
-//	skipif mysql            the record is not for that database; onlyif is the reverse
+//	skipif mysql            skip the record for that database; onlyif is the reverse
 //	statement ok            or: statement error
 //	INSERT INTO t VALUES (1)
 //
-//	query IT rowsort        a type per column (I, R, T), how rows are sorted, a label
+//	query IT rowsort        a type per column (I, R, T), the sort mode, a label
 //	SELECT a, b FROM t
 //	----
 //	1
 //	x
 //
-// The result has a value per line, or its hash when there are many. hash-threshold sets
-// how many, halt ends the file.
+// A result lists one value per line, or a hash if it has more values than the hash-threshold
+// directive allows. The halt directive ends the file.
 package sqllogic
 
 import (
@@ -28,16 +27,18 @@ import (
 
 // Record is a statement or query with its expected result.
 type Record struct {
-	Line  int // in the file, from 1
+	Line  int // 1-based line number in the file
 	SQL   string
 	Query bool
 	// Fails is true if the statement must return an error.
 	Fails bool
 	// Types has I, R or T for each column of a query; Sort is nosort, rowsort or valuesort.
 	Types, Sort string
-	// Want are the values, row by row, or one line "30 values hashing to …".
+	// Want holds the expected values in row order, or a single line such as "30 values hashing to
+	// …".
 	Want []string
-	// HashOver is the number of values over which the result is a hash; 0 means never.
+	// HashOver is the hash threshold: a result with more values is compared by its hash. 0 disables
+	// hashing.
 	HashOver int
 }
 

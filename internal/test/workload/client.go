@@ -126,7 +126,8 @@ func (c *client) exec(ctx context.Context, format string, args ...any) (Result, 
 	return c.execOn(ctx, connKey{broker: c.broker}, fmt.Sprintf(format, args...))
 }
 
-// read is exec for a query that must succeed as long as at most one node is faulty.
+// read executes a query and also checks availability: the query must succeed as long as at most one
+// node is faulty.
 func (c *client) read(ctx context.Context, format string, args ...any) ([][]int64, error) {
 	before := c.runner.phase.Load()
 	res, err := c.exec(ctx, format, args...)
@@ -136,8 +137,9 @@ func (c *client) read(ctx context.Context, format string, args ...any) ([][]int6
 	return res.Rows, err
 }
 
-// write is exec for a statement that cannot conflict with another one. It must succeed unless more
-// than one node is faulty, or the fault is recent.
+// write executes a statement that cannot hit a write conflict, and also checks availability. A
+// failure is a violation if the cluster should accept writes (see phase.promisesWrites), which
+// requires that at most one node is faulty and that the fault is not recent.
 func (c *client) write(ctx context.Context, format string, args ...any) error {
 	before := c.runner.phase.Load()
 	promised := before.promisesWrites(c.broker)

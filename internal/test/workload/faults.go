@@ -27,7 +27,7 @@ type Fault struct {
 	Inject func(victim string) (heal func())
 }
 
-// phase describes what the cluster promises at the moment.
+// phase describes the guarantees that the cluster must meet under the currently active faults.
 type phase struct {
 	// available is true if at most one node has been faulty since the cluster last converged.
 	available bool
@@ -144,7 +144,9 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 		elapsed = e.at
 		beginPhase()
 		e.run()
-		beginPhase() // a slow step may have disrupted the cluster only at its end
+		// Restart the phase's clock, because a slow step may have disrupted the cluster only at its
+		// end.
+		beginPhase()
 	}
 	if err := r.AwaitConvergence(ctx); err != nil {
 		return err

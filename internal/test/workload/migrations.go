@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// migrations creates, alters and drops tables. Every name is used once, so a statement that fails
-// because an object exists or is missing has either been applied twice or lost a predecessor.
+// migrations is a workload that creates, alters and drops tables. It never reuses a name. An
+// "already exists" error therefore means that a statement was applied twice, and a "does not exist"
+// error means that an earlier statement was lost.
 type migrations struct {
 	lastID  atomic.Int64
 	dropped sync.Map // table number to the time.Time at which its DROP was acknowledged

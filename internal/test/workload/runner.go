@@ -60,7 +60,8 @@ type Config struct {
 // for a statement that failed.
 type workload interface {
 	name() string
-	// setup returns the statements that create the tables. options are those for a table without a stream.
+	// setup returns the statements that create the tables. options holds the table options for
+	// tables that do not consume a stream.
 	setup(options string) []string
 	write(ctx context.Context, c *client) error
 	check(ctx context.Context, c *client) error
@@ -80,7 +81,8 @@ type Runner struct {
 	cluster Cluster
 	cfg     Config
 	rng     *rand.Rand
-	// streams consume a topic, and tables are written with SQL.
+	// streams are the workloads that write through a topic, and tables are the workloads that write
+	// with SQL.
 	streams, tables []workload
 
 	loops []*loop
@@ -201,8 +203,8 @@ func (r *Runner) runLoop(ctx context.Context, l *loop, c *client, count *atomic.
 	}
 }
 
-// busySpeedup is how much more often the clients of a round's busy workload run. Races need dense
-// operations, which would be too expensive for all workloads at once.
+// busySpeedup is the factor by which one workload per round increases its operation rate. Provoking
+// races takes a high rate, which would be too expensive for all workloads at once.
 const busySpeedup = 8
 
 func (r *Runner) interval(workload string) time.Duration {
@@ -304,14 +306,14 @@ func (r *Runner) Verify(ctx context.Context) error {
 	return r.verify(ctx, r.workloads(), time.Time{})
 }
 
-// VerifyRestoredStreams is Verify for the stream tables of a cluster that was restored from the
+// VerifyRestoredStreams is like Verify, but checks only the stream tables, after a restore from the
 // deep store.
 func (r *Runner) VerifyRestoredStreams(ctx context.Context) error {
 	return r.verify(ctx, r.streams, time.Time{})
 }
 
-// VerifyRestoredTables is Verify for the tables that are written with SQL, in a cluster that was
-// restored from the deep store. Writes that were acknowledged after recoveryPoint may be missing.
+// VerifyRestoredTables is like Verify, but checks only the tables that are written with SQL, after
+// a restore from the deep store. Writes that were acknowledged after recoveryPoint may be missing.
 func (r *Runner) VerifyRestoredTables(ctx context.Context, recoveryPoint time.Time) error {
 	return r.verify(ctx, r.tables, recoveryPoint)
 }
@@ -343,7 +345,7 @@ func poll(ctx context.Context, check func() error) error {
 	}
 }
 
-// sleep reports whether d has passed before ctx ended.
+// sleep waits for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	return retry.Sleep(ctx, d) && ctx.Err() == nil
 }

@@ -23,11 +23,12 @@ func (p *phase) maxBrokerSkew() time.Duration {
 	const replicaLag = 2 * time.Second
 	switch {
 	case p.ingestionStalled:
-		// The victim keeps serving its rows until the other replica seals the segment.
+		// The stalled server keeps serving stale rows until the other replica seals the segment.
 		return flushTime + replicaLag
 	case strings.HasPrefix(p.victim, "controller"):
-		// Until a leader accepts the segment's end, each replica stops after the batch that takes it
-		// past twice the flush threshold. Their batches differ.
+		// Without a controller leader, no segment can be committed. Each replica stops consuming
+		// after the batch that exceeds twice the flush threshold. Replicas fetch different batches,
+		// so they stop at different offsets.
 		return writeRecoveryTime
 	}
 	return replicaLag
@@ -39,7 +40,8 @@ type topic struct {
 	table   string
 	options string
 	record  func(partition int, seq int64) string
-	// committed is true if records become visible by commits, of which a broker may learn late.
+	// committed is true if records become visible through transaction commits, which a broker may
+	// apply with a delay.
 	committed bool
 
 	mu       sync.Mutex
@@ -61,8 +63,8 @@ func newTopic(cluster Cluster, cfg Config, table string, record func(partition i
 
 func (t *topic) name() string { return t.table }
 
-// write appends records to the partition that has the number of the client's broker, so that each
-// partition has one producer.
+// write appends records to one partition. The client of broker i writes to partition i, so each
+// partition has a single producer.
 func (t *topic) write(_ context.Context, c *client) error {
 	records := make([]string, 1+c.rng.IntN(30))
 	t.mu.Lock()
@@ -123,8 +125,9 @@ func (e events) check(ctx context.Context, c *client) error {
 	return e.checkExactlyOnce(ctx, c, "part", "events GROUP BY 1")
 }
 
-// checkExactlyOnce checks that a relation has each record of a prefix of every partition once. part
-// is the SQL expression of a row's partition, and from is the rest of the query, which groups by it.
+// checkExactlyOnce checks that a relation contains a gap-free prefix of every stream partition,
+// without duplicates. part is the SQL expression for a row's partition. from is the rest of the
+// query, which must group by part.
 func (t *topic) checkExactlyOnce(ctx context.Context, c *client, part, from string) error {
 	started := time.Now()
 	rows, err := c.read(ctx, "SELECT %s, count(*), max(seq), sum(seq)::bigint FROM %s", part, from)

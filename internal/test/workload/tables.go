@@ -139,7 +139,8 @@ func (bank) setup(options string) []string {
 func (bank) write(ctx context.Context, c *client) error {
 	amount := 1 + c.rng.IntN(100)
 	var updates []string
-	// The second update of an account must find one row, even after a concurrent update of it.
+	// Update the source account twice. The second UPDATE must still match exactly one row, even if
+	// another transaction has updated the account concurrently.
 	from, to := c.rng.IntN(2*accountsPerTable), c.rng.IntN(2*accountsPerTable)
 	for _, step := range [][2]int{{from, -amount - 1}, {to, amount}, {from, 1}} {
 		id, change, table := step[0], step[1], "checking"
@@ -197,7 +198,7 @@ type counters struct {
 	mu   sync.Mutex
 	keys [4]struct {
 		attempts int64       // increments that were not aborted, including those in flight
-		acks     []time.Time // in ascending order
+		acks     []time.Time // acknowledgement times, in ascending order
 	}
 }
 

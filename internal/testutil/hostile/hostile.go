@@ -28,20 +28,22 @@ var (
 )
 
 const (
-	// A case is canceled after maxChecks checks of its context. With fresh seeds it is also canceled
-	// at the first check after maxCPU. The fixed cases are not, because a faster machine would then
-	// allocate more.
+	// A test case is canceled after it has checked its context maxChecks times. With random seeds
+	// (-hostile-time), it is also canceled at the first check after maxCPU. The default cases have
+	// no CPU limit, because their allocations would then depend on the speed of the machine.
 	maxChecks = 200
 	maxCPU    = 200 * time.Millisecond
-	// The longest CPU time between two checks of the context. The fixed cases must pass on any
-	// machine, so their bound detects only gross violations.
+	// These constants limit the CPU time between two context checks, for the default cases and for
+	// random seeds. The default cases must pass on any machine, so their limit detects only gross
+	// violations.
 	maxGapFixed = 20 * time.Second
 	maxGapFresh = time.Second
-	// hangTimeout ends the test binary, because a goroutine cannot be stopped.
+	// hangTimeout is how long a case may run before the whole test binary exits. A hung goroutine
+	// cannot be stopped in any other way.
 	hangTimeout = 5 * time.Minute
 )
 
-// Round is one pass over a registry.
+// Round is one test pass over all entries of a registry of functions or decoders.
 type Round struct {
 	t      *testing.T
 	seed   uint64
@@ -118,7 +120,8 @@ func (r *Round) Check(entry string, input fmt.Stringer, maxBytes uint64, run fun
 	r.t.Error(describe(finding))
 }
 
-// AsSQLError gives an error without a SQLSTATE the one that a client would see, XX000.
+// AsSQLError assigns XX000 (internal error) to an error without a SQLSTATE, which is what a client
+// would see.
 func AsSQLError(err error) error {
 	if err == nil {
 		return nil
@@ -164,7 +167,8 @@ func (c *watchedContext) noteCheck() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.Context.Err() != nil {
-		return // The case should have ended, so further checks do not shorten the gap.
+		// The case has been canceled and should have returned. Do not count checks that it ignores.
+		return
 	}
 	now := testutil.CPUTime()
 	c.longestGap, c.lastCheck = max(c.longestGap, now-c.lastCheck), now
@@ -173,7 +177,8 @@ func (c *watchedContext) noteCheck() {
 	}
 }
 
-// finish returns the longest CPU time that passed without an effective check.
+// finish returns the longest CPU time between two context checks. Checks after cancellation do not
+// count.
 func (c *watchedContext) finish() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

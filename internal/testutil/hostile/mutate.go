@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Bytes is an input that prints its beginning and its length.
+// Bytes is a test input that is printed in abbreviated form, as a prefix and a length.
 type Bytes []byte
 
 func (b Bytes) String() string {
@@ -58,7 +58,7 @@ func mutateAt(rng *rand.Rand, b []byte, at int) []byte {
 		return slices.Insert(b, at, bytes.Repeat(b[at:end], 1<<rng.IntN(14))...)
 	case 9:
 		return slices.Delete(b, at, end)
-	case 10: // replaces the next number of a text
+	case 10: // for text formats: replace the next run of digits
 		from := at + max(bytes.IndexAny(b[at:], "0123456789"), 0)
 		to := len(b) - len(bytes.TrimLeft(b[from:], "0123456789"))
 		return slices.Replace(b, from, to, []byte(Pick(rng, numbers))...)

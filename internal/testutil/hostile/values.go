@@ -57,7 +57,7 @@ func sequence(open, format, end string) string {
 	return open + strings.Join(items, ",") + end
 }
 
-// ordinary are the texts from which ordinary values of all types are parsed.
+// ordinary holds the strings from which Ordinary parses typical values of each type.
 var ordinary = []string{
 	"1", "2", "10", "0", "0.5", "2024-02-29 12:30:45", "12:30:45", "1 day", "10.1.2.3", "10.0.0.0/8", "08:00:2b:01:02:03",
 	"a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", `{"a":[1,"b"]}`, `[1,2]`, "$.a", "true", "0/1", "(0,1)", "a",
@@ -70,8 +70,8 @@ type Generator struct {
 	extreme  map[schema.Type][]column.Value
 }
 
-// NewGenerator returns a generator that creates values with a parser of their text form, so that
-// every value is one that a client could send.
+// NewGenerator returns a generator that creates values by parsing their text form, so that it
+// produces only values that a client could send.
 func NewGenerator(parse func(text string, t schema.Type) (column.Value, error)) *Generator {
 	return &Generator{parse: parse, ordinary: map[schema.Type][]column.Value{}, extreme: map[schema.Type][]column.Value{}}
 }

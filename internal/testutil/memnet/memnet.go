@@ -44,7 +44,7 @@ func Listen() net.Listener {
 	}
 }
 
-// ListenAt returns a listener at the address of a closed one. It panics if the address is in use.
+// ListenAt listens again at the address of a closed listener. It panics if the address is in use.
 func ListenAt(addr string) net.Listener {
 	registryMu.Lock()
 	defer registryMu.Unlock()

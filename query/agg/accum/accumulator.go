@@ -9,10 +9,9 @@ import "github.com/alluviumdb/alluvium/internal/column"
 type Accumulator interface {
 	// Grow ensures that groups 0..n-1 exist. New groups are empty.
 	Grow(n int)
-	// Update folds rows into groups: row i goes to groups[i]; a nil groups
-	// means that all rows go to group 0. args are the argument vectors (none
-	// for count(*)) of n rows. Rows of args that are NULL are skipped as SQL
-	// says; FILTER was applied before.
+	// Update adds n rows to their groups. Row i belongs to groups[i], or to group 0 if groups is
+	// nil. args are the argument vectors; count(*) has none. NULL arguments are skipped as SQL
+	// requires. The caller has already applied any FILTER clause.
 	Update(groups []uint32, n int, args []*column.Vector) error
 	// Merge merges n states written by State into groups (nil means group 0). It returns
 	// ErrCorruptState for invalid states, after which the accumulator must be discarded.
@@ -22,7 +21,7 @@ type Accumulator interface {
 	State(from, to int, dst []*column.Vector) error
 	// Final appends the results of groups from..to-1 to dst.
 	Final(from, to int, dst *column.Vector) error
-	// Bytes is the memory that the states hold.
+	// Bytes returns the memory used by the states.
 	Bytes() int64
 }
 
@@ -33,8 +32,8 @@ type SlowFinal interface {
 	FinalWork() int64
 }
 
-// Absorber is an Accumulator that folds another one of the same Spec without
-// encoding its states.
+// Absorber is an Accumulator that can merge another accumulator of the same agg.Spec directly,
+// without encoding its states.
 type Absorber interface {
 	// Absorb folds group i of other into groups[i]. other must not be used
 	// afterwards.
@@ -50,12 +49,14 @@ type Grower interface {
 	// Growth bounds the bytes of new large allocations caused by Grow(groups) followed by adding
 	// that many rows or states. Variable-length values are assumed to resemble the existing ones.
 	Growth(groups, rows int) int64
-	// Entries returns the rows argument to Growth for merging this accumulator into another.
+	// Entries returns the number of entries that merging this accumulator would add to another
+	// accumulator. Pass it as rows to the Growth method of the destination.
 	Entries() int
 }
 
-// Growth is Grower.Growth for any accumulator. had is its current number of groups. Accumulators
-// that are not Growers are assumed to have fixed-size states.
+// Growth predicts the allocations of any accumulator, as Grower.Growth does. had is the
+// accumulator's current number of groups. An accumulator that is not a Grower is assumed to have
+// fixed-size states.
 func Growth(a Accumulator, had, groups, rows int) int64 {
 	switch g, ok := a.(Grower); {
 	case ok:

@@ -17,10 +17,10 @@ func FloatOfOrder(w uint64) float64 {
 // SignBit is flipped by OrderInt, so that negative numbers sort first.
 const SignBit = 1 << 63
 
-// OrderInt maps an integer to a word whose unsigned order is the order of the integers.
+// OrderInt maps a signed integer to a uint64 with the same sort order.
 func OrderInt(x int64) uint64 { return uint64(x) ^ SignBit }
 
-// OrderBool is OrderInt of 0 for false and of 1 for true.
+// OrderBool maps a boolean to a uint64 such that false sorts before true.
 func OrderBool(b bool) uint64 {
 	if b {
 		return OrderInt(1)

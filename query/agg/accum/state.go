@@ -54,10 +54,16 @@ func ReadHeader(b []byte, id ID) ([]byte, error) {
 	return b[3:], nil
 }
 
-// AppendValue encodes row i of v, which is not NULL: fixed-width kinds in
-// little-endian (bool 1, int32 and float32 4, int64 and float64 8, decimal
-// scale + 16 or, if it is longer, 254 + column.AppendValueOf, interval 4+4+8 bytes), bytes after their uvarint length, lists as
-// a uvarint length and per element a NULL byte (1 for NULL) and the value.
+// AppendValue appends the encoding of row i of v, which must not be NULL. Numbers are
+// little-endian. The encoding depends on the kind:
+//   - bool: 1 byte
+//   - int32, float32: 4 bytes
+//   - int64, float64: 8 bytes
+//   - decimal: the scale byte and a 16-byte coefficient; beyond 38 digits, the byte 254 and the
+//     output of column.AppendValueOf
+//   - interval: months, days and microseconds in 4+4+8 bytes
+//   - bytes: a uvarint length and the bytes
+//   - list: a uvarint length, then for each element a flag byte (1 for NULL) and the value
 func AppendValue(dst []byte, v *column.Vector, i int) []byte {
 	le := binary.LittleEndian
 	switch v.Kind() {

@@ -31,8 +31,8 @@ func TestHashKeyWord(t *testing.T) {
 	f(math.MaxUint64)
 }
 
-// TestHasherKinds compares the hashes of every kind, with and without NULLs,
-// with those of the key bytes.
+// TestHasherKinds checks for every vector kind, with and without NULLs, that hasher agrees with
+// hashing the output of kernel.AppendKey.
 func TestHasherKinds(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, typ := range slices.Repeat(aggtest.Types, 4) {
@@ -59,7 +59,7 @@ func TestHasherKinds(t *testing.T) {
 	}
 }
 
-// TestCPCEstimate inverts the expected number of bits.
+// TestCPCEstimate checks that cpcEstimate is the inverse of expectedCoupons.
 func TestCPCEstimate(t *testing.T) {
 	for _, lgK := range []int{4, 11, 16} {
 		for n := 1.0; n < 1e12; n *= 3 {

@@ -17,15 +17,15 @@ const (
 	cpcWindow   = 8 // columns of the bit matrix that the encoded state stores densely
 )
 
-// NewCPC returns a distinct-count accumulator with CPC sketches with lgK = cfg.Size.
+// NewCPC returns a distinct-count accumulator that uses CPC sketches with lgK = cfg.Size.
 //
-// The state is one bytes column: the header, uvarint lgK, the form (u8), and
-//   - form 0, few bits: their uvarint number, and these in ascending order as
-//     row × 64 + column, each as the uvarint distance to the one before (the
-//     first: to -1);
-//   - form 1, a window of 8 columns: the first column of the window (u8), a byte
-//     of bits per row, and the exceptions as in form 0: the bits that are not
-//     set below the window, and those that are set above it.
+// The state is one bytes column: the header, uvarint lgK, a form byte, and the bit matrix in that
+// form:
+//   - Form 0 (sparse): the uvarint number of set bits, then their positions (row × 64 + column) in
+//     ascending order as uvarint deltas. The first delta is relative to -1.
+//   - Form 1 (a dense window of 8 columns): the window's first column (u8), one byte per row, and
+//     the exceptions, encoded as in form 0. Exceptions are the zero bits below the window and the
+//     set bits above it.
 func NewCPC(cfg Config) accum.Accumulator { return &cpc{sketches: newSketches[cpcSketch](cfg)} }
 
 // cpc is an accumulator with one CPC sketch per group.

@@ -11,10 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// hasher hashes the values of a vector, equal ones to equal hashes, for
-// sketches of distinct values. The hash is XXH64 of the key bytes of a value
-// (kernel.AppendKey). It is part of the states' format: the sketches of all
-// servers must agree.
+// hasher hashes the values of a vector for distinct-count sketches. The hash is XXH64 of a value's
+// key encoding (kernel.AppendKey), so equal values have equal hashes. The hash function is part of
+// the state format, because sketches from different servers are merged.
 type hasher struct {
 	key    []byte
 	hashes []uint64
@@ -91,7 +90,9 @@ func wordKey(v *column.Vector, i int) (uint64, bool) {
 }
 
 func (h *hasher) hashRow(v *column.Vector, i int) uint64 {
-	if kernel.IsStructured(v.Type) { // Existing sketches hold hashes of the stored bytes.
+	if kernel.IsStructured(v.Type) {
+		// Hash the stored bytes instead of the normalized key, to stay compatible with existing
+		// sketches.
 		stored := *v
 		stored.Type = schema.Bytea
 		v = &stored
@@ -109,8 +110,8 @@ const (
 	xxPrime5 = 0x27D4EB2F165667C5
 )
 
-// hashKeyWord is XXH64 of the nine key bytes of a word, the byte 1 and the word
-// in little-endian, without writing them to memory.
+// hashKeyWord computes XXH64 of the key encoding of a 64-bit value without materializing it. The
+// encoding has nine bytes: 0x01, then w in little-endian order.
 func hashKeyWord(w uint64) uint64 {
 	const first = 1
 	low, last := w<<8|first, w>>56

@@ -16,12 +16,14 @@ const (
 	hllDense  = 1
 )
 
-// NewHLL returns a distinct-count accumulator with HyperLogLog sketches of 2^cfg.Size registers.
+// NewHLL returns a distinct-count accumulator that uses HyperLogLog sketches of 2^cfg.Size
+// registers.
 //
-// The state is one bytes column: the header, the precision (u8), the form (u8),
-// and for form 0, sparse, the uvarint number of registers that are not zero
-// and of each the uvarint distance to the register before it (the first: to -1)
-// and its value (u8); for form 1, dense, all registers (u8 each).
+// The state is one bytes column: the header, the precision (u8), a form byte, and the registers in
+// that form:
+//   - Form 0 (sparse): the uvarint number of non-zero registers, then for each its index as a
+//     uvarint delta and its value (u8). The first delta is relative to -1.
+//   - Form 1 (dense): all registers, one byte each.
 func NewHLL(cfg Config) accum.Accumulator { return &hll{cfg: cfg, p: uint8(cfg.Size)} }
 
 // hll is an accumulator with one HyperLogLog sketch per group.
@@ -147,7 +149,7 @@ func (a *hll) mergeOne(s *hllSketch, d *accum.Decoder) {
 }
 
 func (a *hll) mergeSparse(s *hllSketch, d *accum.Decoder) {
-	next := uint64(0) // the register after the last one
+	next := uint64(0) // 1 + the index of the last decoded register
 	for range d.Length() {
 		step, rank := d.Uvarint(), d.Take(1)[0]
 		if step > 1<<a.p {

@@ -27,7 +27,8 @@ type kllSketch struct {
 const (
 	// kllMinCapacity is the minimum capacity of a level.
 	kllMinCapacity = 8
-	// kllMaxLevels bounds the levels of a state: sums of weights stay in range.
+	// kllMaxLevels limits the number of levels in a state, so that sums of item weights cannot
+	// overflow.
 	kllMaxLevels = 48
 )
 

@@ -25,17 +25,19 @@ func (c *Config) checkStates(groups []uint32, n int, states []*column.Vector) er
 	return accum.CheckStates(c.Name, []schema.Type{schema.Bytea}, groups, n, states)
 }
 
-// summary is a sketch of one group's values, empty as a zero value. size is the
-// accumulator's parameter: K, the number of entries or the compression.
+// summary is the type constraint for the sketch of one group. The zero value must be an empty
+// sketch. size is the accuracy parameter (Config.Size): K, the number of entries or the
+// compression.
 type summary[S any] interface {
 	*S
 	// heldBytes returns the heap memory referenced by the struct.
 	heldBytes() int64
 	// encode appends the payload of the state, without header and size.
 	encode(dst []byte, size int) []byte
-	// decode merges an encoded sketch, and sets d.failed if it is invalid.
+	// decode merges an encoded sketch into the receiver, and sets d.Failed if the encoding is
+	// invalid.
 	decode(d *accum.Decoder, size int)
-	// absorb folds other in, which is not used afterwards.
+	// absorb merges other into the receiver. other must not be used afterwards.
 	absorb(other *S, size int)
 }
 

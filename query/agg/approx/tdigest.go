@@ -17,7 +17,7 @@ import (
 type digest struct {
 	centroids       []centroid
 	pending         []float64
-	n               int64 // values in centroids
+	n               int64 // number of values that the centroids represent
 	least, greatest float64
 	low, high, nan  int64 // counts of -Infinity, Infinity and NaN
 }
@@ -270,10 +270,10 @@ type Quantiler interface {
 // NewTDigest returns an accumulator of float64 values that uses t-digests with compression
 // cfg.Size. Final calls result for each non-empty group.
 //
-// The state is one bytes column: the header, the uvarint compression, the
-// uvarint numbers of -Infinity, Infinity and NaN, the uvarint number of
-// centroids, and if there are any the least and the greatest value (f64) and
-// per centroid in ascending order its mean (f64) and uvarint number of values.
+// The state is one bytes column. After the header come five uvarints: the compression, the counts
+// of -Infinity, Infinity and NaN, and the number of centroids. If there are centroids, the minimum
+// and maximum (f64) follow, and then each centroid's mean (f64) and weight (uvarint) in ascending
+// order.
 func NewTDigest(cfg Config, result func(Quantiler) column.Value) accum.Accumulator {
 	return &tdigest{newSketches[digest](cfg), result}
 }

@@ -10,12 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
-// NewTheta returns a distinct-count accumulator with theta sketches of k = cfg.Size hashes.
+// NewTheta returns a distinct-count accumulator that uses theta sketches of k = cfg.Size hashes.
 //
-// The state is one bytes column: the header, uvarint k, theta (u64
-// little-endian, all ones for none), the uvarint number of hashes, and these in
-// ascending order, each as the uvarint distance to the one before (the first:
-// to 0).
+// The state is one bytes column: the header, uvarint k, theta (u64 little-endian, all ones if there
+// is no threshold yet), the uvarint number of hashes, and the sorted hashes as uvarint deltas
+// starting from 0.
 func NewTheta(cfg Config) accum.Accumulator { return &theta{sketches: newSketches[thetaSketch](cfg)} }
 
 // theta is an accumulator with one theta sketch per group.
@@ -24,9 +23,8 @@ type theta struct {
 	hasher hasher
 }
 
-// thetaSketch keeps the hashes below theta in an open-addressing table, in
-// which 0 is a free slot. It holds more than the k+1 least ones between two
-// rebuilds.
+// thetaSketch stores the hashes below theta in an open-addressing table, in which 0 marks a free
+// slot. The table is trimmed lazily, so it may hold more than the k smallest hashes.
 type thetaSketch struct {
 	slots []uint64
 	n     int
@@ -126,8 +124,8 @@ func (s *thetaSketch) trim(k int) {
 	}
 }
 
-// sorted returns the k least hashes in ascending order, and lowers theta to
-// the next one if there are more.
+// sorted returns the k smallest hashes in ascending order. If there are more, it lowers theta to
+// the next larger hash.
 func (s *thetaSketch) sorted(k int) []uint64 {
 	hashes := make([]uint64, 0, s.n)
 	for _, h := range s.slots {

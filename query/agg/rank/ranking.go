@@ -13,13 +13,13 @@ import (
 type Ranking struct {
 	value    func(word uint64) column.Value
 	words    []uint64
-	counts   []int64 // nil if words contains the duplicates
+	counts   []int64 // frequency of each word; nil if words lists duplicates individually
 	N        int64   // number of values, including duplicates
 	unsorted [][]uint64
 	desc     bool // rank the values of unsorted in descending order
 }
 
-// reversed is the ranking in descending order.
+// reversed returns the ranking in descending order.
 func (r Ranking) reversed() Ranking {
 	if r.unsorted != nil {
 		r.desc = !r.desc
@@ -98,7 +98,8 @@ func selectWord(parts [][]uint64, k int) uint64 {
 	if len(parts) != 1 || len(parts[0]) > maxQuickselect {
 		return kernel.SelectUint64(parts, k)
 	}
-	// Duplicates and bad pivots exhaust the budget, and the remaining words are sorted.
+	// Run quickselect with a linear work budget. If duplicates or bad pivots exhaust the budget,
+	// fall back to sorting the remaining words.
 	v := parts[0]
 	for budget := 5 * len(v); len(v) > 4 && budget > 0; budget -= len(v) {
 		a, b, c := v[0], v[len(v)/2], v[len(v)-1]

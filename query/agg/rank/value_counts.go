@@ -38,8 +38,8 @@ type tally struct {
 	words   []uint64
 	counts  []int64
 	pending []uint64
-	// full holds filled pending buffers. uncounted is set once most values prove distinct, after
-	// which words are stored without counting.
+	// uncounted is set once most values turn out to be distinct, so that a frequency table would
+	// save nothing. From then on, each pending buffer that fills up is appended to full as it is.
 	full      [][]uint64
 	uncounted bool
 }
@@ -52,11 +52,12 @@ type internTable struct {
 }
 
 const (
-	// minPending is the minimum number of words counted at a time. Counting stops if the fraction
-	// of new values exceeds maxDistinct.
+	// minPending is the minimum number of values to buffer before merging them into the frequency
+	// table. If more than the fraction maxDistinct of them are new, the group may stop counting and
+	// store raw values instead (see tally.uncounted).
 	minPending  = 4096
 	maxDistinct = 0.5
-	// fullWords is the number of words up to which the parts of tally.full grow.
+	// fullWords is the capacity up to which successive buffers in tally.full grow.
 	fullWords = 1 << 14
 	// maxSorted is the number of words up to which sorting is faster than selecting one rank.
 	maxSorted = 16
@@ -204,8 +205,9 @@ func (a *valueCounts) add(g uint32, w uint64) {
 	t.pending = append(t.pending, w)
 }
 
-// growPending frees capacity in t.pending. It counts the pending words once they are as many as the
-// counted ones, which keeps memory proportional to the distinct values.
+// growPending makes room for more values in t.pending. Once that buffer is as long as the frequency
+// table, it merges the buffer into the table. This keeps memory proportional to the number of
+// distinct values.
 func (a *valueCounts) growPending(t *tally) {
 	before := t.size()
 	if n := len(t.pending); n >= max(minPending, len(t.words)) && !t.uncounted {
@@ -313,7 +315,8 @@ func (a *valueCounts) rank(g int) Ranking {
 		for _, c := range t.counts {
 			rows += c
 		}
-		if rows <= int64(len(t.pending)+len(t.full)*fullWords) { // nearly all are distinct
+		if rows <= int64(len(t.pending)+len(t.full)*fullWords) {
+			// Most values are not in the frequency table, so select instead of sorting them.
 			return a.selection(g)
 		}
 	}

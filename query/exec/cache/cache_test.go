@@ -51,13 +51,13 @@ func TestEvictionOrder(t *testing.T) {
 	s.put("b", Matches, 30)
 	s.put("c", PartialResults, 30)
 	s.put("d", Dictionaries, 30)
-	f("[a c d]") // b is older than c, a was used
+	f("[a c d]") // b is the oldest item without a hit
 	s.c.Put(s.items["d"], 60)
 	f("[a d]")
 	s.put("e", Results, 101) // exceeds the capacity
 	f("[a d]")
 	s.c.SetCapacity(50)
-	f("[a]") // d is larger, and was never used
+	f("[a]") // d never had a hit, so it is evicted first
 	s.c.SetCapacity(-1)
 	f("[]")
 	for _, st := range s.c.Stats() {

@@ -229,7 +229,7 @@ func (d *Dict) AppendValue(dst *column.Vector, code uint32) {
 	}
 }
 
-// Decode is AppendValue for many codes. dst must be empty, and codes is overwritten.
+// Decode sets dst to the values of the given codes. dst must be empty, and codes is overwritten.
 func (d *Dict) Decode(codes []uint32, dst *column.Vector) {
 	if d.merged != nil || d.Values.N == 0 || d.Values.Const || d.Values.Type != dst.Type || dst.Type.List {
 		for i, code := range codes {

@@ -19,7 +19,7 @@ type dictUnion struct {
 	vals       []*segment.Values // nil for a dictionary that the query does not read
 	tables     []*Codes
 	starts     []uint32 // offset of each dictionary in their concatenation
-	at         []uint32 // by code-1: position in the concatenation
+	at         []uint32 // indexed by code-1: the value's position in the concatenated dictionaries
 	bytes      int64    // total size of the values
 	// ordered is true if all source dictionaries are sorted.
 	ordered bool
@@ -53,7 +53,8 @@ func (m *dictUnion) value(code uint32) []byte {
 	return nil
 }
 
-// view binds m to dicts and returns their codes, or nil if m does not cover all of them.
+// view returns a global dictionary that reads its values from dicts, and the ID-to-code table of
+// each of dicts. It returns nil if m was not built from all of them.
 func (m *dictUnion) view(dicts []Source) (*Dict, []*Codes) {
 	if m == nil {
 		return nil, nil
@@ -165,7 +166,7 @@ type dictMerge struct {
 	stop func() bool
 }
 
-// mergeBytes bounds what merging dictionaries allocates.
+// mergeBytes returns an upper bound on the bytes allocated by merging the dictionaries.
 func mergeBytes(dicts []Source) int64 {
 	n := int64(0)
 	for i := range dicts {

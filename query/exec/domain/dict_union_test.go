@@ -86,8 +86,8 @@ func TestMergeAborts(t *testing.T) {
 	}
 }
 
-// TestDomainsStayWithinTheirBound checks that Share rejects an oversized domain and that Merge
-// caches it without its values.
+// TestDomainsStayWithinTheirBound checks that Share rejects an oversized global dictionary, and
+// that Merge caches it without copying its values.
 func TestDomainsStayWithinTheirBound(t *testing.T) {
 	var dicts []Source
 	for i := range 40 {

@@ -136,7 +136,7 @@ func estimatedBytes(dicts []Source) int64 {
 	return 2*values + codes
 }
 
-// domain returns a column's domain, creating it if needed.
+// domain returns the global dictionary of a column, creating it if needed.
 func (ds *Cache) domain(key Key) *domain {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
@@ -192,7 +192,7 @@ func (d *domain) covers(dicts []Source) bool {
 	return true
 }
 
-// staleFactor is the ratio of cached to live values above which a domain is rebuilt.
+// staleFactor is the ratio of cached to live values above which a global dictionary is rebuilt.
 const staleFactor = 4
 
 // resetIfStale clears the domain if most values appear to belong to dropped segments. total is the

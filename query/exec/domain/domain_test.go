@@ -35,8 +35,8 @@ func checkCodes(t *testing.T, dict *Dict, table *Codes, vals *segment.Values) {
 	}
 }
 
-// TestDomainOfCanceledQuery checks that cancellation neither clears a domain nor marks it as too
-// large.
+// TestDomainOfCanceledQuery checks that cancellation neither clears a global dictionary nor marks
+// it as too large.
 func TestDomainOfCanceledQuery(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
 		ds := New(cache.New(2 << 20))

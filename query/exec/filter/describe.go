@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// describe prints a condition for the trace.
+// describe formats a condition for the query trace.
 func describe(e plan.Expr, neg bool) string {
 	if e == nil {
 		return "joined"

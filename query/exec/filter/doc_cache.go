@@ -10,10 +10,11 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A predicate on many dictionary IDs, as from a join or LIKE, needs a full ID scan or many posting
-// lists, however few rows match. Such ID sets recur across queries, so their document bitmaps are
-// cached for immutable segments. A set is admitted once its cumulative evaluation cost reaches the
-// cost of building the full bitmap.
+// This file caches the matching rows of predicates on many dictionary IDs, such as join filters and
+// LIKE. Such a predicate must scan the whole column or merge many posting lists, even if few rows
+// match. The same ID sets recur across queries, so their document bitmaps are cached for immutable
+// segments. A bitmap is built once the cumulative cost of evaluating the predicate has reached the
+// cost of building it.
 
 // docsKey is the cache key of an ID set. Hashes can collide, so lookups also compare the sets.
 type docsKey struct {
@@ -36,7 +37,7 @@ type cachedDocs struct {
 const (
 	// minCachedIDs is the smallest ID set whose documents are cached.
 	minCachedIDs = 64
-	// maxSpent limits the number of sets tracked for admission.
+	// maxSpent limits the number of uncached ID sets whose cumulative evaluation cost is tracked.
 	maxSpent = 4096
 )
 
@@ -47,7 +48,8 @@ func (sp *Filter) docsKey(p *IDs) (key docsKey, ok bool) {
 		return key, false
 	}
 	id := seg.Identity()
-	if id == nil { // a per-query mask
+	if id == nil {
+		// The segment has a row mask that is specific to this query.
 		return key, false
 	}
 	if p.joinKeys != nil {
@@ -111,8 +113,9 @@ func (c *MatchCache) docs(key docsKey, ids column.Bitmap) *cachedDocs {
 	return e
 }
 
-// spend adds cost to the total of key. It reports whether key was seen before and the total has
-// reached all, the cost of a full bitmap.
+// spend adds cost to the cumulative evaluation cost of key, and reports whether the predicate is
+// now worth caching. That requires that key was seen before, and that its total has reached the
+// last argument, the cost of building the bitmap for the whole segment.
 func (c *MatchCache) spend(key docsKey, cost, all float64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -151,7 +154,7 @@ func (c *MatchCache) dropDocs(key docsKey, e *cachedDocs) {
 	}
 }
 
-// predCached is TRUE for the cached documents of a join's key set.
+// predCached is a runtime join filter whose matching documents were found in the cache.
 type predCached struct {
 	col   int
 	docs  column.Bitmap

@@ -68,7 +68,7 @@ const (
 
 // Work estimates the nanoseconds of applying the filter to the segment.
 func (sp *Filter) Work() float64 {
-	if sp.filter == nil && sp.pred != nil { // it is not built yet
+	if sp.filter == nil && sp.pred != nil { // Build has not run yet, so assume a scan
 		return workOfScan * float64(sp.Docs)
 	}
 	return nodeWork(sp.filter) * float64(sp.Docs)
@@ -84,7 +84,8 @@ func nodeWork(f filterNode) float64 {
 		}
 		return workOfBitmap
 	case *andNode:
-		if nodeWork(f.parts[0]) == 0 { // later conjuncts see few rows
+		if nodeWork(f.parts[0]) == 0 {
+			// The first conjunct is an index result, so assume that few rows reach the others.
 			return workOfBitmap
 		}
 	}

@@ -165,8 +165,9 @@ func (b *filterBuilder) buildAnd(parts And, rows float64) (filterNode, error) {
 		cands[i] = candidate{p: p, share: share, cost: b.cost(p, rows)}
 	}
 	slices.SortStableFunc(cands, func(x, y candidate) int {
-		// A cast of a JSON path often relies on an earlier condition that excludes other types.
-		// Expressions therefore run last and as written, however few rows that condition removes.
+		// A cast of a JSON path often relies on an earlier condition to exclude values of other
+		// types. If the query reads JSON sub-columns, per-row expressions therefore run last and in
+		// their written order, regardless of selectivity.
 		if b.sp.SubColumns != nil && stage(x.p)+stage(y.p) > 0 {
 			return stage(x.p) - stage(y.p)
 		}

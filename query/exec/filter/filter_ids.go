@@ -79,8 +79,8 @@ func (b *filterBuilder) buildIDs(p *IDs, rows float64) (filterNode, error) {
 	return &idNode{pred: p, set: p.set.segmentSet(), share: share}, nil
 }
 
-// buildSorted turns runs of ids of a sorted column into runs of documents. A
-// sorted column has no NULLs.
+// buildSorted converts ranges of dictionary IDs of a sorted column to ranges of documents. A sorted
+// column has no NULLs.
 func (b *filterBuilder) buildSorted(p *IDs, share float64) filterNode {
 	x := &docRangesNode{pred: p, share: share}
 	eachRun(&p.set, func(lo, hi uint32) {
@@ -128,7 +128,7 @@ func (b *filterBuilder) unite(c *scan.Column, set *idSet, dst column.Bitmap) (er
 	return b.indexError(c, err)
 }
 
-// maxList is the number of documents that are listed without a bitmap.
+// maxList is the largest number of matching documents that is stored as a list instead of a bitmap.
 const maxList = 1024
 
 // list returns the posting list of id if the index can list it within limit.
@@ -244,7 +244,8 @@ type idNode struct {
 	share float64
 }
 
-// IDs are gathered individually below these numbers of selected rows per miniblock.
+// If a miniblock (512 packed rows) has fewer selected rows than these thresholds, reading their IDs
+// individually is faster than scanning it.
 const (
 	gatherBelow     = 32
 	gatherBelowWide = 8 // for ranges that are compared with SIMD

@@ -184,8 +184,8 @@ func (b *filterBuilder) buildRange(p *predRange, rows float64) filterNode {
 // idSpan converts a contiguous ID set to a value range.
 func idSpan(s *idSet) segment.ValueRange { return intRange(int64(s.lo), int64(s.hi)) }
 
-// idRangeCost is rangeIndexCost for an ID set. It is effectively infinite unless the set is
-// contiguous.
+// idRangeCost estimates the nanoseconds of a range index lookup for a set of dictionary IDs. It is
+// effectively infinite unless the set is contiguous.
 func (b *filterBuilder) idRangeCost(p *IDs) float64 {
 	if p.set.bits != nil || p.set.n == 0 {
 		return 1e300
@@ -193,7 +193,7 @@ func (b *filterBuilder) idRangeCost(p *IDs) float64 {
 	return rangeIndexCost(b.sp.Cols[p.Col], idSpan(&p.set), b.sp.Docs)
 }
 
-// buildIDRange uses the range index for a run of ids.
+// buildIDRange uses the range index for a contiguous range of dictionary IDs.
 func (b *filterBuilder) buildIDRange(p *IDs, share float64) filterNode {
 	c, r := b.sp.Cols[p.Col], idSpan(&p.set)
 	return &rangeIndexNode{

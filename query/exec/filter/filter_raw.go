@@ -59,7 +59,7 @@ func (x *rangeNode) zone(c *scan.Column, b scan.Block) (any, within bool) {
 		return true, false
 	case b.Index < len(z.MinInt) && b.Index < len(z.MaxInt):
 		lo, hi := z.MinInt[b.Index], z.MaxInt[b.Index]
-		if lo > hi { // no values
+		if lo > hi { // the block has no non-NULL values
 			return false, false
 		}
 		return lo <= r.HiInt && r.LoInt <= hi, r.LoInt <= lo && hi <= r.HiInt
@@ -74,7 +74,7 @@ func (x *rangeNode) zone(c *scan.Column, b scan.Block) (any, within bool) {
 	return true, false
 }
 
-// scan reads n values from document first on and compares them.
+// scan reads the values of documents [first, first+n) and tests them against the range.
 func (x *rangeNode) scan(run *Run, first uint32, n int, hit column.Bitmap) error {
 	col := &run.r.Cols[x.pred.col]
 	for from := 0; from < n; from += scan.ChunkRows {

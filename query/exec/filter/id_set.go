@@ -104,8 +104,8 @@ func (s *idSet) each(f func(id uint32) bool) {
 	}
 }
 
-// overlaps reports whether an id of lo..hi is a member; within reports whether
-// all are.
+// overlaps reports whether the set contains any of the IDs lo..hi, and whether it contains all of
+// them.
 func (s *idSet) overlaps(lo, hi uint32) (any, within bool) {
 	if lo > hi {
 		return false, false

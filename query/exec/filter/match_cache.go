@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// matchKey names a condition over the values of one dictionary.
+// matchKey is the cache key of a predicate on the values of one dictionary.
 type matchKey struct {
 	dict *segment.Identity
 	typ  schema.Type // type as which the values are read
@@ -25,7 +25,7 @@ type matchKey struct {
 // read-only.
 type matches struct {
 	set   idSet
-	nulls bool // NULL passes
+	nulls bool // whether NULL satisfies the predicate
 }
 
 // MatchCache caches which dictionary values match a predicate, because evaluating LIKE '%x%' on a

@@ -28,7 +28,7 @@ type grownDict struct {
 
 func (g grownDict) Identity() *segment.Identity { return g.id }
 
-// textPlan is a plan over one dictionary column, a Text.
+// textPlan returns a Filter for a segment with one dictionary-encoded text column.
 func textPlan(matches *MatchCache, dict segment.Dictionary, vals *column.Vector) *Filter {
 	c := &scan.Column{Type: schema.Text, Dict: dict, Values: segment.ValuesOf(vals)}
 	return &Filter{Segment: &scan.Segment{Task: &scan.Task{Helpers: pool.NewHelpers(1)}, Cols: []*scan.Column{c}}, matches: matches, rowsHint: 1e9}
@@ -47,7 +47,7 @@ func randomTexts(r *rand.Rand, n int) *column.Vector {
 	return v
 }
 
-// textCondition makes column 0 op pattern.
+// textCondition returns the expression "column 0 <op> pattern".
 func textCondition(t *testing.T, op, pattern string) plan.Expr {
 	t.Helper()
 	f, _, err := builtins.Resolve(op, []schema.Type{schema.Text, schema.Text}, fn.Postgres)
@@ -137,7 +137,7 @@ func alternating(n int) column.Bitmap {
 	return b
 }
 
-// TestMatchCacheConcurrently has many queries over views of one dictionary.
+// TestMatchCacheConcurrently runs concurrent queries on different views of one dictionary.
 func TestMatchCacheConcurrently(t *testing.T) {
 	vals := randomTexts(rand.New(rand.NewPCG(3, 3)), 6000)
 	id := grownDict{id: new(segment.Identity)}

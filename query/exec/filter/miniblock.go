@@ -25,7 +25,8 @@ func anyInMiniblock(sel column.Bitmap, at int) bool {
 	return sel[at:min(at+miniblockWords, len(sel))].Any()
 }
 
-// isSparse reports whether the non-empty miniblocks of sel average fewer than below rows.
+// isSparse reports whether the average number of selected rows per non-empty miniblock is less than
+// the given threshold.
 func isSparse(sel column.Bitmap, below int) bool {
 	spare := 0 // running surplus of rows over the threshold
 	for at := 0; at < len(sel); at += miniblockWords {

@@ -46,7 +46,7 @@ type (
 		src plan.Expr
 		neg bool
 	}
-	// predNull is TRUE for the NULL rows of a raw column, or the others.
+	// predNull is IS NULL or IS NOT NULL on a raw column.
 	predNull struct {
 		col     int
 		negated bool
@@ -86,8 +86,9 @@ func (sp *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate,
 	return sp.leafPredicate(ctx, e, neg)
 }
 
-// truthCompared matches a boolean call compared with TRUE or FALSE. e equals cond if is is true,
-// and NOT cond otherwise.
+// truthCompared matches a comparison of a boolean function call with a constant, such as f(x) =
+// TRUE, and returns the call as cond. The second result is true if e is equivalent to cond, and
+// false if e is equivalent to NOT cond.
 func truthCompared(e *plan.Call) (cond plan.Expr, is, ok bool) {
 	if len(e.Args) != 2 || e.Fn.Name != "=" && e.Fn.Name != "<>" {
 		return nil, false, false
@@ -112,7 +113,9 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 	if and && !neg {
 		sp.given = args
 	}
-	if sp.SubColumns == nil { // see buildAnd
+	// Conditions on JSON sub-columns keep their written order, because one may guard a cast in the
+	// next.
+	if sp.SubColumns == nil {
 		args = cheapFirst(args)
 	}
 	for i, a := range args {
@@ -122,7 +125,7 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 		}
 		if c, ok := p.(predConst); ok {
 			if bool(c) != and {
-				return c, nil // FALSE decides an AND, TRUE an OR
+				return c, nil // FALSE short-circuits AND, and TRUE short-circuits OR
 			}
 			continue
 		}
@@ -132,7 +135,9 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 		case !and || i == len(args)-1:
 		case len(out) > before:
 			sp.rowsHint *= sp.selectivity(p)
-		default: // Merged predicates, such as the two bounds of BETWEEN, are not independent.
+		default:
+			// p was merged into an earlier predicate, like the second bound of BETWEEN. Their
+			// selectivities are not independent, so recompute the estimate.
 			sp.rowsHint = hint * sp.selectivity(And(out))
 		}
 	}
@@ -243,8 +248,8 @@ func emptyRange(r *predRange) bool {
 	return r.r.LoInt > r.r.HiInt || kernel.CompareFloats(r.r.LoFloat, r.r.HiFloat) > 0
 }
 
-// addPredicate adds p to args, merged into one over the same column if there
-// is one. Nested forms of the same kind are flattened.
+// addPredicate appends p to args, or merges it into an existing predicate on the same column.
+// Nested ANDs or ORs of the same kind are flattened.
 func addPredicate(args []predicate, p predicate, and bool) []predicate {
 	if nested, ok := p.(And); ok && and {
 		for _, q := range nested {
@@ -335,7 +340,9 @@ func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predica
 		return &predExpr{x: x, src: e, neg: neg}, nil
 	case sp.AllConst(x.Cols):
 		p, err := sp.constPredicate(ctx, x)
-		if err != nil && sp.SubColumns != nil { // an absent path must fail only if a row reaches it
+		if err != nil && sp.SubColumns != nil {
+			// A JSON path that is absent from the segment is a constant. Evaluate per row instead,
+			// so that the error is raised only if a row reaches this condition.
 			return &predExpr{x: x, src: e, neg: neg}, nil
 		}
 		return p, err
@@ -351,8 +358,8 @@ func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predica
 	return &predExpr{x: x, src: e, neg: neg}, nil
 }
 
-// comparedColumn returns the column of a comparison of a column with a constant,
-// -1 for anything else.
+// comparedColumn returns the column index if the expression has the form "column op constant", and
+// -1 otherwise.
 func comparedColumn(e plan.Expr) int {
 	call, ok := e.(*plan.Call)
 	if !ok || len(call.Args) != 2 {
@@ -463,15 +470,14 @@ type comparison struct {
 	v  column.Value
 }
 
-// negatedOps gives the operator of a negated comparison: for values that are
-// not NULL it is true exactly when the other is false.
+// negatedOps maps a comparison operator to its negator: NOT (a < b) is a >= b.
 var negatedOps = map[string]string{"=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">"}
 
 // mirrored maps a comparison operator to its commutator: a < b is b > a.
 var mirrored = map[string]string{"=": "=", "<>": "<>", "<": ">", ">": "<", "<=": ">=", ">=": "<="}
 
-// asComparison recognises a comparison of column i with a constant that is
-// stored and ordered as the column is.
+// asComparison matches a comparison between column i and a constant that has the same
+// representation and sort order as the column.
 func asComparison(e plan.Expr, i int, typ schema.Type, neg bool) (comparison, bool) {
 	call, ok := e.(*plan.Call)
 	if !ok || len(call.Args) != 2 || mirrored[call.Fn.Name] == "" || typ.ID == schema.TypeChar {
@@ -492,8 +498,8 @@ func asComparison(e plan.Expr, i int, typ schema.Type, neg bool) (comparison, bo
 	return comparison{op: op, v: k.Value}, true
 }
 
-// plainOrder reports whether SQL compares values of the type as dictionaries
-// and ranges order them.
+// plainOrder reports whether the SQL sort order of a type equals the storage order that
+// dictionaries and min/max ranges use.
 func plainOrder(t schema.Type) bool {
 	switch t.ID {
 	case schema.TypeJSON, schema.TypeJSONB, schema.TypeChar, schema.TypeInterval, schema.TypeRecord:
@@ -502,8 +508,7 @@ func plainOrder(t schema.Type) bool {
 	return !t.List
 }
 
-// rawRanges turns a comparison with a raw column of a fixed width into ranges
-// of values.
+// rawRanges converts a comparison on a fixed-width raw column to the ranges of matching values.
 func rawRanges(c *scan.Column, e plan.Expr, neg bool) ([]segment.ValueRange, bool) {
 	if c.Cast || c.Seq {
 		return nil, false
@@ -526,7 +531,7 @@ func rawRanges(c *scan.Column, e plan.Expr, neg bool) ([]segment.ValueRange, boo
 	return nil, false
 }
 
-// intRange is a range of an integer column.
+// intRange returns an inclusive range of integer values.
 func intRange(lo, hi int64) segment.ValueRange { return segment.ValueRange{LoInt: lo, HiInt: hi} }
 
 func intRanges(c comparison, lowest, highest int64) []segment.ValueRange {

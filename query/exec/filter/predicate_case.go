@@ -28,12 +28,14 @@ func hasSimilarity(e plan.Expr) bool {
 	return found
 }
 
-// onlyIfPredicate plans an onlyIf expression as a conjunction. Conjuncts of then that were resolved
-// by dictionaries or indexes can no longer fail and are ordered by cost. The others run only on
-// rows that satisfy first.
+// onlyIfPredicate plans the security barrier CASE WHEN first THEN then ELSE FALSE END as a
+// conjunction. Conjuncts of the THEN branch that a dictionary or index has resolved can no longer
+// fail, so they are ordered by cost. The remaining conjuncts run only on rows that satisfy the WHEN
+// condition.
 func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predicate, error) {
 	given := sp.given
-	sp.given = nil // the guard must not omit any conjunct
+	// Plan the guard in full, including conjuncts that the enclosing AND also checks.
+	sp.given = nil
 	guard, err := sp.predicates(ctx, first, false)
 	sp.given = given
 	if err != nil || guard == predicate(predConst(false)) {
@@ -45,7 +47,9 @@ func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predi
 	}
 	for _, c := range plan.Conjuncts(then) {
 		p, err := sp.predicates(ctx, c, false)
-		if err != nil { // deferred: raised again if a row satisfies first
+		if err != nil {
+			// Evaluate per row instead, so that the error is raised only for a row that passes the
+			// guard.
 			p = &predExpr{x: scan.NewExpr(c), src: c}
 		}
 		addGuard(p, guard)

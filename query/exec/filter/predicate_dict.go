@@ -37,7 +37,8 @@ func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr,
 		}
 	}
 	limit := max(lazyDictRows, sp.rowsHint)
-	if keep { // later queries amortize the cost
+	if keep {
+		// The result will be cached for later queries, which justifies evaluating more values.
 		limit = max(limit, cachedDictRows*sp.rowsHint)
 	}
 	m, seen, ok := sp.evalNewValues(ctx, c, i, e, neg, x, &known, limit)

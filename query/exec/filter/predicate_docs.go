@@ -114,8 +114,7 @@ func (x *docsNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, f)
 }
 
-// columnCall returns the constant second argument of a call f(column, constant)
-// of the column.
+// columnCall matches name(column col, constant) and returns the constant, which must not be NULL.
 func columnCall(e plan.Expr, name string, col int) (arg column.Value, ok bool) {
 	call, isCall := e.(*plan.Call)
 	if !isCall || call.Fn.Name != name || len(call.Args) != 2 {

@@ -7,8 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// floatRange is a range of a float column; -Inf is the lowest value and NaN
-// the highest.
+// floatRange returns a range of float values. -Inf is the lowest value and NaN the highest.
 func floatRange(lo, hi float64) segment.ValueRange {
 	return segment.ValueRange{LoFloat: lo, HiFloat: hi}
 }

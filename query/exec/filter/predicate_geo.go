@@ -79,7 +79,7 @@ func withinRegion(col int, point, polygon plan.Expr) *geo.Region {
 	}
 	g, err := geo.ParseBytes(b)
 	if err != nil {
-		return nil // evaluation reports the error
+		return nil // per-row evaluation will report the error
 	}
 	return geo.Within(g)
 }
@@ -105,7 +105,7 @@ func columnAndConst(col int, ref, constant plan.Expr) ([]byte, bool) {
 	return k.Value.B, true
 }
 
-// numberOf returns a constant number that distances are compared with.
+// numberOf returns the value of e if e is a non-NULL numeric constant.
 func numberOf(e plan.Expr) (float64, bool) {
 	k, ok := e.(*plan.Const)
 	if !ok || k.Value.Null {

@@ -113,8 +113,7 @@ func stringsCompared(e plan.Expr) (arg plan.Expr, values map[string]bool, ok boo
 	return nil, nil, false
 }
 
-// extractedPath returns the path by which an expression takes a scalar out of
-// the column.
+// extractedPath returns the JSON path of an expression that extracts a scalar from the column.
 func extractedPath(e plan.Expr, col int) (jsonmatch.Path, bool) {
 	call, ok := e.(*plan.Call)
 	if !ok || len(call.Args) < 2 {
@@ -168,7 +167,8 @@ func appendStep(p jsonmatch.Path, doc schema.Type, v column.Value) (jsonmatch.Pa
 	switch {
 	case v.Type.IsText():
 		return append(p, jsonmatch.Step{Key: string(v.B)}), true
-	case v.Type.IsInteger() && (v.I > 0 || v.I == 0 && doc != schema.JSONB): // element 0 of a jsonb scalar is the scalar
+	// Index 0 is special: applied to a jsonb scalar, it returns the scalar itself.
+	case v.Type.IsInteger() && (v.I > 0 || v.I == 0 && doc != schema.JSONB):
 		return append(p, jsonmatch.Step{Array: true, Index: int(v.I)}), true
 	}
 	return nil, false

@@ -16,7 +16,7 @@ import (
 // patternMatcher is a LIKE pattern or regular expression with its extracted literals.
 type patternMatcher struct {
 	prefix     []byte // required prefix
-	prefixOnly bool   // the prefix is also sufficient
+	prefixOnly bool   // every value with the prefix matches
 	needle     []byte // if not empty, the pattern is a search for this substring
 	match      func(text []byte, stop func() error) (bool, error)
 	neg        bool
@@ -44,7 +44,8 @@ func asPatternMatcher(e plan.Expr, i int) (t patternMatcher, ok bool) {
 	return t, false
 }
 
-// errSlowPattern leaves a pattern to the general evaluator, which can be canceled.
+// errSlowPattern signals that a pattern is too expensive for the fast path. The general evaluator,
+// which checks for cancellation, handles it instead.
 var errSlowPattern = errors.New("slow pattern")
 
 func likeMatcher(pattern string) (patternMatcher, error)  { return compileLike(pattern, false) }
@@ -98,8 +99,9 @@ func (sp *Filter) matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Ex
 	if lo >= hi {
 		return rangeSet(size, 0, 0), t.neg, 0, true
 	}
-	// A substring search reads a packed dictionary much faster than rows can be gathered from it.
-	// Under a LIMIT, however, the scan may read only a few of the rows.
+	// Searching a whole packed dictionary for a substring is much faster per value than decoding
+	// the values row by row, so allow a larger dictionary. That does not apply with a LIMIT, where
+	// the scan may stop after a few rows.
 	if len(t.needle) > 0 && c.Values.Packed() && sp.Task.Leaf.Limit < 0 {
 		limit *= 2
 	}

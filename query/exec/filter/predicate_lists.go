@@ -83,8 +83,8 @@ type listSearch struct {
 	dict segment.Dictionary
 }
 
-// elementNulls reports whether some element is NULL. A comparison with it is
-// NULL, so that lists without a hit are neither TRUE nor FALSE.
+// elementNulls reports whether any list has a NULL element. For such a list, ANY and ALL can
+// evaluate to NULL instead of TRUE or FALSE.
 func (s *listSearch) elementNulls() bool {
 	n := s.elem.Nulls()
 	return n != nil && !n.IsEmpty()
@@ -114,7 +114,8 @@ func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*indexRe
 			docs.AndNot(s.c.Source.Nulls())
 		}
 	}
-	// With NULL elements the negation of ANY is not TRUE for all other lists.
+	// If lists have NULL elements, ANY can be NULL, so the complement of docs is not the result of
+	// NOT ANY. The matches must then be rechecked.
 	exact := !quantified || !s.elementNulls()
 	return &indexResult{docs: docs, exact: exact, method: method}, nil
 }
@@ -267,7 +268,7 @@ func (s *listSearch) containing(call *plan.Call) (*indexResult, error) {
 	used := ""
 	for i := range k.List.N {
 		ids := rangeSet(uint32(s.dict.Len()), 0, 0)
-		if !k.List.IsNull(i) { // NULL is in no list
+		if !k.List.IsNull(i) { // a NULL element never matches
 			if id, ok := s.dict.Lookup(k.List.Value(i)); ok {
 				ids = rangeSet(ids.size, id, id+1)
 			}
@@ -376,7 +377,7 @@ func (s *listSearch) scan(ids idSet) *roaring.Bitmap {
 	return out
 }
 
-// clearNulls removes NULL elements, whose ids mean nothing.
+// clearNulls clears the hits of NULL elements, whose dictionary IDs are arbitrary.
 func (s *listSearch) clearNulls(hits column.Bitmap, first int64, count int) {
 	nulls := s.elem.Nulls()
 	if nulls == nil {

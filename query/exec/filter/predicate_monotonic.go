@@ -28,7 +28,8 @@ func monotonicRanges(ctx *fn.Context, c *scan.Column, e plan.Expr, neg bool) ([]
 	compare := func(x int64) int {
 		v, defined := function.At(x)
 		if !defined {
-			ok = false // evaluation per row decides whether the failing value matters
+			// Fall back to per-row evaluation, because no row may have the value that failed.
+			ok = false
 			return 0
 		}
 		return kernel.CompareRows(v, 0, constant, 0)

@@ -49,7 +49,9 @@ func TestMonotonicRangesAgreeWithEvaluation(t *testing.T) {
 		f = []plan.Expr{f, &plan.Cast{Arg: f, Typ: schema.Date}, call("date_trunc", unit, f), call("extract", unit, f), call("date_part", text("epoch"), f)}[r.IntN(5)]
 		op, k, neg := []string{"=", "<>", "<", "<=", ">", ">="}[r.IntN(6)], &plan.Const{Value: evaluate(f).Value(0)}, r.IntN(2) == 0
 		e := []plan.Expr{call(op, f, k), call(op, k, f)}[r.IntN(2)]
-		stored := values.Int64s[1:][:1+r.IntN(values.N-1)] // the constant can lie outside these
+		// Omit the first value, from which the constant was computed, so that the constant can be
+		// outside the column's range.
+		stored := values.Int64s[1:][:1+r.IntN(values.N-1)]
 		meta := &segment.ColumnMeta{HasRange: true, Min: column.IntValue(typ, slices.Min(stored)), Max: column.IntValue(typ, slices.Max(stored))}
 		ranges, ok := monotonicRanges(ctx, &scan.Column{Type: typ, Meta: meta}, e, neg)
 		if !ok {

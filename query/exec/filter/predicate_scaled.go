@@ -25,7 +25,7 @@ func scaledRanges(typ schema.Type, e plan.Expr, neg bool) ([]segment.ValueRange,
 	if !ok {
 		return nil, false
 	}
-	if !exact { // the constant lies between least and the number after it
+	if !exact { // the scaled constant is strictly between least and least+1
 		switch op {
 		case "=":
 			return nil, true

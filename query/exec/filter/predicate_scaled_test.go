@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestScaledRanges compares a column of two digits with constants of up to three, on both sides.
+// TestScaledRanges compares a NUMERIC(15,2) column with constants of up to three decimal places,
+// with the constant on either side of the operator.
 func TestScaledRanges(t *testing.T) {
 	typ := schema.Type{ID: schema.TypeNumeric, Precision: 15, Scale: 2}
 	holds := map[string]func(c int) bool{

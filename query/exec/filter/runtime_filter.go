@@ -40,7 +40,8 @@ func (sp *Filter) runtimePredicate(x *scan.RuntimeFilter) predicate {
 	case x.CachedDocs != nil:
 		return &predCached{col: x.Col, docs: x.CachedDocs, share: x.Share}
 	case x.Keys != nil && x.IDs == nil:
-		// A range is matched on the encoded values, whereas the bitmap needs them decoded.
+		// Prefer a range if the keys have no gaps. A range can be matched on encoded values,
+		// whereas a bitmap lookup must decode them.
 		if lo, hi, ok := consecutiveKeys(x.Keys); ok {
 			return &predRange{col: x.Col, r: intRange(lo, hi)}
 		}
@@ -54,7 +55,8 @@ func (sp *Filter) runtimePredicate(x *scan.RuntimeFilter) predicate {
 // consecutiveKeys returns the inclusive bounds of a set that starts at set.Least and has no gaps,
 // such as the keys of a period in a date dimension.
 func consecutiveKeys(set *scan.IntSet) (lo, hi int64, ok bool) {
-	w := slices.IndexFunc(set.Bits, func(word uint64) bool { return word != math.MaxUint64 }) // the last bit is clear
+	// The last bit of an IntSet is always clear, so there is such a word.
+	w := slices.IndexFunc(set.Bits, func(word uint64) bool { return word != math.MaxUint64 })
 	n := 64*w + bits.TrailingZeros64(^set.Bits[w])
 	return set.Least, set.Least + int64(n) - 1, n > 0 && kernel.FirstSet(set.Bits, n) < 0
 }

@@ -26,7 +26,7 @@ type Filter struct {
 	// given holds the conjunction that encloses the condition being planned.
 	given   []plan.Expr
 	vectors *plan.Vectors
-	// applied is the trace of the pre-filter of a nearest-neighbor search.
+	// applied holds the trace entries of the predicates that ran before a nearest-neighbor search.
 	applied []stats.Filter
 }
 
@@ -66,7 +66,7 @@ func None(view *scan.Segment, rows int) *Filter {
 // All reports whether every row passes.
 func (sp *Filter) All() bool { return sp.pred == nil && sp.filter == nil && !sp.None }
 
-// plan turns a condition, nil for none, into predicates.
+// plan translates a condition, which may be nil, into predicates.
 func (sp *Filter) plan(e plan.Expr, joined []scan.RuntimeFilter) error {
 	if e == nil && len(joined) == 0 && segment.VisibleDocs(sp.Source) == nil {
 		return nil

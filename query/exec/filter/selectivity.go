@@ -10,14 +10,14 @@ import (
 // Cost model, in nanoseconds. The values are rough: they only need to distinguish reading a few
 // bitmaps from scanning millions of IDs.
 const (
-	costScanID        = 1.0  // compare one packed id, in order
+	costScanID        = 1.0  // compare one packed ID in a sequential scan
 	costScanWide      = 0.15 // compare one packed ID with a range, using SIMD
 	costGatherID      = 6.0  // read and compare one ID by random access
 	costScanValue     = 1.0  // compare one raw value
 	costScanValueWide = 0.3  // compare one raw value, using SIMD
-	costBucketDoc     = 1.5  // set the bit of a document of a range index
+	costBucketDoc     = 1.5  // set the bit of one document from a range index
 	costRecheckDoc    = 25   // recheck one document of a boundary bucket
-	costBucketBlock   = 150  // a block of a range index
+	costBucketBlock   = 150  // visit one block of a range index
 	costCached        = 0.01 // test one bit of a cached bitmap
 	costKeyBitmap     = 1.5  // read one raw value and test it in a key bitmap
 	costExpr          = 30.0 // evaluate an expression for one row

@@ -212,7 +212,7 @@ type neighbour struct {
 // nearestOf returns the K nearest of docs by exact distance, skipping documents without a finite
 // distance. It overwrites docs.
 func (sp *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
-	const batch = 64 // vectors are wide
+	const batch = 64 // small, because each embedding is large
 	var (
 		best        []neighbour
 		v           column.Vector

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// aggState is one aggregation of one worker.
+// aggState is one worker's state for one aggregate call.
 type aggState struct {
 	q    *input
 	call *Call
@@ -37,8 +37,8 @@ type aggState struct {
 	fromTable bool
 	scaled    bool // accepts numerics as scaled integers
 
-	// An aggregation with a FILTER reads its arguments for the rows that pass
-	// it only, through a reader of its own.
+	// filtered is a separate reader for an aggregate with a FILTER clause. It reads the arguments
+	// only for rows that pass the filter.
 	filtered *scan.Reader
 	rows     scan.Rows
 	pos      []uint32
@@ -114,7 +114,7 @@ func (c *Call) extreme() int {
 	return 0
 }
 
-// closeSegment folds in the IDs collected from sp.
+// closeSegment aggregates the values of the dictionary IDs that were collected from sp.
 func (a *aggState) closeSegment(sp *scan.Segment) error {
 	if a.codes != nil {
 		a.codes.closeSegment()
@@ -282,13 +282,13 @@ func (a *aggState) collect(r *scan.Reader, groups []uint32, c *scan.Chunk) error
 // idCollector is the set of (group, dictionary id) pairs of one segment: a
 // bitmap while groups × ids is small, else a hash set.
 type idCollector struct {
-	ids   int // dictionary size; IDs >= ids mean NULL
-	width int // bits per group in dense; 0: not dense
+	ids   int // dictionary size; an ID at or above it means NULL
+	width int // bits per group in the bitmap, or 0 if the hash set is used
 	dense column.Bitmap
 	pairs kernel.PairSet
 }
 
-// maxCollectorBits bounds the dense form.
+// maxCollectorBits is the maximum size of an idCollector's bitmap.
 const maxCollectorBits = 1 << 24
 
 func (d *idCollector) open(buf *pool.Buffers, ids int, p *tablePlan) {
@@ -348,7 +348,7 @@ func (d *idCollector) drain(vals *segment.Values, a *aggState) error {
 
 // idFolder decodes (group, dictionary ID) pairs and passes them to an accumulator in batches.
 type idFolder struct {
-	ids         int // IDs >= ids mean NULL
+	ids         int // dictionary size; an ID at or above it means NULL
 	vals        *segment.Values
 	dict        *domain.Dict // global dictionary; replaces vals if set
 	a           *aggState
@@ -364,7 +364,7 @@ func (f *idFolder) take(g, id uint32) {
 	}
 	f.pos, f.groups = append(f.pos, id), append(f.groups, g)
 	if len(f.pos) == scan.ChunkRows {
-		_ = f.flush() // kept in f.err
+		_ = f.flush() // the error is recorded in f.err
 	}
 }
 

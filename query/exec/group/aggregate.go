@@ -34,7 +34,8 @@ type Operator struct {
 	partitionThreshold int
 	partitionable      bool
 	partitioned        bool
-	// streaming is true if groups are emitted span by span; streamed counts them.
+	// streaming is true for streaming aggregation over sorted input, which emits groups after each
+	// key range. streamed counts the emitted groups.
 	streaming bool
 	streamed  atomic.Int64
 	rows      float64 // estimated input rows
@@ -42,15 +43,16 @@ type Operator struct {
 	emit   func(*column.Batch) error
 	emitMu sync.Mutex
 	sinks  atomic.Int64 // the number of workers that have started
-	// threshold is shared by partitions or spans. It may be nil.
+	// threshold is the top-N cutoff that radix partitions or streamed key ranges share. It may be
+	// nil.
 	threshold *topNThreshold
-	// counts is the count(DISTINCT) that countGroups rewrote, or nil.
+	// counts is the count(DISTINCT x) call that countGroups rewrote to GROUP BY x, or nil.
 	counts *Call
 	// known holds the states derived from segment metadata, or nil.
 	known []accum.Accumulator
 }
 
-// input is the operator's segments and execution context.
+// input holds the segments that the operator reads and its execution context.
 type input struct {
 	*scan.Task
 	segs    []*filter.Filter
@@ -67,8 +69,8 @@ type Call struct {
 	index  int // position among the leaf's aggregates
 	Args   []int
 	Filter int // -1 without a FILTER clause
-	// space encodes the argument of a duplicate-insensitive aggregate. It is nil if no global
-	// encoding exists.
+	// space maps the argument's values to integer codes that are valid across segments. It is used
+	// for duplicate-insensitive aggregates, and is nil if there is no such mapping.
 	space *codeSpace
 }
 
@@ -167,8 +169,8 @@ func (q *input) neverNull(i int) bool {
 	return true
 }
 
-// countable reports whether every input row is a distinct table row and their count fits in 32
-// bits.
+// countable reports whether 32-bit counters can count the input rows. That requires that no join
+// duplicates rows, no segment is pre-aggregated, and the total number of documents fits.
 func (q *input) countable() bool {
 	if q.Multiplies() {
 		return false
@@ -196,7 +198,7 @@ func (op *Operator) NewSink(r *scan.Reader) (scan.Sink, error) {
 	return s, s.grow()
 }
 
-// Finish merges the workers into the first and emits its groups.
+// Finish merges the sinks of all workers into the first sink and emits its groups.
 func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) error {
 	base := sinks[0].(*Sink)
 	for _, s := range sinks {
@@ -267,7 +269,7 @@ type Sink struct {
 	partitioner *partitioner
 	parent      *Sink
 	rows        int        // input rows added to the table
-	keyFilter   *keyFilter // nil until the table is frozen
+	keyFilter   *keyFilter // nil until the table stops accepting new groups
 	helper      bool
 	turn        *resource.Worker // CPU scheduler handle; set during the scan
 }
@@ -379,7 +381,8 @@ func (s *Sink) grow() error {
 	if s.table.p.kind != tableSingle && s.table.p.kind != tableSlots {
 		n = max(2*n, firstGroups)
 	}
-	if s.grown == 0 && n > firstGroups { // allocate a few first to measure the state size
+	if s.grown == 0 && n > firstGroups {
+		// Allocate a few groups first, to measure the state size before the large allocation.
 		s.growTo(firstGroups)
 	}
 	if err := s.reserve(s.groupGrowth(n)); err != nil {

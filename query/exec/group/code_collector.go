@@ -226,7 +226,7 @@ func (c *codeCollector) absorb(o *codeCollector, groups []uint32) {
 	o.each(func(g, code uint32) { c.set(groups[g], code) })
 }
 
-// each calls f for all pairs of values that are not NULL.
+// each calls f for every collected (group, code) pair, except for NULLs.
 func (c *codeCollector) each(f func(g, code uint32)) {
 	switch c.mode {
 	case collectPairs:
@@ -251,7 +251,7 @@ func (c *codeCollector) each(f func(g, code uint32)) {
 	}
 }
 
-// counts appends the number of values of groups 0..n-1 to dst.
+// counts appends the number of distinct values of each of the groups 0..n-1 to dst.
 func (c *codeCollector) counts(n int, dst *column.Vector) {
 	counts := make([]int64, n)
 	switch c.mode {
@@ -279,7 +279,8 @@ func (c *codeCollector) drain(a *aggState) error {
 	return f.flush()
 }
 
-// drainInts is drain for offset-encoded integers.
+// drainInts adds the collected values to their groups if the codes are integer offsets rather than
+// dictionary codes.
 func (c *codeCollector) drainInts(a *aggState) (err error) {
 	groups := make([]uint32, 0, scan.ChunkRows)
 	vals := column.New(c.typ, scan.ChunkRows)

@@ -4,8 +4,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// countGroups rewrites a lone count(DISTINCT x) without a global encoding as the number of groups
-// of GROUP BY x, which can be partitioned. It reports whether the rewrite applied.
+// countGroups rewrites a query whose only aggregate is count(DISTINCT x) to count the groups of
+// GROUP BY x, which can use radix partitioning. It applies only if x has no codeSpace, and reports
+// whether it did.
 func (op *Operator) countGroups(rows float64) bool {
 	q := op.q
 	if q.want == nil || len(op.Calls) != 1 || !q.countable() {

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// maxCountedIDs limits the distinct IDs per block for counting by runs.
+// maxCountedIDs is the largest number of distinct values in a block for which a runCounter is used.
 const maxCountedIDs = segment.BlockRows / 32
 
 // runCounter computes count(*) per value of a sorted column without reading rows. Each value is a
@@ -74,7 +74,7 @@ func (r *runCounter) count(b scan.Block, sel column.Bitmap) (n int, ok bool) {
 	return n, true
 }
 
-// at returns the contribution of id to the dense index.
+// at returns the term that dictionary ID id contributes to the slot index of a dense group table.
 func (s *denseStep) at(id uint32) uint32 {
 	if s.linear {
 		return (id + 1) * s.stride

@@ -3,4 +3,7 @@
 // returns. High-cardinality inputs use radix partitioning or, if sorted, streaming aggregation.
 //
 // Each worker owns a Sink; Operator.Finish merges the sinks after the scan.
+//
+// This package never spills to disk. Under memory pressure it emits partial groups early. The final
+// aggregation in package query/rel merges them, and spills if necessary.
 package group

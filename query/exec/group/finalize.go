@@ -19,8 +19,9 @@ type finalizer struct {
 	in   column.Batch // keys and results of all groups; nil where not needed yet
 }
 
-// finishGroups emits the keys and final values of the groups selected by want. A scalar aggregate's
-// row is always emitted, because the receiver would treat its absence as empty input.
+// finishGroups emits the keys and final values of the groups that pass the pushed-down HAVING and
+// top-N in want. Without GROUP BY, the single row is always emitted, because the receiver would
+// treat its absence as empty input.
 func (s *Sink) finishGroups(want *plan.GroupPushdown, emit func(*column.Batch) error) error {
 	f := &finalizer{s: s, want: want, n: s.table.n}
 	f.in = column.Batch{N: f.n, Cols: make([]*column.Vector, len(s.op.Outs)+len(s.aggs))}
@@ -137,21 +138,22 @@ func (f *finalizer) topN(rows []uint32) ([]uint32, error) {
 	return out, nil
 }
 
-// exactOrder reports whether the order is a single integer key, which order words represent
-// exactly. Ties, which are common for counts, can then be dropped arbitrarily.
+// exactOrder reports whether ORDER BY is a single integer key, so that its 64-bit sort keys decide
+// the order exactly. Groups that tie at the limit, which is common for counts, can then be dropped
+// arbitrarily.
 func exactOrder(want *plan.GroupPushdown) bool {
 	k := want.OrderBy[0].Expr.Type().Kind()
 	return len(want.OrderBy) == 1 && (k == schema.KindInt32 || k == schema.KindInt64)
 }
 
-// exactTopN returns up to Limit groups with the smallest order words.
+// exactTopN returns up to Limit groups with the smallest 64-bit sort keys.
 func (f *finalizer) exactTopN(rows []uint32, words []uint64) []uint32 {
 	front := f.s.op.threshold
 	rows, words = front.filter(rows, words, false)
 	limit := int(f.want.Limit)
 	if len(rows) > limit {
 		last := kernel.SelectUint64([][]uint64{words}, limit-1)
-		equal := limit // ties with last to keep
+		equal := limit // number of groups to keep that tie with the Nth sort key
 		for _, w := range words {
 			if w < last {
 				equal--
@@ -280,7 +282,8 @@ func (f *finalizer) column(k int, rows []uint32) (*column.Vector, error) {
 		return f.s.keyVector(k, rows)
 	}
 	a := f.s.aggs[k-len(f.s.op.Outs)]
-	if a.codes != nil { // counted for all groups together
+	if a.codes != nil {
+		// A codeCollector can only be finalized for all groups at once.
 		if err := f.makeColumn(k); err != nil {
 			return nil, err
 		}

@@ -35,21 +35,23 @@ func (s *Sink) maybeFlush(rows int) error {
 	return nil
 }
 
-// workerQuota returns each worker's part of the memory limit, or 0 if there is no limit. A worker
-// cannot flush the groups of another, so it would fail if the others took the whole limit. One part
-// stays free for a worker that has not started yet.
+// workerQuota returns each worker's share of the memory limit, or 0 if there is no limit. A worker
+// can flush only its own groups, so without quotas it would fail once the other workers had used up
+// the limit. One share is reserved for a worker that has not started yet.
 func (op *Operator) workerQuota() int64 {
 	return op.q.Mem.Limit / min(op.sinks.Load()+1, int64(op.q.maxWorkers()))
 }
 
-// outgrowsQuota reports whether the worker could be unable to flush within its quota after it has
-// added rows new groups.
+// outgrowsQuota reports whether the worker must flush now, because after adding the given number of
+// new groups it might lack the memory to flush within its quota.
 func (s *Sink) outgrowsQuota(rows int) bool {
 	quota, held := s.op.workerQuota(), s.mem.Held()
 	switch {
 	case quota == 0 || held < quota/16:
 		return false
-	case s.partitioner != nil: // Its parts grow in small steps, but a flush first folds the buffered rows.
+	case s.partitioner != nil:
+		// Partitions grow in small steps, so growth needs no prediction. However, a flush must
+		// first aggregate the buffered rows, so leave half of the quota for that.
 		return held > quota/2 && held-s.partitioner.bufferedBytes() > quota/8
 	}
 	need := held + s.table.growth(rows) + s.growth(rows)
@@ -80,7 +82,9 @@ func flushAll(sinks []scan.Sink) error {
 
 func (s *Sink) flush() error {
 	sp := s.sp
-	s.table.n = min(s.table.n, s.grown) // drop groups without accumulators; their chunk is retried
+	// After an out-of-memory error, the table may have groups without accumulator states. Drop
+	// them, because the chunk that created them will be retried.
+	s.table.n = min(s.table.n, s.grown)
 	if err := s.closeSegment(); err != nil {
 		return err
 	}
@@ -112,7 +116,8 @@ func (s *Sink) flush() error {
 	return s.Open(sp)
 }
 
-// send emits b, yielding the CPU slot and pool token while it waits.
+// send emits b. While emit blocks, the worker releases its CPU slot and its helper token, so that
+// other queries can run.
 func (s *Sink) send(b *column.Batch) error {
 	op := s.op
 	send := func() error {

@@ -30,7 +30,8 @@ func (op *Operator) HasGroupLimit() bool { return op.groupLimit > 0 }
 // Frozen reports whether the sink has stopped creating groups.
 func (s *Sink) Frozen() bool { return s.table.frozen }
 
-// Follow copies the group keys of the frozen sink base and freezes s.
+// Follow restricts s to the groups of base, a sink that has stopped creating groups. It copies
+// their keys and freezes s.
 func (s *Sink) Follow(base *Sink) error {
 	_, err := s.table.absorb(base.table, func(int) error { return nil })
 	s.freeze()

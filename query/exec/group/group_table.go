@@ -6,23 +6,24 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// tableKind says how a group table finds the group of a row.
+// tableKind selects the data structure that maps group keys to groups.
 type tableKind uint8
 
 const (
-	// tableSingle: no keys, all rows are group 0.
+	// tableSingle is used without GROUP BY. All rows belong to group 0.
 	tableSingle tableKind = iota
-	// tableDense: an array over all combinations of codes (mixed radix).
+	// tableDense is an array with a slot for every combination of key codes, indexed in mixed
+	// radix.
 	tableDense
 	// tableSlots is like tableDense, but every slot is a preallocated group. Empty groups are
 	// dropped on output.
 	tableSlots
-	// tableDirect indexes a growing array by the code of a single key, or a fixed one by a short
-	// packed key (see planDirect).
+	// tableDirect is an array that is indexed directly by the key. It is either a growing array for
+	// the code of a single key, or a fixed array for a bit-packed key of few bits (see planDirect).
 	tableDirect
-	// tablePacked: a hash table on codes that fit one word.
+	// tablePacked is a hash table for keys whose codes fit in one 64-bit word.
 	tablePacked
-	// tableWide: a hash table on several words.
+	// tableWide is a hash table for keys that need several 64-bit words.
 	tableWide
 )
 
@@ -58,7 +59,8 @@ const (
 	rowsPerSlot = 4
 )
 
-// planTable chooses the layout for keys and about rows rows.
+// planTable chooses the layout of the group table from the keys and the estimated number of input
+// rows.
 func planTable(keys []*Key, rows float64) *tablePlan {
 	p := &tablePlan{keys: keys, rowsFrom: -1, width: 1}
 	if len(keys) == 0 {
@@ -112,14 +114,14 @@ type groupTable struct {
 	// words holds the packed keys of all groups.
 	words []uint64
 
-	rows   []uint32 // slots: rows per group
-	slots  []uint32 // dense, direct: 1 + group, 0 for none
-	index  []uint32 // dense: scratch
+	rows   []uint32 // for tableSlots: row count per group
+	slots  []uint32 // for tableDense and tableDirect: 1 + group, or 0 if empty
+	index  []uint32 // for tableDense: scratch for slot indexes
 	hash   wordTable
 	wide   wideTable
 	packed []uint64    // scratch
 	hashes []uint64    // scratch
-	steps  []denseStep // dense: how each key adds to the index
+	steps  []denseStep // for tableDense: each key's term of the slot index
 }
 
 // denseStep maps one key's dictionary IDs to its term of the dense index. It uses a table of code

@@ -84,11 +84,11 @@ func (t *groupTable) findPacked(rows []uint64) {
 	}
 }
 
-// cachedGroups is the number of groups up to which a table stays in the CPU cache, so that probing in
-// several passes has no misses to overlap.
+// cachedGroups is the number of groups up to which a hash table fits in the CPU cache. Only larger
+// tables benefit from multi-pass probing, which overlaps cache misses.
 const cachedGroups = 1024
 
-// findWide is findPacked for multi-word keys.
+// findWide finds or creates the group of each row for keys of several 64-bit words.
 func (t *groupTable) findWide(rows []uint64) {
 	width := t.p.width
 	gids := t.gids[:len(rows)/width]

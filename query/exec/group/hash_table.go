@@ -105,7 +105,7 @@ func (t *wideTable) init() {
 
 func (t *wideTable) bytes() int64 { return int64(len(t.slots)) * 8 }
 
-// hashWords hashes rows of width words.
+// hashWords hashes packed keys, each of which is width words long.
 func hashWords(rows []uint64, width int, hashes []uint64) {
 	switch width {
 	case 1:

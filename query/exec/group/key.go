@@ -33,8 +33,8 @@ type Key struct {
 	// to global codes. The last entry of a table is the code of NULL.
 	dict   *domain.Dict
 	tables map[*scan.Segment]*domain.Codes
-	// side is the 1-based join whose build row index is the key, or 0 for an expression. sideRows
-	// is the size of that build side.
+	// side is the 1-based number of a join if rows are grouped by the index of their matching build
+	// row, and 0 if the key is an expression. sideRows is the row count of that build side.
 	side, sideRows int
 	// classes maps build rows to codes if several rows form one group, and is nil otherwise.
 	classes []uint32
@@ -71,7 +71,8 @@ func (k *Key) plan(q *input) {
 			shared = false
 			break
 		}
-		if v != last { // columns of build sides are the same in all segments
+		// All segments share the values of a build-side column, so count them only once.
+		if v != last {
 			total, last = total+v.N, v
 		}
 	}

@@ -61,7 +61,7 @@ func (s *buildRowKeys) identified(j int, groupBy []plan.Expr) bool {
 	return true
 }
 
-// groups reports whether any grouped column satisfies is.
+// groups reports whether any GROUP BY column satisfies the given predicate.
 func (s *buildRowKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.LeafCol) bool) bool {
 	for _, e := range groupBy {
 		if c, ok := e.(*plan.ColRef); ok && is(c.Index, &s.op.q.Leaf.Cols[c.Index]) {
@@ -164,7 +164,7 @@ func (s *buildRowKeys) buildRows(t *groupTable, j int, groups []uint32) []uint32
 		keys[i] = s.column(t, k.(*plan.ColRef).Index, groups)
 	}
 	x.Table.First(keys, out)
-	return out // join.None exceeds every row index
+	return out // unmatched groups get join.None, which is beyond the last build row
 }
 
 // planSide encodes the key as the build row index plus one.

@@ -18,7 +18,7 @@ import (
 type caseKey struct {
 	branches []plan.Expr // *plan.ColRef or *plan.Const
 	number   *eval.Program
-	cols     []int // read by the conditions
+	cols     []int // columns that the WHEN conditions read
 	// tables maps each branch's dictionary IDs to codes, with NULL last. A constant has one entry.
 	tables [][]uint32
 }
@@ -71,7 +71,7 @@ func (c *caseKey) serves(sp *scan.Segment) bool {
 	})
 }
 
-// open empties the tables for a segment.
+// open resets the ID-to-code tables for a new segment.
 func (c *caseKey) open(sp *scan.Segment) {
 	for i, b := range c.branches {
 		n := codesOf(sp, b)
@@ -88,7 +88,7 @@ func codesOf(sp *scan.Segment, branch plan.Expr) int {
 	return 1
 }
 
-// openBytes bounds what open allocates.
+// openBytes returns an upper bound on the bytes that open allocates.
 func (c *caseKey) openBytes(sp *scan.Segment) (n int64) {
 	for i, b := range c.branches {
 		n += kernel.AppendGrowth(0, cap(c.tables[i]), codesOf(sp, b), 4)

@@ -10,8 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// minCombinedRows is the size from which a build side's string columns get no global dictionary, so
-// that each worker would hash and copy their values.
+// minCombinedRows is the build side size above which combineStrings applies. The string columns of
+// such a build side are too large for a shared dictionary, so each worker would otherwise hash and
+// copy their values.
 const minCombinedRows = 16 * mergedValues
 
 // combineStrings replaces the grouped string columns of a large build side, such as first and last
@@ -19,7 +20,8 @@ const minCombinedRows = 16 * mergedValues
 func (s *buildRowKeys) combineStrings(j int, groupBy []plan.Expr) {
 	q := s.op.q
 	rows := q.Leaf.Joins[j].Table.Rows()
-	// In a left join, unmatched rows would have to be grouped with build rows of NULLs.
+	// Only inner joins qualify. In a left join, unmatched rows would have to share a group with
+	// build rows whose strings are all NULL.
 	if _, done := s.keyOf[j]; done || q.Leaf.Joins[j].Kind != plan.JoinInner || rows.N <= minCombinedRows && !q.force || rows.N > maxDependencyRows {
 		return
 	}

@@ -32,7 +32,9 @@ func (s *buildRowKeys) findDependencies(j int, groupBy []plan.Expr) {
 	for _, c := range cols {
 		v := of(c)
 		if k := v.Kind(); k != schema.KindInt32 && k != schema.KindInt64 || v.HasNulls() {
-			continue // NULL would have to be grouped with unmatched rows
+			// The column must not have NULLs, because a NULL would have to share a group with the
+			// unmatched rows of an outer join.
+			continue
 		}
 		first := make([]uint32, rows.N)
 		join.Build(&column.Batch{N: rows.N, Cols: []*column.Vector{v}}, []int{0}).First([]*column.Vector{v}, first)

@@ -5,8 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// keyFilter is a one-hash Bloom filter on one key of a frozen table. It drops most rows of other
-// groups before their remaining keys are read.
+// keyFilter is a one-hash Bloom filter on one group key, used once a table has stopped creating
+// groups because of a LIMIT. It drops most rows of other groups before their remaining keys are
+// read.
 type keyFilter struct {
 	key  int // the key with the widest codes
 	bits []uint64
@@ -19,7 +20,8 @@ type keyFilter struct {
 // keyFilterBits is the minimum number of bits per group.
 const keyFilterBits = 64
 
-// newKeyFilter returns nil if all keys are lazy.
+// newKeyFilter builds a keyFilter from the groups of a table. It returns nil if every key is a
+// keyLazy.
 func (s *Sink) newKeyFilter() *keyFilter {
 	f := &keyFilter{key: -1}
 	for k, kr := range s.table.keys {

@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// Maximum array slots, summed over workers, per input row for tableSlots and tableDirect.
+// These constants keep tableSlots and tableDirect arrays from being too sparse. They limit the
+// number of slots per input row, summed over all workers.
 const (
 	largeSlotsPerRow  = 2
 	largeDirectPerRow = 8
@@ -45,7 +46,9 @@ func (op *Operator) planDirect() {
 	if width > maxDirectBits {
 		return
 	}
-	// An array rules out streaming and partitioning, which bound the memory of many groups.
+	// An array rules out streaming aggregation and radix partitioning, which keep memory bounded
+	// with many groups. Do not use it if the input could be streamed or the groups might exceed the
+	// quota.
 	const bytesPerSlot = 256 // a generous size for a group
 	slots, quota := 1<<width, op.workerQuota()
 	if sorted && slots > op.partitionThreshold || quota > 0 && quota < bytesPerSlot*int64(slots) {

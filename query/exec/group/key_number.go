@@ -30,8 +30,9 @@ func (r numberRange) bits() int {
 	return bits.Len64((uint64(r.most)-uint64(r.least))/max(r.step, 1) + 1)
 }
 
-// bucketStep returns numberRange.step for a key. Offsets from UTC could break the alignment, so the
-// key must be a scan.Monotonic.
+// bucketStep returns the spacing of the results of a date_trunc key in microseconds
+// (numberRange.step), or 0 if it is unknown. Time zone offsets could break that spacing, so the
+// caller must have checked the key with scan.NewMonotonic, which rules them out.
 func bucketStep(e plan.Expr) uint64 {
 	if c, ok := e.(*plan.Call); ok && c.Fn.Name == "date_trunc" {
 		switch strings.ToLower(plan.ConstText(c.Args[0])) {
@@ -140,7 +141,8 @@ func (q *input) columnBounds(i int) ([2]int64, bool) {
 	return ends, ends[0] <= ends[1]
 }
 
-// maxQuotient is a magnitude below which numeric division errs by much less than 1.
+// maxQuotient bounds the magnitude of quotients, so that the rounding error of a numeric division
+// stays far below 1.
 const maxQuotient = 1e14
 
 // quotientRange returns the range of a numeric bucket such as floor(bytes / 8.0) or
@@ -167,7 +169,8 @@ func (q *input) quotientRange(i int) (numberRange, bool) {
 			return numberRange{}, false
 		}
 	}
-	// Quotients are rounded at varying scales, so they are monotonic only within a margin.
+	// Numeric division rounds to a scale that depends on its operands, so it is not strictly
+	// monotonic. Widen the range by one on each side.
 	return numberRange{least: min(ends[0], ends[1]) - 1, most: max(ends[0], ends[1]) + 1}, true
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// keyReader gives one worker the codes of one key, chunk by chunk.
+// keyReader reads one GROUP BY key for one worker and encodes it as integer codes, one chunk at a
+// time.
 type keyReader struct {
 	k    *Key
 	r    *scan.Reader
@@ -65,8 +66,8 @@ func (kr *keyReader) open(sp *scan.Segment) {
 	}
 }
 
-// ascends reports whether, in the open segment, the code of every id is one
-// more than the id, and no row is NULL.
+// ascends reports whether the current segment has no NULL keys and every code equals its dictionary
+// ID plus one.
 func (kr *keyReader) ascends() bool {
 	if kr.k.side > 0 {
 		return kr.k.classes == nil
@@ -77,8 +78,8 @@ func (kr *keyReader) ascends() bool {
 	return kr.ascend
 }
 
-// lazyTable returns an unfilled table for a segment in which the key has a
-// dictionary, nil for one in which it has none.
+// lazyTable returns an ID-to-code table with all entries unset, or nil if the key is not
+// dictionary-encoded in the segment.
 func (kr *keyReader) lazyTable(sp *scan.Segment) []uint32 {
 	v := sp.DictValues(kr.k.Expr)
 	if v == nil {
@@ -263,7 +264,7 @@ func (kr *keyReader) canUseCase(sp *scan.Segment) bool {
 	return kr.caseKey.serves(sp)
 }
 
-// openBytes bounds what open allocates.
+// openBytes returns an upper bound on the bytes that open allocates.
 func (kr *keyReader) openBytes(sp *scan.Segment) int64 {
 	if kr.k.kind != keyLazy {
 		return 0

@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// share merges the dictionaries of all segments. It returns false if the number of distinct values
-// exceeds most.
+// share merges the dictionaries of all segments into a global dictionary for this query. It returns
+// false if the number of distinct values exceeds the given limit.
 func (k *Key) share(q *input, most int) bool {
 	k.kind, k.dict = keyShared, domain.NewDict(k.Type)
 	k.tables = map[*scan.Segment]*domain.Codes{}
@@ -100,7 +100,9 @@ func DictionarySources(segs []*filter.Filter, i int) (domain.Key, []domain.Sourc
 		}
 		c := sp.Cols[s.Col]
 		if kernel.IsStructured(c.Type) {
-			return key, nil // Domains merge dictionaries by their bytes.
+			// Global dictionaries compare bytes, but equal structured values can have different
+			// bytes.
+			return key, nil
 		}
 		key = domain.Key{Table: sp.Meta.TableID, Column: c.Meta.ID, Type: c.Type}
 		if c.Path != nil {
@@ -159,8 +161,9 @@ func distinctValues(sp *scan.Segment, i int) bool {
 	return false
 }
 
-// codes encodes v and appends the code of NULL, which is unused for computed values because they
-// already end with a NULL row. It returns nil if the number of distinct values exceeds most.
+// codes returns the global code of each value of v, followed by the code of NULL. Computed values
+// already end with the result for NULL, so they do not use that last entry. codes returns nil if
+// the number of distinct values exceeds the given limit.
 func (k *Key) codes(v *column.Vector, most int) []uint32 {
 	n := v.N
 	if v.Const {

@@ -58,7 +58,7 @@ func (a *aggState) growth(had, rows int) int64 {
 	return accum.Growth(a.acc, had, 0, rows)
 }
 
-// mergeGrowth bounds what folding another worker's groups allocates.
+// mergeGrowth returns an upper bound on the bytes allocated by merging another worker's groups.
 func (a *aggState) mergeGrowth(o *aggState) int64 {
 	n := accum.MergeGrowth(a.acc, o.acc)
 	if a.codes != nil && a.codes.mode == collectPairs {
@@ -81,7 +81,8 @@ func (d *idCollector) growth(rows int) int64 {
 	return d.pairs.Growth(rows)
 }
 
-// growth bounds the bytes allocated if every one of rows creates a group.
+// growth returns an upper bound on the bytes allocated if each of the given number of rows creates
+// a group.
 func (t *groupTable) growth(rows int) int64 {
 	n := int64(0)
 	switch t.p.kind {
@@ -104,7 +105,8 @@ func (t *groupTable) growth(rows int) int64 {
 	return n + 8*pushGrowth(len(t.words), cap(t.words), rows*t.p.width)
 }
 
-// openBytes bounds what the table allocates for another segment.
+// openBytes returns an upper bound on the bytes that the table allocates when it switches to a
+// segment.
 func (t *groupTable) openBytes(sp *scan.Segment) int64 {
 	n := int64(0)
 	for _, k := range t.keys {
@@ -124,7 +126,8 @@ func (t *groupTable) absorbBytes() int64 {
 	return n
 }
 
-// newValues bounds the values that rows can add to the dictionary of a single key.
+// newValues returns an upper bound on the values that the given number of rows can add to the
+// dictionary of a single key.
 func (t *groupTable) newValues(rows int) int {
 	if t.keys[0].k.kind == keyLazy {
 		return rows
@@ -148,7 +151,7 @@ func halfFull(keys, size int) int64 {
 	return int64(grown)
 }
 
-// pushGrowth bounds the elements that push allocates.
+// pushGrowth returns an upper bound on the number of elements that push allocates.
 func pushGrowth(length, capacity, more int) int64 {
 	if length+more <= capacity {
 		return 0
@@ -224,7 +227,7 @@ func (s *Sink) keyBytes(i int) int64 {
 	return n
 }
 
-// stateBytes bounds the states in one emitted batch.
+// stateBytes limits the total size of the aggregate states in one emitted batch.
 const stateBytes = 16 << 20
 
 // statesPerBatch returns the number of groups per state batch and the estimated bytes needed to

@@ -85,8 +85,8 @@ func (s *Sink) keyVector(k int, rows []uint32) (*column.Vector, error) {
 	return v.Flatten(), nil
 }
 
-// haveRows returns the non-empty groups, or nil for all. An empty slot's key combination could make
-// an expression fail spuriously.
+// haveRows returns the non-empty groups, or nil if all are non-empty. A preallocated empty group
+// has a key that occurs in no row, so evaluating an expression on it could raise a spurious error.
 func (t *groupTable) haveRows(groups []uint32) column.Bitmap {
 	if t.p.kind != tableSlots {
 		return nil
@@ -100,7 +100,7 @@ func (t *groupTable) haveRows(groups []uint32) column.Bitmap {
 	return b
 }
 
-// keyValues returns key k of some groups.
+// keyValues returns the decoded values of key k for the given groups.
 func (t *groupTable) keyValues(k int, rows []uint32) *column.Vector {
 	kr := t.keys[k]
 	dst := column.New(kr.k.Type, len(rows))

@@ -26,6 +26,7 @@ func TestDependentColumnsAreNotKeys(t *testing.T) {
 	f(1, over(text), text)
 	f(1, over(text))
 	f(1, text, text)
-	// Equal floats can differ, as 0 and -0 do.
+	// A function of a float key is not determined by the group: 0 and -0 are equal keys, but can
+	// give different results.
 	f(2, double, over(double, double))
 }

@@ -40,7 +40,7 @@ type partitioner struct {
 	cols     []bufferedColumn
 	lazy     []int // keys buffered by value, in cols[values:]
 	values   int
-	use      []aggColumns // by aggregation
+	use      []aggColumns // indexed by aggregate
 	filtered []*aggState  // aggregates with computed arguments and a FILTER
 
 	hashes []uint64
@@ -77,7 +77,7 @@ type partition struct {
 // is large, and no aggregate collects distinct IDs or depends on row order.
 func (op *Operator) canPartition() bool { return op.canSplit(maxRowsPerGroup * op.partitionThreshold) }
 
-// canSplit is canPartition with the given minimum number of input rows.
+// canSplit checks the same conditions as canPartition, with a custom minimum number of input rows.
 func (op *Operator) canSplit(minRows int) bool {
 	hashed := op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect && op.Keys[0].kind == keyLazy
 	if op.partitionThreshold == 0 || !hashed || op.groupLimit > 0 || op.rows < float64(minRows) || op.bufferBudget() < minBufferBytes {
@@ -109,8 +109,8 @@ func (s *Sink) maybePartition(rows int) error {
 	return s.partitioner.takeGroups()
 }
 
-// manyGroups predicts from the rows so far whether the group count will far exceed the threshold
-// most.
+// manyGroups predicts from the rows seen so far whether the number of groups will far exceed the
+// given threshold.
 func manyGroups(groups, rows, most int) bool {
 	if groups >= most {
 		return rows <= maxRowsPerGroup*groups

@@ -32,7 +32,7 @@ func (d *partitioner) buffer(p *partition, words []uint64, rows []uint32) error 
 	return nil
 }
 
-// appendWords appends the words of some rows.
+// appendWords appends the packed keys of the given rows.
 func appendWords(dst, words []uint64, width int, rows []uint32) []uint64 {
 	at := len(dst)
 	dst = slices.Grow(dst, len(rows)*width)[:at+len(rows)*width]

@@ -125,7 +125,9 @@ func (d *partitioner) takeGroups() error {
 		words := t.words[from*t.p.width : (from+n)*t.p.width]
 		for i, k := range d.lazy {
 			d.cols[d.values+i].vec = t.keyValues(k, groupRange(from, from+n))
-			t.p.fields[k].clear(words, t.p.width) // these codes are local to the table
+			// The codes of lazily encoded keys are local to this table, so they must not affect the
+			// partition.
+			t.p.fields[k].clear(words, t.p.width)
 		}
 		d.sort(words, n)
 		for i := range d.parts {

@@ -16,7 +16,7 @@ func (a *aggState) stored(sp *scan.Segment) *scan.Stored {
 	return &sp.Stored[a.call.index]
 }
 
-// foldStates merges the states of a chunk of records.
+// foldStates merges the pre-aggregated states of a chunk of star-tree records into their groups.
 func (a *aggState) foldStates(groups []uint32, c *scan.Chunk) error {
 	for _, term := range a.tree.Terms {
 		for len(a.states) < len(term.Cols) {

@@ -14,13 +14,15 @@ import (
 // SpanRows returns the sorted key expression and the target rows per span. rows is 0 if streaming
 // aggregation does not apply.
 func (op *Operator) SpanRows() (expr, rows int) {
-	// Spans need no buffers, so they pay off for fewer rows than partitions do.
+	// Streaming aggregation does not buffer rows, so it pays off on smaller inputs than radix
+	// partitioning does.
 	if !op.canSplit(op.partitionThreshold/2) || op.plan.kind == tableDirect {
 		return 0, 0
 	}
 	expr = -1
 	for _, k := range op.Keys {
-		if k.kind == keyLazy { // its dictionary would be rebuilt for each span
+		if k.kind == keyLazy {
+			// The key's dictionary would have to be rebuilt for each key range.
 			return 0, 0
 		}
 		if expr < 0 && k.side == 0 && op.q.sorted(k.Expr) {
@@ -52,7 +54,8 @@ func (op *Operator) EnableStreaming() {
 	op.threshold = newTopNThreshold(op.q.want)
 }
 
-// BeginSpan starts a span. sorted declares that its rows arrive in key order.
+// BeginSpan starts a span, a key range of streaming aggregation. sorted declares that its rows
+// arrive in key order.
 func (s *Sink) BeginSpan(sorted bool) {
 	s.table.runs = sorted && len(s.table.keys) == 1
 }

@@ -28,11 +28,10 @@ type Buffers struct {
 // much memory.
 const maxPooled = 1 << 22
 
-// sizeClass returns the power of two that holds n elements, n > 0.
+// sizeClass returns the power-of-two size class for a buffer of n > 0 elements.
 func sizeClass(n int) int { return bits.Len(uint(n - 1)) }
 
-// borrow takes n elements, whose content is undefined, from the pool of their
-// class.
+// borrow takes a buffer of n elements from the pool of its size class. The contents are undefined.
 func borrow[T any](classes *[32]sync.Pool, n int) *[]T {
 	class := sizeClass(n)
 	p, ok := classes[class].Get().(*[]T)
@@ -43,7 +42,7 @@ func borrow[T any](classes *[32]sync.Pool, n int) *[]T {
 	return p
 }
 
-// Uint64s returns n words of undefined content.
+// Uint64s borrows a buffer of n elements. The contents are undefined.
 func (b *Buffers) Uint64s(n int) []uint64 {
 	if b == nil || b.Pool == nil || n == 0 || n > maxPooled {
 		return make([]uint64, n)
@@ -62,7 +61,8 @@ func (b *Buffers) Bitmap(n int) column.Bitmap {
 	return s
 }
 
-// Uint32s returns n numbers of undefined content, such as ids, groups or documents.
+// Uint32s borrows a buffer of n elements, for example for dictionary IDs or group indexes. The
+// contents are undefined.
 func (b *Buffers) Uint32s(n int) []uint32 {
 	if b == nil || b.Pool == nil || n == 0 || n > maxPooled {
 		return make([]uint32, n)

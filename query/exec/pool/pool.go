@@ -16,7 +16,7 @@ import (
 // defaultInlineWork is the default for Helpers.Inline, in nanoseconds.
 const defaultInlineWork = 200_000
 
-// yieldAfter is how long a worker runs before it may pause between tasks for short queries.
+// yieldAfter is how long a worker runs before it may yield between tasks to let short queries run.
 const yieldAfter = 10 * time.Millisecond
 
 // Helpers limits the extra goroutines of all leaves. Goroutines are started on demand. It is safe
@@ -137,5 +137,5 @@ func Guard(f func() error) (err error) {
 	return f()
 }
 
-// Canceled returns the error of a context that is done, nil while it is not.
+// Canceled returns an error if the context is done, and nil otherwise.
 func Canceled(ctx *fn.Context) error { return ctx.Canceled() }

@@ -20,10 +20,11 @@ import (
 )
 
 const (
-	// minBandRowsPerKey is the average number of build rows per key from which a search pays.
+	// minBandRowsPerKey is the minimum average number of build rows per join key for which a band
+	// index is worthwhile.
 	minBandRowsPerKey = 4
-	// bandPairsPerRow is the number of pairs per build row that a worker evaluates before it builds
-	// the index, which costs about as much.
+	// bandPairsPerRow delays building the band index until a worker has evaluated this many
+	// candidate pairs per build row. Building the index costs about as much as those evaluations.
 	bandPairsPerRow = 4
 	// bandRowBytes is the memory per build row of the index, and bandScratchBytes that of building it.
 	bandRowBytes, bandScratchBytes = 28, 24 + order.BytesPerRow
@@ -43,7 +44,7 @@ type band struct {
 
 // bandBound holds the operands of an inequality.
 type bandBound struct {
-	build plan.Expr // over the build rows
+	build plan.Expr // evaluated on the build rows
 	probe int       // index into Task.Exprs
 }
 
@@ -153,8 +154,9 @@ func (b *bandBound) buildValues(ctx *fn.Context, rows *column.Batch, null int64)
 	return out, nil
 }
 
-// buildIndex returns nil if memory is short, the query is canceled or a bound fails. The failing row
-// may match no probe row, so only the residual predicate may report the error.
+// buildIndex builds the band index. It returns nil if memory is short, the query is canceled or a
+// bound expression fails. It discards such an error, because the failing build row may match no
+// probe row. If the row does match, the residual predicate raises the error.
 func (b *band) buildIndex(t *scan.Task, table *join.Table) (index *bandIndex) {
 	rows := table.Rows()
 	size := int64(rows.N) * (bandRowBytes + bandScratchBytes)
@@ -181,8 +183,8 @@ func (b *band) buildIndex(t *scan.Task, table *join.Table) (index *bandIndex) {
 	return newBandIndex(t.Ctx, groups, lower, upper)
 }
 
-// newBandIndex takes, per build row, the first row with the same key and the values of the bounds.
-// It returns nil if the query is canceled.
+// newBandIndex builds a bandIndex. Its inputs hold, for each build row, the first row with the same
+// key and the values of the bound expressions. It returns nil if the query is canceled.
 func newBandIndex(ctx *fn.Context, groups []uint32, lower, upper []int64) *bandIndex {
 	n := len(groups)
 	by := &column.Vector{Type: schema.Int64, N: n, Int64s: upper}
@@ -263,7 +265,8 @@ func (p *Run) prepareBand(st *stage, c *scan.Chunk) *bandIndex {
 		}
 		v, err := p.r.Vector(bound.probe, c)
 		if err != nil {
-			return false // as in buildIndex
+			// Discard the error. The residual predicate raises it if the failing row has a match.
+			return false
 		}
 		*dst = appendIntegers((*dst)[:0], v, c.N, null)
 		return true
@@ -274,7 +277,8 @@ func (p *Run) prepareBand(st *stage, c *scan.Chunk) *bandIndex {
 	return b.index
 }
 
-// joinBand is joinResidual for the probe rows from start on, with the candidates from index.
+// joinBand joins the probe rows from index start onward. It evaluates the residual predicate only
+// on the candidate pairs that the band index returns.
 func (p *Run) joinBand(st *stage, c *scan.Chunk, index *bandIndex, start int) error {
 	x := &st.pairs
 	for i := start; i < c.N; i++ {

@@ -17,11 +17,11 @@ type Run struct {
 	checkpoint func() error
 }
 
-// stage is the per-worker state of a step.
+// stage is one worker's state for one join of the pipeline.
 type stage struct {
 	*step
 	index    int
-	resolved bool     // see Segment.resolved
+	resolved bool     // a runtime filter or JoinIndex replaces the probe
 	byID     []uint32 // first matching build row by dictionary ID, or nil
 	first    []uint32 // first matching build row of each probe row
 	keys     []*column.Vector

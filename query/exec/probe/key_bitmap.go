@@ -68,8 +68,8 @@ func isInteger(t schema.Type) bool {
 	return t.Kind() == schema.KindInt32 || t.Kind() == schema.KindInt64
 }
 
-// bitmapFilter returns a key bitmap filter for raw integer key k. It returns nil if there is no
-// bitmap, or if the filter is unselective and always is false.
+// bitmapFilter returns a key bitmap filter for raw integer key k, or nil if there is no bitmap. It
+// also returns nil for an unselective filter, unless the always flag is set.
 func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.RuntimeFilter, error) {
 	at := st.ownColumn(sp, k)
 	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast || !isInteger(sp.Cols[at].Type) {
@@ -86,8 +86,9 @@ func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.Runtim
 	return &scan.RuntimeFilter{Col: at, Keys: &sets[k], Share: share}, nil
 }
 
-// bitmapIDFilter returns a filter for the IDs of dictionary column at whose values occur in build
-// key k. It returns nil if there is no key bitmap or the filter is unselective.
+// bitmapIDFilter returns a runtime filter for a dictionary column. The filter passes the IDs whose
+// values occur in build key k. It returns nil if there is no key bitmap or the filter is
+// unselective.
 func (st *step) bitmapIDFilter(sp *scan.Segment, k, at int) *scan.RuntimeFilter {
 	c := sp.Cols[at]
 	if c.Cast || !isInteger(c.Type) || c.Values.N == 0 {
@@ -141,8 +142,8 @@ func sampleSelectivity(s *scan.IntSet, sp *scan.Segment, col int) (float64, erro
 // manyValues is the dictionary size from which values are no longer probed in advance.
 const manyValues = 1 << 12
 
-// resolveLarge resolves a join on a large integer dictionary using the key bitmap. It returns false
-// if inapplicable.
+// resolveLarge replaces the probe stage of a join on a large integer dictionary, using the key
+// bitmap as a runtime filter. It returns false if that is not possible.
 func (st *step) resolveLarge(sp *scan.Segment, i int, known DocsLookup) (*scan.RuntimeFilter, bool) {
 	if len(st.Keys) != 1 || !st.needsMatch() || !st.resolvable() || st.leads {
 		return nil, false

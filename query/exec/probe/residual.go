@@ -104,8 +104,8 @@ func (p *Run) evalResidual(st *stage, c *scan.Chunk) error {
 	return p.emitUnmatched(st, c, x.pos[n-1]) // the last row may have more pairs
 }
 
-// emitUnmatched completes the probe rows before until and outputs the unmatched ones for left and
-// anti joins.
+// emitUnmatched finishes the probe rows below the given index. For left and anti joins, it outputs
+// the rows that had no match.
 func (p *Run) emitUnmatched(st *stage, c *scan.Chunk, until uint32) error {
 	x := &st.pairs
 	for ; x.next < until; x.next, x.hit = x.next+1, false {

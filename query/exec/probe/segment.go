@@ -24,7 +24,7 @@ type Segment struct {
 	// NULL. It is nil for steps that probe per row.
 	first    [][]uint32
 	resolved []bool // per step: a runtime filter or JoinIndex replaces the probe
-	all      bool   // all steps are resolved and there is no post-join filter
+	all      bool   // no join needs a probe, and there is no post-join filter
 }
 
 // Resolved reports whether filtered rows can bypass the join pipeline.
@@ -121,9 +121,9 @@ func (st *step) resolvable() bool {
 	return st.Residual == nil && (!st.HasColumns() || st.Table.Unique()) && (!st.NullAware || !st.Table.HasNull())
 }
 
-// lookUp probes every value of the dictionary column at, which determines the single join key.
-// first holds each ID's first build row, followed by None for NULL. It is nil if there is no
-// dictionary or it has more values than the segment has rows.
+// lookUp probes the hash table with every dictionary value of the column that determines the single
+// join key. first holds each ID's first matching build row, followed by None for NULL. It is nil if
+// there is no dictionary, or if the dictionary has more values than the segment has rows.
 func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
 	if len(st.Keys) != 1 {
 		return -1, nil, nil
@@ -146,8 +146,8 @@ func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
 	return at, first, nil
 }
 
-// lookUpThrough is lookUp for a key from the build side of an earlier resolved join, as in a
-// snowflake schema.
+// lookUpThrough is like lookUp for a snowflake join, whose key comes from the build side of an
+// earlier join. The earlier join must already map dictionary IDs to build rows.
 func (st *step) lookUpThrough(sp *scan.Segment) (at int, first []uint32, err error) {
 	c, ok := st.Keys[0].(*plan.ColRef)
 	if !ok || !sp.Cols[c.Index].IsBuildSide() || !st.resolvable() || st.NullAware {

@@ -9,7 +9,7 @@ type Block struct {
 	N     int
 }
 
-// BlockOf returns block index of a segment with docs documents.
+// BlockOf returns the block with the given index in a segment of docs documents.
 func BlockOf(index int, docs uint32) Block {
 	from := uint32(index) * segment.BlockRows
 	return Block{Index: index, From: from, N: int(min(docs-from, segment.BlockRows))}

@@ -23,7 +23,7 @@ func (t *Task) OpenBuildSides() {
 			v := *j.Table.Rows().Cols[lc.BuildCol].Flatten()
 			v.Type = lc.Type
 			if !v.HasNulls() {
-				v.Nulls = nil // avoids rescanning the bitmap
+				v.Nulls = nil // spares later HasNulls calls a scan of the bitmap
 			}
 			t.sides[i] = &Column{Type: lc.Type, Side: int(lc.Join), outer: j.Kind == plan.JoinLeft, Values: segment.ValuesOf(&v)}
 		}

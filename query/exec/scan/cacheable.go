@@ -20,8 +20,8 @@ func Cacheable(e plan.Expr) bool {
 	return ok
 }
 
-// zoneOnly reports whether a stable function is known to depend on nothing but
-// the session's zone besides its arguments.
+// zoneOnly reports whether a stable function is known to depend only on its arguments and the
+// session time zone.
 func zoneOnly(c *plan.Call) bool {
 	if c.Fn.Volatility != fn.Stable || c.Fn.NeedsSession {
 		return false
@@ -44,7 +44,7 @@ func maybeText(t schema.Type) bool {
 	return t.IsText() || t.Kind() == schema.KindBytes
 }
 
-// leafType is the type of the values in a list, else the type itself.
+// leafType returns the element type of a list, and any other type unchanged.
 func leafType(t schema.Type) schema.Type {
 	if t.List {
 		return t.Elem()

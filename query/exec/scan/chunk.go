@@ -8,9 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// ChunkRows is the number of rows that operators work on at a time: enough to
-// spread the cost of a call, few enough that a handful of columns stay in the
-// first-level caches.
+// ChunkRows is the number of rows that operators process at a time. It is large enough to amortize
+// call overhead, and small enough for a few columns to stay in the fastest CPU caches.
 const ChunkRows = 4096
 
 // Chunk is a set of at most ChunkRows rows of one segment: the documents [From, From+N) if Docs is
@@ -53,7 +52,8 @@ func (c *Chunk) BuildRows(join int) []uint32 {
 // AppendBuildRows appends the build rows of row i, one per join.
 func (c *Chunk) AppendBuildRows(dst []uint32, i int) []uint32 {
 	for _, s := range c.sides {
-		if s == nil { // no output columns, or resolved by a JoinIndex
+		if s == nil {
+			// The join has no output columns, or its build rows are looked up through a JoinIndex.
 			dst = append(dst, 0)
 			continue
 		}
@@ -70,8 +70,8 @@ func (c *Chunk) Doc(i int) uint32 {
 	return c.From + uint32(i)
 }
 
-// nullsOf fills dst with the chunk's rows that are set in the dense bitmap of
-// the segment and returns nil if there is none.
+// nullsOf extracts the chunk's bits from the segment's NULL bitmap into dst. It returns nil if no
+// row of the chunk is NULL.
 func (c *Chunk) nullsOf(dense, dst column.Bitmap) column.Bitmap {
 	if dense == nil {
 		return nil

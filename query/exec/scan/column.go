@@ -47,7 +47,7 @@ type Column struct {
 	nulls column.Bitmap // dense, nil without NULLs; built by NullBits
 }
 
-// The pseudo columns that a leaf can ask for.
+// The pseudo columns that a leaf can read.
 const (
 	pseudoSegment   = "_segment"
 	pseudoPartition = "_partition"
@@ -147,8 +147,8 @@ func (c *Column) openDict(ctx *fn.Context) error {
 	return nil
 }
 
-// castDict marks a dictionary whose values were cast. Its lookups still expect the stored type; see
-// CanLookup.
+// castDict wraps a dictionary whose values were cast to a wider type. Its lookups still expect the
+// stored type; see CanLookup.
 type castDict struct{ segment.Dictionary }
 
 // IsDict reports whether the column is read by ID, as dictionary and build-side columns are.

@@ -33,8 +33,8 @@ func (sp *Segment) OpenCached(t *Task, seg segment.Segment) error {
 // seenOnce marks a plan that has executed once.
 type seenOnce struct{}
 
-// reusable reports whether cols can outlive the execution. NULL bitmaps use its buffers, and casts
-// depend on its session.
+// reusable reports whether opened columns can be cached for later executions. They cannot if they
+// have NULL bitmaps, which live in this execution's buffers, or casts, which depend on its session.
 func reusable(cols []*Column) bool {
 	for _, c := range cols {
 		if c.Cast || c.Source != nil && c.HasNulls() {

@@ -200,7 +200,7 @@ func (r *ColumnReader) readRaw(ctx *fn.Context, c *Chunk) (*column.Vector, error
 	return r.castRaw(ctx, c.N)
 }
 
-// castRaw converts stored values to the wanted type.
+// castRaw casts values from the type stored in the segment to the column's current type.
 func (r *ColumnReader) castRaw(ctx *fn.Context, n int) (*column.Vector, error) {
 	var sel column.Bitmap
 	if r.raw.HasNulls() {

@@ -26,8 +26,8 @@ type splitExpr struct {
 // each part needs a buffer.
 const maxSplitNodes = 256
 
-// newSplitExpr returns nil if x has nothing to extract. x must not be volatile. isSmallSide reports
-// whether a column belongs to a small build side.
+// newSplitExpr extracts the single-column subexpressions of x, and returns nil if there are none. x
+// must not be volatile. isSmallSide reports whether a column belongs to a small build side.
 func newSplitExpr(x *Expr, isSmallSide func(col int) bool) *splitExpr {
 	nodes := 0
 	if walk(x.Expr, func(plan.Expr) { nodes++ }); nodes > maxSplitNodes {
@@ -88,9 +88,9 @@ func isBuildSideNumeric(e plan.Expr, isSmallSide func(col int) bool) bool {
 	return col >= 0 && isSmallSide(col)
 }
 
-// maxPartValues returns the size of the largest dictionary on which a part is evaluated. A CASE or a
-// LIMIT may need the part for only a few of the rows, and one worker evaluates the whole dictionary
-// while the others wait, so that work must be small relative to the scan.
+// maxPartValues returns the size of the largest dictionary on which a subexpression is precomputed.
+// That work must be small relative to the scan, for two reasons. Under a CASE or a LIMIT, few rows
+// may need the result. Also, one worker evaluates the whole dictionary while the others wait.
 func maxPartValues(leaf *plan.Leaf, rows float64) float64 {
 	const smallDictionary, minRowsPerValue = 1024, 16
 	small := min(rows, smallDictionary)
@@ -128,8 +128,9 @@ type splitReader struct {
 	bufs []column.Vector
 }
 
-// partsReady evaluates the parts of x on their dictionaries, once per segment. It returns false if
-// there are none or one fails: the failing value may be filtered out or guarded by a CASE.
+// partsReady evaluates the extracted subexpressions of x on their dictionaries, once per segment.
+// It returns false if there are none or one fails. The error is not reported, because the failing
+// value may be filtered out or guarded by a CASE.
 func (r *Reader) partsReady(x *exprReader) bool {
 	for i, p := range x.s.parts {
 		if p.values(r.Ctx, r.Segment, x.s.split.parts[i]) == nil {
@@ -139,7 +140,8 @@ func (r *Reader) partsReady(x *exprReader) bool {
 	return x.s.parts != nil
 }
 
-// prepareSplit is like prepare for an expression whose parts are ready.
+// prepareSplit is like prepare, but reads the precomputed results of the extracted subexpressions.
+// partsReady must have returned true.
 func (r *Reader) prepareSplit(x *exprReader, c *Chunk) (*eval.Program, *column.Batch, error) {
 	s := x.s.split
 	if x.split == nil || x.split.expr != s {

@@ -16,7 +16,7 @@ import (
 // Expr is a leaf expression with its segment-independent properties.
 type Expr struct {
 	Expr plan.Expr
-	Cols []int // columns it refers to, ascending
+	Cols []int // referenced columns, in ascending order
 	// col is the column of a bare reference, else -1.
 	col      int
 	Volatile bool
@@ -37,7 +37,7 @@ func NewExpr(e plan.Expr) *Expr {
 // IsColumn reports whether the expression is a bare column reference.
 func (x *Expr) IsColumn() bool { return x.col >= 0 }
 
-// Mode says how an expression is computed in a segment.
+// Mode is the strategy for evaluating an expression in a segment.
 type Mode uint8
 
 // The modes of an expression.
@@ -71,7 +71,8 @@ type ExprPlan struct {
 	whole  *column.Vector // vals as scaled integers if possible, else vals
 }
 
-// choose decides how x is computed over about rows rows of a segment.
+// choose selects the evaluation Mode of x in a segment, given the estimated number of rows to
+// evaluate.
 func (s *ExprPlan) choose(sp *Segment, x *Expr, rows float64) {
 	if s.chooseTruncated(sp, x, rows) {
 		return
@@ -90,10 +91,12 @@ func (s *ExprPlan) choose(sp *Segment, x *Expr, rows float64) {
 	}
 }
 
-// prefersDict reports whether evaluating x for every dictionary value is cheaper than for rows rows.
+// prefersDict reports whether evaluating x once per dictionary value is cheaper than evaluating it
+// for the given number of rows.
 func (x *Expr) prefersDict(values *segment.Values, rows float64) bool {
-	// Gathering from a packed dictionary costs several cache misses per row. Variable-length results
-	// would have to be gathered too.
+	// Per-row evaluation must gather values from the packed dictionary, at several cache misses per
+	// row, which favors per-value evaluation. Variable-length results gain less, because they must
+	// be gathered too.
 	if values.Packed() && !kernel.IsVariable(x.Expr.Type()) {
 		rows *= 3
 	}
@@ -173,7 +176,7 @@ func (sp *Segment) evalHeld(ctx *fn.Context, e plan.Expr, col int) (*column.Vect
 		if now < held {
 			return nil
 		}
-		now += now / 4 // appending may copy
+		now += now / 4 // headroom, because append may reallocate
 		if err := sp.Task.Mem.Reserve(now - held); err != nil {
 			return err
 		}
@@ -249,8 +252,8 @@ func isVolatile(e plan.Expr) bool {
 	return found
 }
 
-// walk calls f for e and all expressions in it, but not in subqueries, which
-// leaves do not hold.
+// walk calls f for e and all of its subexpressions. It does not enter subqueries, which never occur
+// in leaves.
 func walk(e plan.Expr, f func(plan.Expr)) {
 	plan.Walk(e, func(x plan.Expr) bool { f(x); return true })
 }

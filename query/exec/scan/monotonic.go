@@ -51,7 +51,8 @@ func (m *Monotonic) At(ts int64) (*column.Vector, bool) {
 
 func isMonotonic(ctx *fn.Context, e plan.Expr) bool {
 	isTimestamp := func(e plan.Expr) bool {
-		// Local time can go backward in other zones.
+		// A timestamptz qualifies only in a UTC session, because local time can go backward in
+		// other time zones.
 		t, utc := e.Type(), ctx.Zone == "" || strings.EqualFold(ctx.Zone, "UTC")
 		return !t.List && (t.ID == schema.TypeTimestamp || t.ID == schema.TypeTimestampTZ && utc)
 	}

@@ -33,7 +33,7 @@ type exprReader struct {
 	x    *Expr
 	s    *ExprPlan
 	prog *eval.Program
-	// own replaces x on star-tree records and on JSON sub-columns.
+	// own is x as rewritten for the current segment, to read star-tree records or JSON sub-columns.
 	own     *Expr
 	ownProg *eval.Program
 	split   *splitReader
@@ -307,7 +307,8 @@ func (r *Reader) IDs(i int, c *Chunk) []uint32 {
 	return r.Cols[r.exprs[i].s.Col].readNullIDs(c)
 }
 
-// ColumnIDs is IDs for a column that has a dictionary.
+// ColumnIDs returns the chunk's dictionary IDs for a dictionary-encoded column, with NULLs encoded
+// as in IDs.
 func (r *Reader) ColumnIDs(col int, c *Chunk) []uint32 { return r.Cols[col].readNullIDs(c) }
 
 // Evaluates reports whether expression i is computed from its original columns for each row.

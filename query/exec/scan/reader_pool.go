@@ -45,7 +45,8 @@ func (r *Reader) reset() bool {
 	}
 	for i := range cols {
 		buf := cols[i].buf
-		if cols[i].raw.Type.ID != schema.TypeInvalid { // a cast may have shared memory
+		if cols[i].raw.Type.ID != schema.TypeInvalid {
+			// Do not reuse the buffer of a cast column, because it may alias other memory.
 			buf = column.Vector{}
 		}
 		cols[i] = ColumnReader{buf: memoryOf(buf)}

@@ -88,7 +88,8 @@ func expect(t *testing.T, r *Reader, expr int, c Chunk, want ...int64) {
 func docs(list ...uint32) Chunk { return Chunk{N: len(list), Docs: list} }
 
 func TestResultsDoNotDependOnStorage(t *testing.T) {
-	for _, stored := range []schema.Type{schema.Int64, schema.Int32} { // Int32 predates a type change.
+	// Int32 simulates a segment that was written before the column was widened.
+	for _, stored := range []schema.Type{schema.Int64, schema.Int32} {
 		for name, col := range map[string]testseg.Col{"raw": {}, "dictionary": {Dict: true}, "sorted": {Dict: true, Sorted: true}} {
 			t.Run(name+" "+stored.String(), func(t *testing.T) {
 				col.ID, col.Vec = 1, ints(stored, 5, null, 2, 5, 3)
@@ -148,7 +149,8 @@ func TestBuildSideOfLeftJoin(t *testing.T) {
 	}
 	var rows, filtered Rows
 	rows.InitPairs(r.Segment.Task, 1)
-	for doc, match := range []uint32{1, 2, 0, 1} { // 2 means unmatched.
+	// Build row 2 is past the end of the build side, and means that the row is unmatched.
+	for doc, match := range []uint32{1, 2, 0, 1} {
 		rows.AddRow(uint32(2*doc), []uint32{match})
 	}
 	c := rows.Chunk()
@@ -211,7 +213,8 @@ func TestCacheable(t *testing.T) {
 		sixtyOver(t, 0): true,
 		call(t, "date_trunc", text, &plan.ColRef{Typ: schema.TimestampTZ}): true,
 		&plan.Cast{Arg: text, Typ: schema.Int32}:                           true,
-		&plan.Cast{Arg: text, Typ: schema.Date}:                            false, // The text may be 'today'.
+		// This cast depends on the clock, because the string may be 'today'.
+		&plan.Cast{Arg: text, Typ: schema.Date}:                            false,
 		&plan.IsNull{Arg: call(t, "random")}:                               false,
 		call(t, "now"):                                                     false,
 	} {

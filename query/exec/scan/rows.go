@@ -12,7 +12,8 @@ type Rows struct {
 	sides [][]uint32 // build rows by join; nil for joins without output columns
 }
 
-// Init allocates ChunkRows rows, with build rows for the first sides joins.
+// Init allocates capacity for ChunkRows rows. The argument sides is the number of leading joins
+// whose build rows are stored.
 func (r *Rows) Init(t *Task, sides int) {
 	r.docs = t.Buf.Uint32s(ChunkRows)
 	r.sides = make([][]uint32, sides)

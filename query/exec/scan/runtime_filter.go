@@ -40,7 +40,7 @@ type IntSet struct {
 	hash    uint64
 }
 
-// Hash is the same for equal sets.
+// Hash returns a hash of the set's contents.
 func (s *IntSet) Hash() uint64 {
 	s.hashing.Do(func() {
 		h := kernel.HashWord(uint64(s.Least))

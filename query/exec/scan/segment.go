@@ -22,8 +22,8 @@ type Segment struct {
 	hasTruncs bool
 	// records is true if the documents are star-tree records, whose only columns are dimensions.
 	records     bool
-	Exprs       []*ExprPlan // by Task.Exprs
-	JoinIndexes []JoinIndex // by join; nil without any
+	Exprs       []*ExprPlan // parallel to Task.Exprs
+	JoinIndexes []JoinIndex // indexed by join; nil if there are none
 	// Stored has one entry per aggregate if the documents are pre-aggregated records, and is nil
 	// otherwise.
 	Stored []Stored
@@ -73,7 +73,8 @@ func OpenRecords(rows *Segment, recs segment.Segment) (*Segment, error) {
 	return sp, sp.openHidden()
 }
 
-// PlanExprs chooses how the leaf's expressions are computed for about rows rows.
+// PlanExprs chooses how to evaluate each of the leaf's expressions, given the estimated number of
+// matching rows.
 func (sp *Segment) PlanExprs(rows float64) {
 	sp.Exprs = make([]*ExprPlan, 0, len(sp.Task.Exprs))
 	plans := make([]ExprPlan, len(sp.Task.Exprs))

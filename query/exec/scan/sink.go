@@ -1,10 +1,10 @@
 package scan
 
-// Sink takes the rows that pass the filter, chunk by chunk. Each worker has one.
+// Sink consumes the rows that pass the filter, one chunk at a time. Each worker has its own Sink.
 type Sink interface {
 	// Open switches to sp before its chunks are consumed. A segment may be opened more than once.
 	Open(sp *Segment) error
-	// Consume takes a chunk of the open segment.
+	// Consume processes a chunk of the current segment.
 	Consume(c *Chunk) error
 	// Done reports that no further row can change the result.
 	Done() bool

@@ -45,7 +45,8 @@ func (t *Task) PlanSubColumns(segs []segment.Segment) error {
 	return err
 }
 
-// MetadataFor returns the metadata of a segment with that of all columns of LeafFor.
+// MetadataFor returns the metadata of a segment, including that of the JSON sub-columns which the
+// leaf reads in it.
 func (t *Task) MetadataFor(seg segment.Segment) *segment.Metadata {
 	if p := t.SubColumns(seg); p != nil {
 		return p.Meta

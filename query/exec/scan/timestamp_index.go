@@ -75,7 +75,8 @@ func (sp *Segment) openTruncs() error {
 	return nil
 }
 
-// TruncatedIDs returns the hidden columns of a segment that the leaf opens.
+// TruncatedIDs returns the IDs of the hidden timestamp index columns that the leaf opens in a
+// segment.
 func (q *Task) TruncatedIDs(m *segment.Metadata) (ids []uint32) {
 	for _, s := range q.Truncs {
 		lc := &q.Leaf.Cols[s.col]
@@ -87,8 +88,8 @@ func (q *Task) TruncatedIDs(m *segment.Metadata) (ids []uint32) {
 	return ids
 }
 
-// storedGranularity returns the coarsest granularity that the segment holds of a
-// column and that nests in unit.
+// storedGranularity returns the coarsest granularity in a column's timestamp index from which
+// date_trunc to unit can be computed. For example, days can serve months, but weeks cannot.
 func storedGranularity(m *segment.Metadata, lc *plan.LeafCol, unit schema.Granularity) (schema.Granularity, bool) {
 	return coarsest(lc.ID, unit, func(id uint32) bool {
 		c := m.Column(id)
@@ -96,8 +97,8 @@ func storedGranularity(m *segment.Metadata, lc *plan.LeafCol, unit schema.Granul
 	})
 }
 
-// coarsest returns the coarsest granularity that nests in unit and whose hidden column satisfies
-// has.
+// coarsest returns the coarsest granularity from which date_trunc to unit can be computed, among
+// those whose hidden column the callback accepts.
 func coarsest(column uint32, unit schema.Granularity, has func(id uint32) bool) (schema.Granularity, bool) {
 	for g := unit; g >= schema.GranularityMillisecond; g-- {
 		if id, ok := segment.TruncatedColumnID(column, g); ok && g.Nests(unit) && has(id) {
@@ -151,8 +152,9 @@ func (sp *Segment) truncated(e plan.Expr) plan.Expr {
 	})
 }
 
-// chooseTruncated plans x on hidden columns. It returns false if there are none or they save
-// nothing. Star-tree records always use them, because they lack the original column.
+// chooseTruncated plans x on the hidden columns of a timestamp index. It returns false if there are
+// none or they save nothing. Star-tree records always use them, because they lack the original
+// column.
 func (s *ExprPlan) chooseTruncated(sp *Segment, x *Expr, rows float64) bool {
 	e := sp.truncated(x.Expr)
 	if e == x.Expr {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Gather is kernel.Gather for the values of a dictionary, which may be packed.
+// Gather is like kernel.Gather, but reads the values of a dictionary, which may be packed.
 func Gather(vals *segment.Values, ids []uint32, dst *column.Vector) {
 	if !vals.Packed() {
 		kernel.Gather(vals.Whole(), ids, dst)

@@ -31,7 +31,8 @@ func putRecord(c *fn.Call, i int) error {
 	names := c.List(0, i)
 	var b []byte
 	nested := false
-	for k := range min(names.N, len(c.Args)-1) { // the counts can differ in a direct call
+	// The numbers of names and fields can differ if a user calls the function directly.
+	for k := range min(names.N, len(c.Args)-1) {
 		b = column.AppendRecord(b, string(names.Bytes(k)), c.Args[k+1].Value(i))
 		nested = nested || c.Args[k+1].Type.ID == schema.TypeRecord
 	}

@@ -76,7 +76,7 @@ func seriesInt(ctx *fn.Context, args []column.Value) (*column.Batch, error) {
 		}
 		next := x + by
 		if (next > x) != (by > 0) {
-			break // wrapped around
+			break // int64 overflow
 		}
 		x = next
 	}

@@ -138,7 +138,7 @@ func TestConstArguments(t *testing.T) {
 	f("extract", fntest.Texts("hour", "day"), fntest.Ints(schema.Timestamp, 1_718_454_645_000_000, 5))
 }
 
-// TestNoAllocations guards the loops that dashboards run for each row.
+// TestNoAllocations checks that the functions that are common in dashboard queries do not allocate.
 func TestNoAllocations(t *testing.T) {
 	n := 4096
 	a, b, ts := column.New(schema.Int64, n), column.New(schema.Float64, n), column.New(schema.Timestamp, n)
@@ -217,7 +217,7 @@ func BenchmarkFunctions(b *testing.B) {
 	b.Run("lower", func(b *testing.B) { benchmarkFunc(b, "lower", s) })
 }
 
-// BenchmarkDistance measures from a constant point to a column of points.
+// BenchmarkDistance benchmarks the distance from a constant point to a column of points.
 func BenchmarkDistance(b *testing.B) {
 	const n = 4096
 	points := column.New(schema.Bytea, n)

@@ -34,9 +34,9 @@ var seedWords = []string{
 	"http://www.a.org/b/c?d=e#f", `{"type":"Point","coordinates":[1,2]}`, `"$.a" = 1`, "%s", "",
 }
 
-// seedArguments holds the arguments of functions for which the search finds no valid call. A key
-// is a prefix of function names, and bytea is given in hex.
-// An empty or missing argument is left to the search.
+// seedArguments supplies valid arguments for the functions for which seedFinder finds none. Each
+// key is a function name prefix, and bytea values are in hex. seedFinder fills in empty or missing
+// arguments.
 var seedArguments = map[string][]string{
 	"convert_":               {"", "UTF8"},
 	"datetimeconvert":        {"", "1:MILLISECONDS:EPOCH", "1:HOURS:EPOCH", "1:HOURS"},
@@ -68,8 +68,8 @@ func seedArgumentsOf(name string) []string {
 
 // noValidCall lists the functions that cannot succeed in this test. They get ordinary arguments.
 var noValidCall = []string{
-	"pg_export_snapshot", "pg_notify", // use the session if there is one
-	"vector_similarity", // is replaced by the planner
+	"pg_export_snapshot", "pg_notify", // need a session
+	"vector_similarity", // the planner replaces it
 }
 
 // polymorphicTypes are substituted for pseudo types.

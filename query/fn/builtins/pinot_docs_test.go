@@ -22,7 +22,8 @@ func TestPinotPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(builtinRegistry().Pinot)), func(name string) bool {
-		part := func(prefix string) bool { return strings.HasPrefix(name, prefix) } // internal helpers
+		// Exclude operators and internal helper functions from the page.
+		part := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
 		return isOperator(name) || part("jsonextractas") || part("funnel") || part("datetimeconvert") && strings.HasSuffix(name, "long") ||
 			slices.Contains([]string{"extractfield", "toprecision", "idsetof", "stunionof", "fasthllbytes"}, name)
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// eachPinotFunc calls f with each function of the Pinot dialect once, and the types that it takes.
+// eachPinotFunc calls f once for each function of the Pinot dialect, with its argument types.
 func eachPinotFunc(f func(def *fn.Func, args []schema.Type)) {
 	seen := map[*fn.Func]bool{}
 	for _, list := range builtinRegistry().Pinot {
@@ -40,8 +40,8 @@ func eachPinotFunc(f func(def *fn.Func, args []schema.Type)) {
 	}
 }
 
-// A fragment identifies a function by name and argument types. A function that does not resolve to
-// itself could not be pushed down to servers.
+// Plan fragments identify a function by its name and argument types. Resolving these must yield the
+// same function again, or the function could not be pushed down to servers.
 func TestPinotFunctionsAreFoundByServers(t *testing.T) {
 	eachPinotFunc(func(def *fn.Func, args []schema.Type) {
 		if found, castTo, err := Resolve(def.Name, args, fn.Pinot); err != nil || found != def || !slices.Equal(castTo, args) {
@@ -107,7 +107,7 @@ func TestPinotFunctionsByVector(t *testing.T) {
 				}
 			}
 			if err := def.Eval(ctx, args, rows, sel, &out); def.Name == "idsetof" && errors.Is(err, fn.ErrWide) {
-				return // its Bloom filters take megabytes
+				return // each result is a Bloom filter of several megabytes
 			} else if err != nil || out.N != rows {
 				t.Fatalf("%s, round %d: %d rows, %v", signature(def.Name, types), round, out.N, err)
 			}

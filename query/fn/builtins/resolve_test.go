@@ -44,7 +44,7 @@ func TestResolve(t *testing.T) {
 	}
 	f("+", "int4 int4", "int4 int4", "int4")
 	f("+", "int4 int8", "int8 int8", "int8")
-	f("+", "int2 int4", "int2 int4", "int4") // same storage kind
+	f("+", "int2 int4", "int2 int4", "int4") // no cast: both are stored as int32
 	f("+", "int4 unknown", "int4 int4", "int4")
 	f("+", "unknown float8", "float8 float8", "float8")
 	f("+", "int4 numeric", "numeric numeric", "numeric")

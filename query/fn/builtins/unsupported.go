@@ -18,8 +18,9 @@ import (
 //go:embed data/signatures.txt
 var signatureList string
 
-// postgresOverloads holds the overloads of signatureList by name. Their functions cannot be
-// called. An overload with a type that has no values here is left out, because no call matches it.
+// postgresOverloads holds the overloads of signatureList by name, for error reporting only. They
+// have no implementation. Overloads with argument types that Alluvium lacks are omitted, because no
+// call can match them.
 var postgresOverloads = sync.OnceValue(func() map[string][]fn.Overload {
 	m := map[string][]fn.Overload{}
 	for line := range strings.Lines(signatureList) {
@@ -44,9 +45,9 @@ var postgresOverloads = sync.OnceValue(func() map[string][]fn.Overload {
 })
 
 // UnsupportedName returns an error with SQLSTATE 0A000 if PostgreSQL has a function of that name,
-// and nil otherwise. Call it for a name that does not exist here.
+// and nil otherwise. Call it for a function name that Alluvium does not have.
 func UnsupportedName(name string) error {
-	// The name of a type can be called, as a cast.
+	// PostgreSQL also accepts a type name as a function-style cast.
 	if _, ok := postgresOverloads()[name]; ok || pgtype.PGTypesByName()[name] != nil {
 		return sqlerr.Unsupported("the " + noun(name) + " " + name)
 	}
@@ -54,7 +55,8 @@ func UnsupportedName(name string) error {
 }
 
 // UnsupportedOverload returns an error with SQLSTATE 0A000 if PostgreSQL accepts a call, and nil
-// otherwise. Call it when no overload matches here, to tell a missing feature from a mistake.
+// otherwise. Call it when no Alluvium overload matches, to distinguish a missing feature from a
+// user error.
 func UnsupportedOverload(name string, args []schema.Type) error {
 	args = slices.Clone(args)
 	for i := range args {

@@ -107,7 +107,8 @@ func (c *castArgs) live(i int) bool {
 	return (c.sel == nil || c.sel.Get(i)) && !c.v.IsNull(i)
 }
 
-// each calls f for each live row and appends NULL for the others. f must append one value.
+// each calls f for each selected non-NULL row, and appends NULL for the other rows. f must append
+// one value.
 func (c *castArgs) each(f func(i int) error) error {
 	row := fn.Call{Ctx: c.ctx, Args: []*column.Vector{c.v}, Out: c.out}
 	defer row.Release()
@@ -225,8 +226,9 @@ func scalarConversion(from, to schema.Type) (converter, error) {
 	return castFromText, nil
 }
 
-// castJSONToJSONB accepts every json value. jsonb operators apply this cast implicitly to json
-// columns, where one stored \u0000 would otherwise fail every query. Writes check the result.
+// castJSONToJSONB converts json to jsonb without rejecting values such as \u0000. jsonb operators
+// apply this cast implicitly to json columns, so one such stored value would otherwise fail every
+// query. The result is validated only when it is written to a table.
 func castJSONToJSONB(c *castArgs) error {
 	return c.each(func(i int) error {
 		doc, err := textio.ParseJSONB(c.v.Bytes(i))
@@ -267,7 +269,8 @@ func castFromText(c *castArgs) error {
 	})
 }
 
-// castSame copies values of one representation and applies modifiers.
+// castSame casts between types with the same storage representation. It copies the values and
+// applies type modifiers, such as the length of varchar(n).
 func castSame(c *castArgs) error {
 	if c.v.Kind() != schema.KindBytes {
 		kernel.Concat(c.out, c.v)

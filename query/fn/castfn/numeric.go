@@ -222,7 +222,8 @@ func fitRow(v *column.Vector, i int, to schema.Type) (column.Value, error) {
 	return pgtype.FitDecimal(decimalAt(v, i), to)
 }
 
-// fitFloat keeps the significant digits that the float type guarantees.
+// fitFloat converts a float to a numeric, keeping only the significant digits that the float type
+// guarantees.
 func fitFloat(f float64, digits int, to schema.Type) (column.Value, error) {
 	return textio.ParseNumeric(strconv.FormatFloat(f, 'g', digits, 64), to)
 }

@@ -36,7 +36,7 @@ func timeConversion(from, to schema.TypeID) converter {
 	return nil
 }
 
-// int64s applies f to each live row of src and appends the results.
+// int64s applies f to each selected non-NULL row of src and appends the results.
 func (c *castArgs) int64s(src []int64, f func(int64) (int64, error)) error {
 	return c.each(func(i int) error {
 		x, err := f(src[i])
@@ -60,7 +60,9 @@ func castZoned(shift func(*time.Location, int64) int64) converter {
 		return c.int64s(c.v.Int64s, func(x int64) (int64, error) {
 			shifted := shift(loc, x)
 			if pgtime.Finite(shifted) && shifted < pgtime.MinTimestamp {
-				// PostgreSQL compares such values across the two types without converting them.
+				// The result is before the earliest timestamp. Report that as unsupported rather
+				// than out of range, because PostgreSQL can compare such a timestamp with a
+				// timestamptz without converting it.
 				return 0, sqlerr.Unsupported("converting the time zone of a timestamp on November 24, 4714 BC")
 			}
 			return pgtime.CheckTimestamp(shifted)

@@ -44,7 +44,7 @@ func commonOf(args []schema.Type) schema.Type {
 	return schema.Text
 }
 
-// extreme returns greatest (sign 1) or least (sign -1). Both ignore NULLs.
+// extreme returns the implementation of GREATEST (sign 1) or LEAST (sign -1). Both ignore NULLs.
 func extreme(sign int) fn.RowFunc {
 	return func(c *fn.Call, i int) error {
 		var best *column.Vector

@@ -88,8 +88,8 @@ func Run(t *testing.T, register func(*fn.Registry), cases string) {
 	}
 }
 
-// CheckBatch checks that the vectorized paths of the strict function f return the same values, or
-// fail, like one call per row with constant arguments.
+// CheckBatch checks that evaluating the strict function f on a whole batch gives the same values
+// and errors as calling it once per row with constant arguments.
 func CheckBatch(t *testing.T, ctx *fn.Context, f *fn.Func, args ...*column.Vector) {
 	t.Helper()
 	n, results := args[0].N, []*column.Vector{{}}

@@ -43,8 +43,9 @@ func Selection(n int, set ...int) column.Bitmap {
 	return b
 }
 
-// ClusteredTimes returns n timestamps, some NULL, at distances of all magnitudes from the Unix epoch
-// and from the end of daylight saving time on Lord Howe Island in 2024.
+// ClusteredTimes returns n random timestamps, some of them NULL. They cluster around two points, at
+// offsets of all magnitudes: the Unix epoch, and the end of daylight saving time on Lord Howe
+// Island in 2024.
 func ClusteredTimes(r *rand.Rand, t schema.Type, n int) *column.Vector {
 	v := column.New(t, n)
 	for range n {

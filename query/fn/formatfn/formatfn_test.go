@@ -42,7 +42,8 @@ func TestFunctions(t *testing.T) {
 	`)
 }
 
-// TestFormatBatch checks that reusing the text of a period does not change any field.
+// TestFormatBatch checks for every template field that the result cache of timeFormatter gives the
+// same text as formatting each row separately.
 func TestFormatBatch(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, typ := range []schema.Type{schema.Timestamp, schema.TimestampTZ} {

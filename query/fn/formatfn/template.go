@@ -11,7 +11,7 @@ import (
 // tplToken is a field of a date-time template with its modifiers, or literal text.
 type tplToken struct {
 	field   string // canonical, upper case; "" for literal text
-	written string // as written, or the literal text
+	written string // the field in its original case, or the literal text
 	fill    bool   // FM: no padding
 	th      string // "TH" or "th" after the field
 }

@@ -50,7 +50,8 @@ func fieldResolution(field string) int64 {
 	switch field {
 	case "MS", "US", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6":
 		return 1
-	case "SS", "SSSS", "SSSSS", "TZ": // A zone can change its name and keep its offset.
+	// TZ belongs here because a time zone can change its abbreviation without changing its offset.
+	case "SS", "SSSS", "SSSSS", "TZ":
 		return pgtime.MicrosPerSecond
 	case "MI":
 		return pgtime.MicrosPerMinute

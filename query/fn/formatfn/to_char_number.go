@@ -43,7 +43,7 @@ type numFormat struct {
 	tokens    []string // 9 0 . , S MI PL SG PR TH th RN or literal text
 	ints      int      // digit positions before the point
 	fracs     int
-	zeroFrom  int // first 0 position before the point, ints when there is none
+	zeroFrom  int // position of the first 0 before the point, or ints if none
 	lastZero  int // number of fraction digits that FM keeps
 	shift     int // digits after V
 	fill      bool
@@ -114,7 +114,7 @@ func (f *numFormat) add(tok string, afterV *bool) error {
 		f.fill = true
 		return nil
 	case "B", "C":
-		return nil // PostgreSQL prints nothing for them either
+		return nil // PostgreSQL also ignores these patterns
 	case "EEEE":
 		f.sci = true
 		return nil

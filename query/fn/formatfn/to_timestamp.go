@@ -33,7 +33,7 @@ type templateReader struct {
 	h12    bool
 	pm     int // 0 unknown, 1 AM, 2 PM
 	mi, ss int
-	ms, us int64 // both in µs; they add up
+	ms, us int64 // the MS and US fields, both in µs; they are summed
 	bc     bool
 	cc     int
 	julian int64
@@ -46,7 +46,8 @@ type templateReader struct {
 	// shortYear is true if the year had at most two digits, so that CC can complete it.
 	shortYear   bool
 	weekOfMonth int
-	// step is the number of microseconds to which FF1 to FF6 round, and 0 without them.
+	// step is the rounding unit in microseconds that an FF1 to FF6 field selects, or 0 if the
+	// template has none.
 	step int64
 }
 
@@ -448,8 +449,8 @@ func (r *templateReader) dayValue() (int64, error) {
 	return pgtime.DayNumber(y, m, d), nil
 }
 
-// year returns the astronomical year, in which 0 is 1 BC. That is also the year of a template
-// without one.
+// year returns the astronomical year, in which 0 means 1 BC. If the template has no year field, the
+// result is 0.
 func (r *templateReader) year() int64 {
 	y, century := r.y, int64(max(r.cc, -r.cc))
 	bc := r.bc != (r.cc < 0)

@@ -173,7 +173,8 @@ type constGeos [2]*geo.Geometry
 
 // geoPair decodes both arguments. A constant is decoded once per batch.
 func geoPair(c *fn.Call, i int) (a, b *geo.Geometry, err error) {
-	// Two shapes are compared edge by edge, without checks for cancellation.
+	// Comparing two shapes takes quadratic time and cannot be canceled, so limit the number of edge
+	// pairs.
 	const pointBytes, maxEdgePairs = 16, 1 << 30
 	if fn.MulSize(c.ArgSize(0, i)/pointBytes, c.ArgSize(1, i)/pointBytes) > maxEdgePairs {
 		return nil, nil, sqlerr.New("54000", "the geometries have too many points to be compared")

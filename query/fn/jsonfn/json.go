@@ -123,7 +123,7 @@ func stringArrayArg(c *fn.Call, k, i int) []string {
 	return out
 }
 
-// stringArgs returns the text arguments from k on.
+// stringArgs returns the text arguments starting at index k.
 func stringArgs(c *fn.Call, k, i int) []string {
 	var out []string
 	for ; k < len(c.Args); k++ {

@@ -56,8 +56,9 @@ func newPathCall(c *fn.Call, i int, silent, zone bool) (*pathCall, error) {
 	}
 	fanOut := jsonPathFanOut(p.Root(), 1)
 	if fanOut > 1 {
-		// The library builds its sequences outside the memory budget. Each item has at least one
-		// byte in the document, and takes an interface value in a slice that grows by doubling.
+		// The jsonpath library does not account for the memory of its result sequences, so estimate
+		// it in advance. Each item occupies at least one byte of the document, and costs an
+		// interface value in a slice that grows by doubling.
 		const itemBytes = 32
 		fanOut = jsonPathFanOut(p.Root(), plainJSONDepth(inputs))
 		if err := c.Reserve(fn.MulSize(fanOut, inputBytes*itemBytes)); err != nil {

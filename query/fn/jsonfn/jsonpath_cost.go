@@ -17,7 +17,8 @@ const (
 	comparisonCost   = 50
 	// like_regex compiles its pattern for each item.
 	patternByteCost = 50
-	// No predicate over a smaller input comes near maxPredicateCost.
+	// minCostlyInputBytes is the input size below which the check is skipped, because no predicate
+	// can approach maxPredicateCost.
 	minCostlyInputBytes = 16 << 10
 )
 
@@ -204,7 +205,8 @@ func (c *predicateCostChecker) eachSubscripted(item any, subscript ast.Node, f f
 	unwrapItem(item, f)
 }
 
-// constantIndex evaluates sums and differences of integers, integer variables and last.
+// constantIndex evaluates an array subscript that consists of sums and differences of integers,
+// integer variables and the keyword "last".
 func (c *predicateCostChecker) constantIndex(node ast.Node, last int64) (index int64, ok bool) {
 	if node == nil || node.Next() != nil {
 		return 0, false

@@ -74,8 +74,9 @@ func registerJSONModify(r *fn.Registry) {
 			b, err := jsonb.Decode(c.Bytes(1, i))
 			return func(a any) (any, error) { return concatJSON(a, b), nil }, err
 		})
-		// A stream column that is declared as jsonb has type json. Without this overload, json ||
-		// literal would concatenate strings, as in PostgreSQL.
+		// In a stream table, a column that is declared as jsonb has type json, so accept json
+		// operands too. Otherwise json || 'literal' would resolve to string concatenation, as it
+		// does in PostgreSQL.
 		if name == "||" {
 			r.AddSignature(f, schema.JSON, schema.JSON)
 		}
@@ -156,7 +157,8 @@ func (p *pathEdit) step(v any, depth int) (any, error) {
 	if depth >= len(p.path) {
 		return v, nil
 	}
-	if p.elements.IsNull(depth) { // as in PostgreSQL, only if the path leads this far
+	// As in PostgreSQL, a NULL path element is an error only if the traversal reaches it.
+	if p.elements.IsNull(depth) {
 		return nil, sqlerr.New("22004", "path element at position %d is null", depth+1)
 	}
 	switch v := v.(type) {

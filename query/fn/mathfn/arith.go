@@ -23,7 +23,7 @@ var (
 // arith holds the implementations of a binary operator for each numeric type.
 type arith struct {
 	name  string
-	int32 func(x, y int64) (int64, error) // also int2: checked against the type's bounds
+	int32 func(x, y int64) (int64, error) // also used for int2; results are range-checked
 	int64 func(x, y int64) (int64, error)
 	dec   numericOp
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// ArithOp is an arithmetic operator with a vectorized loop. The loop only notes that some row
-// overflowed; a second pass checks whether that row is live.
+// ArithOp is an arithmetic operator with a vectorized loop. The loop only records that some row
+// overflowed. A second pass then checks whether that row is selected and non-NULL.
 type ArithOp uint8
 
 // The vectorized operators.

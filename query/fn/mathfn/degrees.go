@@ -27,7 +27,7 @@ func sinTo30(x float64) float64 { return math.Sin(x*degree) / sin30 / 2 }
 
 func cosTo60(x float64) float64 { return 1 - (1-math.Cos(x*degree))/oneMinusCos60/2 }
 
-// sinQuadrant and cosQuadrant take 0 to 90 degrees.
+// sinQuadrant returns the sine of an angle from 0 to 90 degrees. cosQuadrant has the same domain.
 func sinQuadrant(x float64) float64 {
 	if x <= 30 {
 		return sinTo30(x)

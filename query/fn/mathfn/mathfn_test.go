@@ -89,8 +89,9 @@ func TestFloatDivisionErrors(t *testing.T) {
 	}
 }
 
-// TestRoundedQuotient compares both forms of a fused function with dividing and then rounding. The
-// quotients are next to multiples of 1/2, where rounding twice matters.
+// TestRoundedQuotient checks that the fused round(x / y) and its variants, on both Decimals and
+// scaled integers, match a separate division and rounding. The quotients are close to multiples of
+// 1/2, where double rounding matters.
 func TestRoundedQuotient(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	scaledRuns := 0

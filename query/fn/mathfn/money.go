@@ -11,7 +11,7 @@ import (
 var errMoneyRange = sqlerr.New(sqlerr.NumericOutOfRange, "money out of range")
 
 // RegisterMoney registers the money operators. It is separate from Register because its overloads
-// of + and - come after those of other families.
+// of + and - must be registered after those of other function families.
 func RegisterMoney(r *fn.Registry) {
 	r.Row("+(money,money) money", func(c *fn.Call, i int) error { return putMoneySum(c, c.Int64(0, i), c.Int64(1, i)) })
 	r.Row("-(money,money) money", func(c *fn.Call, i int) error {

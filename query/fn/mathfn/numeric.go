@@ -130,7 +130,8 @@ func factorial(c *fn.Call, i int) error {
 	return c.PutNumeric(column.Numeric{Coef: new(big.Int).MulRange(1, max(n, 1))}, c.Ctx.Canceled())
 }
 
-// roundNumeric rounds half away from zero; negative digits round before the point.
+// roundNumeric rounds half away from zero. A negative number of digits rounds to the left of the
+// decimal point.
 func roundNumeric(n column.Numeric, digits int) column.Numeric {
 	digits = min(max(digits, -column.MaxWholeDigits-1), column.MaxNumericScale)
 	return nonNegativeScale(n.Rescale(digits))

@@ -8,8 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// fuseWithDivision lets f, which rounds a numeric to an integer, compute f(x / y) in one step. Numeric
-// division has no scaled form because each quotient has its own scale, but the rounded quotient has.
+// fuseWithDivision lets f, which rounds a numeric to an integer, compute f(x / y) in one step.
+// Numeric division alone cannot use scaled int64 arithmetic, because each quotient has its own
+// scale. The rounded quotient always has scale 0, so it can.
 func fuseWithDivision(r *fn.Registry, f *fn.Func, mode column.Rounding, round func(column.Numeric) column.Numeric) {
 	op := numericOp{
 		narrow: func(x, y column.Decimal) (column.Decimal, error) {
@@ -38,9 +39,10 @@ func fuseWithDivision(r *fn.Registry, f *fn.Func, mode column.Rounding, round fu
 	f.Fused = map[*fn.Func]*fn.Func{division: &fused}
 }
 
-// maxExactOperand bounds the integers n and d for which rounding n/d twice, first as numeric division
-// does, equals rounding it once. The division errs by at most n/d × 10^-16 / 2, which is less than
-// 1/(2d), the least distance between n/d and any other multiple of 1/2.
+// maxExactOperand is the largest integer operand for which double rounding is harmless: rounding
+// the result of the numeric division n/d gives the same integer as rounding the exact quotient. The
+// division error is at most n/d × 10^-16 / 2. That is less than 1/(2d), the minimum distance
+// between n/d and any other multiple of 1/2.
 const maxExactOperand = 1e16 - 1
 
 // scaledRoundedQuotient sets dst to the rounded quotients of scaled integers. It returns false unless

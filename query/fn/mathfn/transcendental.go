@@ -30,13 +30,13 @@ func resultScale(least int, args ...column.Numeric) int {
 // precision converts decimal digits to bits and adds guard bits.
 func precision(digits int) uint { return uint(max(digits, 0)*10/3) + 128 }
 
-// bigFloat returns n with a precision in bits.
+// bigFloat converts n to a big.Float with the given precision in bits.
 func bigFloat(n column.Numeric, prec uint) *big.Float {
 	f := new(big.Float).SetPrec(prec).SetInt(n.Coef)
 	return f.Quo(f, new(big.Float).SetPrec(prec).SetInt(column.Pow10(n.Scale)))
 }
 
-// fromBigFloat rounds to a scale.
+// fromBigFloat converts a big.Float to a numeric, rounded to the given scale.
 func fromBigFloat(f *big.Float, scale int) column.Numeric {
 	shifted := new(big.Float).SetPrec(f.Prec()).SetInt(column.Pow10(scale + 1))
 	b, _ := shifted.Mul(shifted, f).Int(nil)
@@ -236,7 +236,7 @@ func powReal(x, y, whole column.Numeric) (column.Numeric, error) {
 	neg := x.Coef.Sign() < 0 && whole.Coef.Bit(0) == 1
 	x.Coef = new(big.Int).Abs(x.Coef)
 	l := y.Float64() * lnFloat(x)
-	// Near 1, lnFloat has no correct digits, and ln x is x - 1.
+	// Very close to 1, lnFloat has no correct digits, so approximate ln x by x - 1.
 	switch rest := kernel.AddNumeric(x, column.Numeric{Coef: big.NewInt(-1)}); {
 	case rest.Coef.Sign() == 0 && !neg:
 		return x.Rescale(resultScale(minDigits, x, y)), nil

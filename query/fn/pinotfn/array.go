@@ -251,7 +251,8 @@ func joinElements(c *fn.Call, i int) error {
 	return c.EndRow()
 }
 
-// valueIn keeps the elements that are among the other arguments.
+// valueIn implements VALUEIN(array, v1, v2, …), which keeps the array elements that equal one of
+// the values.
 func valueIn(c *fn.Call, i int) error {
 	for v, j, to := c.ElementRange(0, i); j < to; j++ {
 		if err := c.CountSteps(len(c.Args)); err != nil {

@@ -74,7 +74,7 @@ var charsets = map[string]encoding.Encoding{
 	"UTF-16BE": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), "UTF-16LE": unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
 }
 
-// replaceUnencodable replaces every code point at or above limit with other.
+// replaceUnencodable replaces every code point at or above limit with the given substitute.
 func replaceUnencodable(b []byte, limit, other rune) []byte {
 	return bytes.Map(func(r rune) rune {
 		if r >= limit {

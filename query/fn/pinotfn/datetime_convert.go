@@ -55,7 +55,8 @@ func convertLoop(c *fn.Call, times []int64) bool {
 			times[i] = t.in.millis(x)
 		}
 	}
-	if t.clock == nil && !slices.ContainsFunc(times, func(ms int64) bool { return ms < 0 }) { // negative times truncate toward 0
+	// Negative times need the slow path, because they truncate toward zero.
+	if t.clock == nil && !slices.ContainsFunc(times, func(ms int64) bool { return ms < 0 }) {
 		truncAll(times, t.grain, 0)
 	} else {
 		for i, ms := range times {
@@ -70,7 +71,7 @@ func convertLoop(c *fn.Call, times []int64) bool {
 	return true
 }
 
-// timeConvert implements TIMECONVERT(time, its unit, the unit of the result).
+// timeConvert implements TIMECONVERT(time, input unit, output unit).
 func timeConvert(c *fn.Call, i int) (func(int64) int64, error) {
 	in, err := parseTimeUnit(c.Str(1, i))
 	if err != nil {
@@ -196,7 +197,8 @@ func (f *convertFormat) count(ms int64) int64 {
 // timeConverter holds the parsed format and granularity arguments of DATETIMECONVERT.
 type timeConverter struct {
 	in, out convertFormat
-	// A bucket is size units long, which is grain ms.
+	// size is the bucket width in the granularity's unit, and grain is the same width in
+	// milliseconds.
 	size, grain int64
 	unit        timeUnit
 	// clock is the zone whose local time aligns the buckets. If it is nil, they are aligned to the

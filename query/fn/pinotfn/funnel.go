@@ -110,7 +110,7 @@ func (f *funnel) setOption(option string) error {
 		return nil
 	}
 	if digits, ok := strings.CutPrefix(option, "MAXSTEPDURATION="); ok {
-		if f.gap, _ = strconv.ParseInt(digits, 10, 64); f.gap > 0 { // otherwise rejected below
+		if f.gap, _ = strconv.ParseInt(digits, 10, 64); f.gap > 0 { // an invalid value is rejected below as an unknown mode
 			return nil
 		}
 	}

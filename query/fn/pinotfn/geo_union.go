@@ -30,7 +30,9 @@ func unionOf(c *fn.Call, i int) error {
 			encoded = append(encoded, v.Bytes(j))
 		}
 	}
-	slices.SortFunc(encoded, bytes.Compare) // the rounding of intersections depends on the order
+	// Sort for a deterministic result, because the rounding of intersection points depends on the
+	// input order.
+	slices.SortFunc(encoded, bytes.Compare)
 	parts := make([]geo.Geometry, len(encoded))
 	for k, b := range encoded {
 		g, err := geofn.ParseGeo(b)

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/geofn/h3"
 )
 
-// maxDiskRadius bounds gridDisk: such a disk has 750,000 cells.
+// maxDiskRadius limits the radius of gridDisk. A disk of this radius has about 750,000 cells.
 const maxDiskRadius = 500
 
 func registerPinotH3(r *fn.Registry) {

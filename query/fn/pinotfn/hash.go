@@ -103,7 +103,7 @@ func registerMurmur(r *fn.Registry) {
 		return int32(h >> 32)
 	}
 	r.PinotRow("murmurhash3x64bit32(bytea,int4) int4", func(c *fn.Call, i int) error { return c.PutInt32(upper(c, i)) })
-	// Pinot returns the same 32 bits as a LONG.
+	// Despite the name, Pinot returns the 32-bit hash here, widened to a LONG.
 	r.PinotRow("murmurhash3x64bit64(bytea,int4) int8", func(c *fn.Call, i int) error { return c.PutInt64(int64(upper(c, i))) })
 	r.PinotRow("murmurhash3x64bit128(bytea,int4) bytea", func(c *fn.Call, i int) error {
 		first, second := earlyMurmur3(c.Bytes(0, i), c.Int32(1, i))

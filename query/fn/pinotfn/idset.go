@@ -82,10 +82,13 @@ type decodedIDs struct {
 // much cheaper than decoding it.
 var idSetCache = sync.Pool{New: func() any { return new(decodedIDs) }}
 
-// load decodes text into d unless it is already cached, and checks that the set matches type of.
+// load decodes a serialized ID set into d, unless d already holds it. It also checks that the set
+// can hold values of the given type.
 func (d *decodedIDs) load(ctx *fn.Context, text []byte, of schema.Type) (err error) {
 	if d.set == nil || !bytes.Equal(d.text, text) {
-		if err := ctx.CheckMemory(int64(fn.MulSize(len(text), 12))); err != nil { // an isolated LONG takes 22 bytes serialized, but a whole bitmap decoded
+		// Decoding can expand the set: an isolated LONG is serialized in 22 bytes, but needs its
+		// own bitmap in memory.
+		if err := ctx.CheckMemory(int64(fn.MulSize(len(text), 12))); err != nil {
 			return err
 		}
 		var b []byte

@@ -28,7 +28,7 @@ var pinotResults = map[string]string{
 	"BOOLEAN": "bool", "TIMESTAMP": "timestamp", "STRING": "text", "JSON": "json", "BYTES": "bytea",
 }
 
-// TypeByName returns the type of one of Pinot's names, such as LONG or INT_ARRAY.
+// TypeByName returns the type for a Pinot type name such as LONG or INT_ARRAY.
 func TypeByName(name string) (schema.Type, bool) {
 	elem, list := strings.CutSuffix(strings.ToUpper(name), "_ARRAY")
 	t, ok := pgtype.ByInternalName[pinotResults[elem]]
@@ -54,8 +54,8 @@ var pinotVariants = []string{"fast", "firstmatch", "fory"}
 
 func pinotVariant(suffix string) bool { return suffix == "" || slices.Contains(pinotVariants, suffix) }
 
-// TypedVariant returns the name of the function variant whose result type the argument value arg
-// selects.
+// TypedVariant returns the name of the internal variant of a function for a given result type. arg
+// is the value of the argument that selects the type (see TypeArgIndex).
 func TypedVariant(name, arg string) (string, error) {
 	if strings.HasPrefix(name, "datetimeconvert") {
 		f, err := parseConvertFormat(arg)

@@ -13,9 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/jsonfn"
 )
 
-// dollarPath is a JSON path as Pinot's functions take it: $.a['b'][0], wildcards, slices,
-// several names or positions, .. for any depth, filters such as [?(@.n > 1 && @.on)], and
-// length() at the end.
+// dollarPath is a parsed JSON path in the syntax of Pinot's functions, such as $.a['b'][0]. It
+// supports wildcards, slices, unions, recursive descent (..), filters such as [?(@.n > 1 && @.on)],
+// and a trailing length().
 type dollarPath struct {
 	steps []pathStep
 	// plain is true if every step is a single key or index. The steps are then listed in keys.
@@ -44,7 +44,7 @@ type pathTest struct {
 	literal []byte
 }
 
-// maxPathBytes bounds a path, and with it how deep its filters nest.
+// maxPathBytes limits the length of a path, and thereby the nesting depth of its filters.
 const maxPathBytes = 4096
 
 func parseDollarPath(text string) (*dollarPath, error) {

@@ -95,7 +95,8 @@ func registerTupleFunctions(r *fn.Registry) {
 	}
 }
 
-// registerSketchBuilder registers a function that gives the sketch of one value, with an optional size.
+// registerSketchBuilder registers a function that builds a sketch from a single value, with an
+// optional size argument.
 func registerSketchBuilder(r *fn.Registry, name, sizeName string, least, usual, most int, open func(size int) sketch.Sketch) {
 	for _, sig := range optionalSignatures(name, "anynonarray", "bytea null", "int4") {
 		r.PinotRow(sig, func(c *fn.Call, i int) error {

@@ -89,7 +89,9 @@ func timeLoop(def *fn.Func, k int, prepare timeStep) fn.EvalFunc {
 		f, err := prepare(&fn.Call{Ctx: ctx, Args: args}, 0)
 		switch {
 		case err != nil:
-			return byRow(ctx, args, n, sel, out) // raises the error only if a row is live
+			// Let the row-by-row path raise the error, which it does only for a selected non-NULL
+			// row.
+			return byRow(ctx, args, n, sel, out)
 		case def.Ret == schema.Int32:
 			mapMillis(fn.ResetValues[int32](out, def.Ret, n), args[k], f)
 		default:
@@ -170,7 +172,7 @@ func bucketed(size int64, back bool) timeStep {
 	}
 }
 
-// timeUnit is one of Java's units of time: num/den milliseconds.
+// timeUnit is a Java TimeUnit, with a length of num/den milliseconds.
 type timeUnit struct{ num, den int64 }
 
 func (u timeUnit) toMillis(x int64) int64 {
@@ -526,8 +528,8 @@ func registerPinotTimeLists(r *fn.Registry) {
 	}
 }
 
-// registerElementwise registers name as a function that applies the function single to each element
-// of argument k. A k of -1 means the last argument.
+// registerElementwise registers a function that applies an existing scalar function, given as
+// single, to each element of array argument k. A k of -1 means the last argument.
 func registerElementwise(r *fn.Registry, name, single string, k int) {
 	for _, o := range r.Pinot[single] {
 		at := (k + len(o.Args)) % len(o.Args)

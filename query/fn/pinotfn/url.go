@@ -79,7 +79,7 @@ func labels(host []byte, n int) []byte {
 	return host
 }
 
-// significant returns the host name from its first significant subdomain on.
+// significant returns the suffix of a host name that starts at its first significant subdomain.
 func significant(host []byte) []byte {
 	switch string(labels(host, 1)) {
 	case "com", "net", "org", "co":

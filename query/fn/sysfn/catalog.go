@@ -68,7 +68,8 @@ func registerCatalogInfo(r *fn.Registry) {
 	tree.EvalSet = emptyOf(tree.SetCols)
 }
 
-// emptySet is a placeholder until emptyOf has the function's columns.
+// emptySet is a temporary implementation for registering a set-returning stub. It is replaced by
+// emptyOf, which needs the result columns of the registered function.
 func emptySet(*fn.Context, []column.Value) (*column.Batch, error) { return &column.Batch{}, nil }
 
 func emptyOf(cols []fn.SetCol) fn.SetFunc {
@@ -93,7 +94,7 @@ func registerVisible(r *fn.Registry) {
 }
 
 func registerDefinitions(r *fn.Registry) {
-	// Expressions of the catalog are stored as their text.
+	// The catalog stores expressions as SQL text, so they need no deparsing.
 	expr := func(c *fn.Call, i int) error {
 		// Tools recognize a serial column by comparing its default with the regclass of its
 		// sequence, which is unqualified if the search path finds it.

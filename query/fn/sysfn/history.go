@@ -43,7 +43,8 @@ func registerHistory(r *fn.Registry) {
 	})
 }
 
-// commitText returns a function of a commit number. It looks up each commit once per batch.
+// commitText returns a row function that takes a commit number. It looks up each commit once per
+// batch.
 func commitText(pick func(author, message string) string) func(*fn.Call, int) error {
 	return func(c *fn.Call, i int) error {
 		return withSession(c, func(s fn.Session) error {

@@ -217,7 +217,8 @@ func sizePretty(n int64) string {
 	units := []string{"bytes", "kB", "MB", "GB", "TB", "PB"}
 	limit := int64(10 * 1024)
 	abs := func(x int64) int64 { return max(x, -x) }
-	half := false // n is in half units from kB on
+	// For kB and larger units, n counts half units, so that it can be rounded.
+	half := false
 	for u, name := range units {
 		if abs(n) < limit || u == len(units)-1 {
 			if half {

@@ -7,11 +7,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// appendFlippedCase appends src to dst, changing the case of the 26 letters that start at first:
-// 'A' converts to lower case and 'a' to upper case. It returns false if src is not ASCII.
+// appendFlippedCase appends src to dst, converting ASCII letters to lower case if first is 'A', or
+// to upper case if first is 'a'. It returns false if src is not ASCII.
 func appendFlippedCase(dst, src []byte, first byte) ([]byte, bool) {
 	const ones, highBits = 0x0101010101010101, 0x8080808080808080
-	// Adding these sets the high bit of each byte that is at least first, or beyond the last letter.
+	// These constants test eight bytes at once. Adding atLeast sets the high bit of each byte >=
+	// first, and adding beyond sets it for each byte after the 26th letter.
 	atLeast, beyond := ones*uint64(0x80-first), ones*uint64(0x80-26-first)
 	for ; len(src) >= 8; src = src[8:] {
 		w := binary.LittleEndian.Uint64(src)
@@ -33,7 +34,7 @@ func appendFlippedCase(dst, src []byte, first byte) ([]byte, bool) {
 	return dst, true
 }
 
-// convertCase returns lower or upper. See appendFlippedCase for first.
+// convertCase returns the implementation of lower() if first is 'A', or of upper() if first is 'a'.
 func convertCase(first byte, convert func(rune) rune) fn.RowFunc {
 	return func(c *fn.Call, i int) error {
 		data, ok := appendFlippedCase(c.Out.Data, c.Bytes(0, i), first)

@@ -20,8 +20,9 @@ type LikePattern struct {
 	fold       bool
 }
 
-// longLikePart is the number of characters between two % above which the search for a part that
-// contains _ checks for cancellation.
+// longLikePart is a threshold on the length, in characters, of the part of a pattern between two %
+// wildcards. Searching for a longer part that contains _ can be slow, so that search checks for
+// cancellation.
 const longLikePart = 64
 
 // likePart is the part of a pattern between two % wildcards.
@@ -154,7 +155,7 @@ func (l *likePart) matchPrefix(b []byte) (int, bool) {
 	return at, true
 }
 
-// find returns what follows the first occurrence of the part.
+// find searches for the first occurrence of the part and returns the input after it.
 func (l *likePart) find(c *fn.Call, b []byte) ([]byte, bool, error) {
 	if l.wild == nil {
 		k := bytes.Index(b, l.text)

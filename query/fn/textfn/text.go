@@ -350,7 +350,7 @@ func registerTextTransforms(r *fn.Registry) {
 	r.Row("overlay(text,text,int4,int4) text", func(c *fn.Call, i int) error { return overlay(c, i, int64(c.Int32(3, i))) })
 }
 
-// PutReplaced appends b with every occurrence of from replaced by to.
+// PutReplaced appends the result of replace(b, from, to).
 func PutReplaced(c *fn.Call, b, from, to []byte) error {
 	n := bytes.Count(b, from)
 	if err := c.GrowOutput(len(b) - n*len(from) + fn.MulSize(n, len(to))); err != nil {
@@ -393,8 +393,8 @@ func translate(c *fn.Call, i int) error {
 	return c.EndRow()
 }
 
-// translation maps each character of from to the one at the same position in to. The first
-// occurrence wins.
+// translation returns the character mapping of translate(s, from, to). If a source character is
+// listed twice, its first mapping wins.
 func translation(from string, to []rune) map[rune]rune {
 	out := map[rune]rune{}
 	k := 0

@@ -275,7 +275,8 @@ func RegName(ctx *fn.Context, id schema.TypeID, oid uint32) (string, bool) {
 	return "", false
 }
 
-// formatList prints {a,b,…}; int2vector and oidvector print a b ….
+// formatList formats an array as {a,b,…}. The elements of int2vector and oidvector are separated by
+// spaces instead, without braces.
 func formatList(dst []byte, ctx *fn.Context, v *column.Vector, i int) []byte {
 	from, to := int(v.Offsets[i]), int(v.Offsets[i+1])
 	if !v.Type.List {

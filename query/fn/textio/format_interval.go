@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// AppendInterval appends an interval in a style.
+// AppendInterval formats an interval in the given IntervalStyle.
 func AppendInterval(dst []byte, style pgtype.IntervalStyle, iv column.Interval) []byte {
 	switch style {
 	case pgtype.IntervalVerbose:
@@ -21,7 +21,8 @@ func AppendInterval(dst []byte, style pgtype.IntervalStyle, iv column.Interval) 
 	return appendPostgresInterval(dst, iv)
 }
 
-// appendPostgresInterval appends 1 year 2 mons 3 days 04:05:06.
+// appendPostgresInterval formats an interval in the postgres style, as in "1 year 2 mons 3 days
+// 04:05:06".
 func appendPostgresInterval(dst []byte, iv column.Interval) []byte {
 	start := len(dst)
 	before := false // a previous field was negative, so a positive one gets a sign
@@ -82,8 +83,8 @@ func appendSeconds(dst []byte, s, us int64, width int) []byte {
 	return appendFraction(appendPadded(dst, max(s, -s), width), max(us, -us))
 }
 
-// appendVerboseInterval appends @ 1 year 2 mons 3 days 4 hours 5 mins 6 secs. The
-// first field decides the sign: a negative one ends the text with ago.
+// appendVerboseInterval formats an interval in the postgres_verbose style, as in "@ 1 year 2 mons 3
+// days 4 hours 5 mins 6 secs". If the first field is negative, the text ends with "ago".
 func appendVerboseInterval(dst []byte, iv column.Interval) []byte {
 	h, m, s, us := clockParts(iv.Micros)
 	dst = append(dst, '@')
@@ -132,8 +133,8 @@ func appendVerboseInterval(dst []byte, iv column.Interval) []byte {
 	return dst
 }
 
-// appendSQLInterval appends the standard's forms: 1-2, 3 4:05:06, and for mixed
-// ones +1-2 +3 +4:05:06.
+// appendSQLInterval formats an interval in the sql_standard style: "1-2" for year-month, "3
+// 4:05:06" for day-time, and "+1-2 +3 +4:05:06" for mixed intervals.
 func appendSQLInterval(dst []byte, iv column.Interval) []byte {
 	h, m, s, us := clockParts(iv.Micros)
 	y, mon := iv.Months/12, iv.Months%12
@@ -179,7 +180,7 @@ func appendSQLInterval(dst []byte, iv column.Interval) []byte {
 	return dst
 }
 
-// appendISOInterval appends P1Y2M3DT4H5M6S.
+// appendISOInterval formats an interval in the iso_8601 style, as in "P1Y2M3DT4H5M6S".
 func appendISOInterval(dst []byte, iv column.Interval) []byte {
 	if iv == (column.Interval{}) {
 		return append(dst, "PT0S"...)

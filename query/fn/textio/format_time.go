@@ -75,8 +75,8 @@ func AppendTimestamp(dst []byte, st pgtype.Styles, ts int64) []byte {
 	return appendTS(dst, st, ts, func(dst []byte) []byte { return dst })
 }
 
-// appendTimestampTZ appends an instant as wall clock time of a zone. ISO style
-// gives the zone's offset, the others its abbreviation.
+// appendTimestampTZ formats an instant as local time in a time zone. The ISO DateStyle ends with
+// the UTC offset, and other styles with the zone abbreviation.
 func appendTimestampTZ(dst []byte, st pgtype.Styles, ts int64, loc *time.Location) []byte {
 	off, utc := int64(0), ts
 	if pgtime.Finite(ts) {
@@ -112,7 +112,8 @@ func appendTS(dst []byte, st pgtype.Styles, ts int64, zone func([]byte) []byte) 
 	return dst
 }
 
-// appendPostgresTimestamp appends Tue Jan 02 03:04:05 2024, or Tue 02 Jan … for DMY.
+// appendPostgresTimestamp formats a timestamp in the Postgres DateStyle, as in "Tue Jan 02 03:04:05
+// 2024", or "Tue 02 Jan …" for DMY order.
 func appendPostgresTimestamp(dst []byte, st pgtype.Styles, day, us int64, zone func([]byte) []byte) []byte {
 	y, m, d := pgtime.CivilDate(day)
 	bc := y <= 0
@@ -137,7 +138,7 @@ func appendPostgresTimestamp(dst []byte, st pgtype.Styles, day, us int64, zone f
 	return dst
 }
 
-// appendTime appends hh:mm:ss[.ffffff] of the microseconds since midnight.
+// appendTime formats microseconds since midnight as hh:mm:ss[.ffffff].
 func appendTime(dst []byte, us int64) []byte {
 	s := us / pgtime.MicrosPerSecond
 	dst = append2(dst, int(s/3600))

@@ -106,7 +106,8 @@ func (p *intervalParser) accumulate(field *int64, n, scale int64) {
 	*field += product
 }
 
-// claim records the units of a field, and rejects one that was given before.
+// claim records the units that a field of the literal sets, and rejects a unit that an earlier
+// field has set.
 func (p *intervalParser) claim(units ...unit) error {
 	if slices.ContainsFunc(units, func(u unit) bool { return slices.Contains(p.units, u) }) {
 		return p.bad()
@@ -151,7 +152,7 @@ func (p *intervalParser) add(number string, u unit) error {
 	return p.claim(u)
 }
 
-// secondUnits are the units that seconds with a fraction cover.
+// secondUnits are the units that fractional seconds, such as '1.5 seconds', count as having set.
 var secondUnits = []unit{{micros: pgtime.MicrosPerSecond}, {micros: 1000}, {micros: 1}}
 
 func (p *intervalParser) addDays(days float64) {
@@ -160,13 +161,14 @@ func (p *intervalParser) addDays(days float64) {
 	p.addMicros(frac * float64(pgtime.MicrosPerDay))
 }
 
-// addMicros rounds a half toward zero, as PostgreSQL does.
+// addMicros adds a fractional number of microseconds. It rounds halves toward zero, as PostgreSQL
+// does.
 func (p *intervalParser) addMicros(us float64) {
 	p.accumulate(&p.micros, int64(math.Copysign(math.Ceil(math.Abs(us)-0.5), us)), 1)
 }
 
-// intervalFields splits a literal into fields. A sign may stand apart from its number, and a number
-// may directly follow the unit of the previous one, as in '1h30m'.
+// intervalFields splits an interval literal into fields. Spaces may separate a sign from its
+// number, and a number may directly follow the previous unit, as in '1h30m'.
 func intervalFields(s string) []string {
 	var fields []string
 	sign := ""
@@ -323,7 +325,7 @@ func (p *intervalParser) clock(w string) error {
 	return p.claim(append([]unit{{micros: pgtime.MicrosPerHour}, {micros: pgtime.MicrosPerMinute}}, secondUnits...)...)
 }
 
-// iso reads what follows the P of ISO 8601: 1Y2M3W4DT5H6M7.8S.
+// iso parses an ISO 8601 duration after its leading P, as in 1Y2M3W4DT5H6M7.8S.
 func (p *intervalParser) iso(s string) error {
 	names := map[byte]string{'y': "year", 'm': "month", 'w': "week", 'd': "day"}
 	for s != "" {

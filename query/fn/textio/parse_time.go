@@ -153,7 +153,8 @@ func (p *timeParser) value() (int64, error) {
 	day := pgtime.DayNumber(p.year, p.month, p.day)
 	first := int64(pgtime.MinDay)
 	if p.typ.ID == schema.TypeTimestampTZ {
-		first-- // the first instant falls on the previous day west of Greenwich
+		// West of Greenwich, the earliest valid instant has a local date one day before MinDay.
+		first--
 	}
 	if day < first || day > pgtime.MaxDay {
 		return 0, sqlerr.New(sqlerr.DatetimeOverflow, "date out of range: %q", p.text)

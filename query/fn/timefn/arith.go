@@ -150,7 +150,8 @@ func age(a, b int64) column.Interval {
 		days--
 	}
 	if days < 0 {
-		days += int64(pgtime.DaysIn(yb, mb)) // borrow the month of the earlier time
+		// Borrow one month, with the length of the earlier timestamp's month.
+		days += int64(pgtime.DaysIn(yb, mb))
 		months--
 	}
 	iv := column.Interval{Months: int32(months), Days: int32(days), Micros: us}
@@ -290,9 +291,9 @@ func (iv *wideInterval) justify() {
 	iv.justifyDays()
 }
 
-// intervalToField implements the cast to an interval type with fields and a precision. It drops
-// what is less significant than the field in argument 1, and rounds seconds to the number of
-// digits in argument 2.
+// intervalToField implements casts such as INTERVAL DAY TO SECOND(3). It drops the fields that are
+// less significant than the field in argument 1, and rounds seconds to the number of digits in
+// argument 2.
 func intervalToField(c *fn.Call, i int) error {
 	iv := c.Interval(0, i)
 	switch c.Str(1, i) {

@@ -86,7 +86,8 @@ func makeTimestampTZ(c *fn.Call, i int, zone string) error {
 	if err != nil {
 		return err
 	}
-	// Unlike everywhere else, an offset in the argument counts east of Greenwich.
+	// In make_timestamptz, a positive offset such as '+02' means east of Greenwich. Other time zone
+	// arguments use the opposite (POSIX) sign.
 	if east, ok := pgtime.ParseOffset(zone); ok && len(c.Args) > 6 {
 		return c.PutInt64(ts - int64(east)*pgtime.MicrosPerSecond)
 	}
@@ -97,7 +98,7 @@ func makeTimestampTZ(c *fn.Call, i int, zone string) error {
 	return c.PutInt64(pgtime.FromLocal(loc, ts))
 }
 
-// registerMakeInterval registers make_interval with any number of its seven positions: years,
+// registerMakeInterval registers make_interval for each prefix of its seven arguments: years,
 // months, weeks, days, hours, mins, secs.
 func registerMakeInterval(r *fn.Registry) {
 	types := []string{"int4", "int4", "int4", "int4", "int4", "int4", "float8"}

@@ -76,7 +76,8 @@ func dateTrunc(t schema.Type) fn.EvalFunc {
 		if args[0].Const && (len(args) < 3 || args[2].Const) && !args[0].IsNull(0) {
 			f, loc, err := truncSpec(ctx, args, t, 0)
 			if err != nil {
-				out.Resize(n) // The error is not raised if no row is live.
+				// Raise the error only if some row is selected and non-NULL.
+				out.Resize(n)
 				return fn.ErrorIfLive(args, sel, n, err, func(int) bool { return true })
 			}
 			truncVector(f, loc, args[1], n, out)

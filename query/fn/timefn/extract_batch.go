@@ -109,7 +109,8 @@ func (e *batchExtractor) fill(out *column.Vector) bool {
 	return true
 }
 
-// scaledField is Func.Scaled of EXTRACT for the types that need no time zone.
+// scaledField is the scaled-integer fast path (fn.Func.Scaled) of EXTRACT for dates and timestamps
+// without time zone.
 func scaledField(args []*column.Vector, n int, out *column.Vector) bool {
 	e, ok := newBatchExtractor(args)
 	id := args[1].Type.ID

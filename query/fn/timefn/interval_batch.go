@@ -29,8 +29,9 @@ func vectorizeDifference(f *fn.Func) {
 	}
 }
 
-// vectorizeScaling gives f, which multiplies an interval by the argument at index factor, a fast
-// path for a constant interval and whole factors, which leave no fractions to carry.
+// vectorizeScaling adds a fast path to f, an overload of interval * number. It applies to a
+// constant interval and integer factors, which leave no fractional months or days to carry. factor
+// is the index of the numeric argument.
 func vectorizeScaling(f *fn.Func, factor int) {
 	rowwise := f.Eval
 	f.Eval = func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
@@ -42,8 +43,8 @@ func vectorizeScaling(f *fn.Func, factor int) {
 	}
 }
 
-// multiplyInterval returns false unless all factors are whole and all products are exact in float8,
-// in which PostgreSQL multiplies.
+// multiplyInterval multiplies an interval by each factor. It returns false unless all factors are
+// integers and all products are exact in float8, the type in which PostgreSQL multiplies.
 func multiplyInterval(dst []column.Interval, iv column.Interval, factors []float64) bool {
 	limit := float64(1 << 53 / max(pgtype.AbsUint64(iv.Micros), 1))
 	if larger := max(pgtype.AbsUint64(int64(iv.Months)), pgtype.AbsUint64(int64(iv.Days))); larger > 0 {
@@ -65,7 +66,7 @@ func resetIntervals(v *column.Vector, n int) []column.Interval {
 	return v.Intervals
 }
 
-// stride returns the distance between the values of consecutive rows of v.
+// stride returns 0 for a constant vector and 1 otherwise, so that row i is at index i*stride.
 func stride(v *column.Vector) int {
 	if v.Const {
 		return 0

@@ -28,7 +28,8 @@ func vectorizeShift(f *fn.Func, sign int64) {
 	}
 }
 
-// maxShift bounds the days and the time of an interval in the fast path, in microseconds each.
+// maxShift limits the intervals that the fast path accepts. The days part and the time part may
+// each be at most this many microseconds.
 const maxShift = 100_000 * pgtime.MicrosPerDay
 
 // fixedLength returns the microseconds that iv adds to every value of type t, or false if they vary
@@ -56,8 +57,8 @@ func shiftTimestamps(dst, src []int64, micros int64) bool {
 	return true
 }
 
-// shiftByColumn is shiftTimestamps for an interval per row. It also returns false if fixedLength
-// would reject an interval.
+// shiftByColumn is like shiftTimestamps, but adds a different interval to each row. It also returns
+// false if fixedLength would reject an interval.
 func shiftByColumn(ctx *fn.Context, dst []int64, args []*column.Vector, sign int64, t schema.Type) bool {
 	times, step := args[0].Int64s, stride(args[0])
 	var months int32

@@ -92,7 +92,7 @@ func timeBucket(t schema.Type) fn.EvalFunc {
 		out.Resize(n)
 		width, v := args[0], args[1]
 		var b Buckets
-		have := -1 // the row whose width b was built from
+		have := -1 // the row that supplied the bucket width of b
 		for i := range n {
 			if !fn.IsLive(args, sel, i) {
 				continue

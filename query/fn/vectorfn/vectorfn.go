@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// VectorSimilarity names Pinot's k-nearest-neighbor predicate. The planner adds two arguments to
-// its three: the distance metric and the dimensions of the column's index.
+// VectorSimilarity is the name of Pinot's k-nearest-neighbor predicate. Users pass three arguments,
+// and the planner appends two more: the distance metric and the number of dimensions of the
+// column's vector index.
 const VectorSimilarity = "vector_similarity"
 
 // Register registers the vector functions under the names of Pinot and pgvector.

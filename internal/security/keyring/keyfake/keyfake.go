@@ -17,7 +17,7 @@ import (
 // State is a fake key's state.
 type State int
 
-// The states of keys. One that was never set is Deleted.
+// The states of a key. A key that was never passed to Set is Deleted.
 const (
 	Deleted State = iota
 	Enabled
@@ -54,14 +54,15 @@ func Start(t testing.TB, keys ...string) *Server {
 	srv := httptest.NewServer(s)
 	t.Cleanup(srv.Close)
 	s.URL = srv.URL
-	if os.Getenv("AWS_ACCESS_KEY_ID") == "" { // parallel tests set the keys in TestMain
+	// Parallel tests cannot call t.Setenv, so they set the credentials in TestMain.
+	if os.Getenv("AWS_ACCESS_KEY_ID") == "" {
 		t.Setenv("AWS_ACCESS_KEY_ID", "test")
 		t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
 	}
 	return s
 }
 
-// Set gives a key a state.
+// Set changes the state of a key.
 func (s *Server) Set(key string, state State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

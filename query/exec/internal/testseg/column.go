@@ -30,8 +30,8 @@ func (c *testColumn) Nulls() *roaring.Bitmap {
 
 func (c *testColumn) ReadIDs(from uint32, dst []uint32) { copy(dst, c.ids[from:]) }
 
-// mustAscend panics where a caller breaks the rule that documents ascend, which
-// real columns rely on.
+// mustAscend panics unless the document IDs are in ascending order, which real column
+// implementations require.
 func mustAscend(docs []uint32) {
 	for i := 1; i < len(docs); i++ {
 		if docs[i] < docs[i-1] {

@@ -1,6 +1,5 @@
-// Package testseg is a plain in-memory segment for tests of the query engine:
-// every encoding and index that the segment interfaces allow, switched on and
-// off column by column, with no attention to speed.
+// Package testseg implements a simple in-memory segment for tests of the query engine. Each column
+// can simulate the encodings and indexes of the segment interfaces. It is not optimized for speed.
 package testseg
 
 import (
@@ -20,8 +19,8 @@ type Col struct {
 	ID   uint32
 	Name string
 	Vec  *column.Vector // all rows, flat
-	// Dict gives the column a dictionary, in order of values when Sorted, else
-	// in order of arrival. Lists cannot have one.
+	// Dict makes the column dictionary-encoded. The dictionary is in value order if Sorted is set,
+	// and in insertion order otherwise. List columns cannot have a dictionary.
 	Dict, Sorted bool
 	// Inverted gives a dictionary column an inverted index. Ranges gives it a
 	// sorted index if its rows happen to be in order without NULLs.
@@ -63,7 +62,7 @@ func (s *Segment) Metadata() *segment.Metadata { return &s.meta }
 // NumDocs implements segment.Segment.
 func (s *Segment) NumDocs() uint32 { return s.meta.NumDocs }
 
-// Retain and Release implement segment.Segment; they count nothing.
+// Retain implements segment.Segment. Test segments are not reference counted.
 func (s *Segment) Retain() bool { return true }
 
 // Release implements segment.Segment.
@@ -129,7 +128,7 @@ func compare(a, b column.Value) int {
 	return cmp.Compare(a.I, b.I)
 }
 
-// inOrder reports whether values do not descend and none is NULL.
+// inOrder reports whether the values are sorted in ascending order and contain no NULL.
 func (c *testColumn) inOrder() bool {
 	for i := range c.spec.Vec.N {
 		v := c.spec.Vec.Value(i)

@@ -12,13 +12,14 @@ import (
 
 // Constants defined by H3, from which the grid is derived.
 var (
-	// northern are latitude and longitude of six vertices of the icosahedron, from north to south.
-	// Vertex 11-i is opposite vertex i.
+	// northern holds the latitude and longitude of the six northern vertices of the icosahedron,
+	// from north to south. Vertex 11-i is opposite vertex i.
 	northern = [6][2]float64{
 		{64.70000012793487, 10.53619907546768}, {50.10320148224133, -143.4784900150252}, {39.10000003397592, 122.30000040778704},
 		{23.717925271222956, -67.13232636643566}, {10.44734518751103, 58.1577058395726}, {2.300882111626747, -5.245390296777324},
 	}
-	// corners are the vertices of each face, counterclockwise from the one at which its real axis points.
+	// corners lists the vertices of each icosahedron face in counterclockwise order. The real axis
+	// of the face's complex plane points at the first vertex.
 	corners = [20][3]int{
 		{0, 4, 2}, {0, 2, 1}, {0, 1, 3}, {0, 3, 5}, {0, 5, 4}, {8, 2, 4}, {6, 1, 2}, {7, 3, 1}, {9, 5, 3}, {10, 4, 5},
 		{2, 8, 6}, {1, 6, 7}, {3, 7, 9}, {5, 9, 10}, {4, 10, 8}, {11, 6, 8}, {11, 7, 6}, {11, 9, 7}, {11, 10, 9}, {11, 8, 10},
@@ -45,7 +46,7 @@ func (p lattice) times(q lattice) lattice {
 	return lattice{p.a*q.a - p.b*q.b, p.a*q.b + p.b*q.a - p.b*q.b}
 }
 
-// steps is the distance from 0.
+// steps returns the grid distance from the origin, in cells.
 func (p lattice) steps() int64 { return max(p.a, p.b, 0) - min(p.a, p.b, 0) }
 
 func (p lattice) point() complex128 {
@@ -66,12 +67,14 @@ func nearest(z complex128) lattice {
 	return lattice{int64(a), int64(b)}
 }
 
-// face is a plane that touches the sphere. Its points are complex numbers, counted in base cells: the corners are 2, 2ω and 2ω².
+// face is the tangent plane of one icosahedron face. Points on it are complex numbers, in units of
+// the distance between base cells. The face's corners are 2, 2ω and 2ω², where ω is a rotation by
+// 120°.
 type face struct {
 	centre, re, im r3.Vector
 	// edges[k] is between corner k and the next.
 	edges [3]edge
-	// bases are the base cells at a + bω, from -2 to 2.
+	// bases[a+2][b+2] is the base cell at lattice point a + bω, for a and b from -2 to 2.
 	bases [5][5]faceBaseCell
 }
 
@@ -96,7 +99,8 @@ type place struct {
 
 func (p place) across(e *edge) place { return place{e.to, p.z*e.turn + e.shift, p.unit * e.turn} }
 
-// outwards are the conjugates of the normals of the edges, which are at a distance of 1.
+// outwards holds the complex conjugate of the outward normal of each edge of a face. The edges are
+// at distance 1 from the center, so z is beyond edge k if real(z * outwards[k]) > 1.
 var outwards = [3]complex128{units[5].point(), units[3].point(), units[1].point()}
 
 // normalized returns p in the coordinates of the face that contains it.
@@ -136,7 +140,7 @@ type grid struct {
 	faces [len(corners)]face
 	// bases are the centres of the base cells on their home faces.
 	bases [baseCells]place
-	// unit is the step between cells by resolution.
+	// unit holds, for each resolution, the offset between adjacent cell centers.
 	unit [MaxResolution + 1]complex128
 }
 
@@ -203,7 +207,7 @@ func (g *grid) baseCentres() (centres []r3.Vector) {
 
 // mapBaseCell records the base cell at a point of a face and its children's rotations.
 func (g *grid) mapBaseCell(f *face, at lattice, centres []r3.Vector) {
-	if cmplx.Abs(at.point()) > 2.5 { // no part of it is on the face
+	if cmplx.Abs(at.point()) > 2.5 { // the base cell does not overlap the face
 		return
 	}
 	seen, centre := &f.bases[at.a+2][at.b+2], place{face: f, z: at.point()}.onSphere()

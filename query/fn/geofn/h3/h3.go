@@ -94,7 +94,7 @@ func (g *grid) locate(c Cell) place {
 	return p.normalized()
 }
 
-// cellAt returns the cell of a place.
+// cellAt returns the cell that contains a point on a face.
 func (g *grid) cellAt(p place, resolution int) Cell {
 	p = p.normalized()
 	c, at := newCell(resolution, 0), nearest(p.z/g.unit[resolution])
@@ -119,7 +119,9 @@ func (g *grid) cellAt(p place, resolution int) Cell {
 	return c | Cell(seen.number)<<45
 }
 
-// unitByRemainder maps a remainder modulo an aperture, where ω is 4 or 2, to a direction.
+// unitByRemainder maps the remainder of a lattice point divided by an aperture to a direction in
+// units. The remainder is a + bω mod 7, where ω is congruent to 4 for the first aperture and to 2
+// for the second.
 var unitByRemainder = [2][7]uint8{{0, 0, 4, 5, 2, 1, 3}, {0, 0, 2, 1, 4, 5, 3}}
 
 // CellAt returns the cell of a latitude and a longitude in degrees.
@@ -175,7 +177,8 @@ func AppendDisk(dst []Cell, origin Cell, k int) ([]Cell, error) {
 	return dst, nil
 }
 
-// flood is AppendDisk by breadth-first search, for disks that contain a pentagon.
+// flood appends the cells of a disk by breadth-first search. AppendDisk uses it for disks that
+// contain a pentagon.
 func (g *grid) flood(dst []Cell, origin Cell, k int) []Cell {
 	seen, from := map[Cell]bool{origin: true}, len(dst)
 	for dst = append(dst, origin); k > 0 && from < len(dst); k-- {
@@ -193,7 +196,8 @@ func (g *grid) flood(dst []Cell, origin Cell, k int) []Cell {
 	return dst
 }
 
-// Distance returns the steps between two cells of one resolution. As in H3, their base cells must be the same or neighbours.
+// Distance returns the grid distance between two cells of the same resolution. As in H3, their base
+// cells must be equal or adjacent.
 func Distance(from, to Cell) (int64, error) {
 	g := theGrid()
 	if err := g.check(from, to); err != nil {
@@ -209,8 +213,8 @@ func Distance(from, to Cell) (int64, error) {
 	return shortest(g.locate(from), g.locate(to), nil, 3), nil
 }
 
-// shortest returns the minimum distance over paths that cross up to edges face edges without
-// backtracking. Three suffice to pass a vertex on either side.
+// shortest returns the minimum grid distance over all paths that cross at most the given number of
+// face edges without backtracking. Three crossings suffice to pass a vertex on either side.
 func shortest(from, to place, back *face, edges int) int64 {
 	if from.face == to.face {
 		return nearest((from.z - to.z) / to.unit).steps()

@@ -17,8 +17,9 @@ type BloomReader interface {
 	Bloom(columnID uint32) (BloomFilter, error)
 }
 
-// ValueHash returns the hash used by Bloom filters: the cell hash without the column seed. Equal
-// values of one type have equal hashes. The function is part of the segment format.
+// ValueHash returns the hash of v that Bloom filters use. It is CellHasher's hash without the
+// per-column seed. Equal values of one type have equal hashes. The function is part of the segment
+// format, so it must not change.
 func ValueHash(v column.Value) uint64 { return mix64(canonical(v)) }
 
 // valueHasher has a zero seed, so it computes ValueHash.

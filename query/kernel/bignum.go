@@ -40,7 +40,7 @@ func DivNumeric(a, b column.Numeric) column.Numeric {
 	return Quotient(a, b, divScale(wa, fa, wb, fb, a.Scale, b.Scale))
 }
 
-// Quotient is a / b rounded half away from zero at a scale.
+// Quotient returns a / b with scale fraction digits, rounded half away from zero.
 func Quotient(a, b column.Numeric, scale int) column.Numeric {
 	num, den := a.Coef, b.Coef
 	if up := scale + b.Scale - a.Scale; up >= 0 {
@@ -55,9 +55,10 @@ func Quotient(a, b column.Numeric, scale int) column.Numeric {
 	return column.Numeric{Coef: q, Scale: scale}
 }
 
-// divScale is PostgreSQL's rule for the number of fraction digits of a
-// quotient. Weights count groups of four decimal digits before the point, less
-// one; first is the leading group.
+// divScale returns the number of fraction digits of a / b by PostgreSQL's rule, which treats the
+// operands as base-10,000 numbers. fa and fb are their leading digits, and wa and wb are the
+// weights (powers of 10,000) of those digits. For example, 123456 has leading digit 12 and weight
+// 1.
 func divScale(wa, fa, wb, fb, aScale, bScale int) int {
 	w := wa - wb
 	if fa <= fb {
@@ -94,7 +95,8 @@ func SqrtRatio(num column.Numeric, den *big.Int) column.Numeric {
 	return SqrtNumeric(ratio, ratio.Scale)
 }
 
-// SqrtNumeric is the root of a number that is not negative, rounded at a scale.
+// SqrtNumeric returns the square root of n, rounded to scale fraction digits. n must not be
+// negative.
 func SqrtNumeric(n column.Numeric, scale int) column.Numeric {
 	// Compute one extra digit, as the root of n × 10^(2(scale+1)), and round.
 	root := sqrtInt(n.Scaled(2 * (scale + 1)))
@@ -111,7 +113,8 @@ func sqrtInt(n *big.Int) *big.Int {
 	root := sqrtInt(t.Rsh(n, 2*shift))
 	root.Lsh(root, shift)
 	root.Add(root, t.Quo(n, root)).Rsh(root, 1)
-	for t.Mul(root, root).Cmp(n) > 0 { // A Newton step never ends below the floor.
+	// The Newton step can overshoot floor(sqrt(n)) but never undershoots it, so correct downwards.
+	for t.Mul(root, root).Cmp(n) > 0 {
 		root.Sub(root, big.NewInt(1))
 	}
 	return root

@@ -20,7 +20,7 @@ func And(dst, src column.Bitmap) {
 	}
 }
 
-// Or adds src to dst, which has at least as many words.
+// Or sets dst to the union of dst and src. dst must have at least as many words as src.
 func Or(dst, src column.Bitmap) {
 	dst = dst[:len(src)]
 	for i := orWide(dst, src); i < len(dst); i++ {

@@ -20,7 +20,9 @@ func CompareDecimals(out []bool, a, b *column.Vector, results [3]bool) {
 			x, y, sign = y, x, -1
 		}
 		up := y.Scale - x.Scale
-		// NaN, infinities and wide values have scales above the maximum.
+		// Fall back to the general comparison if x cannot be rescaled in 128 bits. The first test
+		// catches NaN, infinities and arbitrary-precision values, which are marked by scales above
+		// the maximum.
 		if y.Scale > column.MaxDecimalScale || int(up) >= len(rescalings) || !x.Coef.IsInt64() || !rescalings[up].fits(int64(x.Coef.Lo)) {
 			out[i] = results[1+max(-1, min(CompareRows(a, i, b, i), 1))]
 			continue
@@ -35,7 +37,8 @@ func CompareDecimals(out []bool, a, b *column.Vector, results [3]bool) {
 	}
 }
 
-// rescaling is a power of ten, and the largest magnitude that it can multiply within 38 digits.
+// rescaling holds the power of ten that raises a coefficient to a larger scale. limit is the
+// largest absolute coefficient for which the product still fits in 38 digits.
 type rescaling struct {
 	factor column.Int128
 	limit  int64

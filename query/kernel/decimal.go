@@ -7,8 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// minSigDigits is the number of significant digits that a quotient has at
-// least, as in PostgreSQL.
+// minSigDigits is the minimum number of significant digits in a quotient, as in PostgreSQL.
 const minSigDigits = 16
 
 // special converts the result of an operation with a NaN or infinite operand to a Decimal.
@@ -19,7 +18,7 @@ func special(f float64) (column.Decimal, error) {
 
 func sign(d column.Decimal) float64 { return column.NumericOf(d).Sign() }
 
-// ScaledBig returns d × 10^scale for a scale not below d's own.
+// ScaledBig returns d × 10^scale as an integer. scale must be at least d.Scale.
 func ScaledBig(d column.Decimal, scale int) *big.Int {
 	b := d.Coef.Big()
 	if n := scale - int(d.Scale); n > 0 {
@@ -102,7 +101,8 @@ func DivDecimal(a, b column.Decimal) (column.Decimal, error) {
 	return q, nil
 }
 
-// decimalWeight is weight for a finite Decimal.
+// decimalWeight treats the finite value d as a base-10,000 number. It returns the leading digit,
+// first, and that digit's power of 10,000, w. See divScale.
 func decimalWeight(d column.Decimal) (w, first int) {
 	n := d.Coef.DigitCount()
 	if n == 0 {

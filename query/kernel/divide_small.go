@@ -90,9 +90,9 @@ rows:
 
 const maxDividendRanges = 8
 
-// dividendRange is a range of magnitudes whose quotients by a constant y have the same scale. That
-// scale is monotonic in the magnitude, so a dividend between two others needs neither a computation
-// of weights nor an overflow check.
+// dividendRange caches a range [lo, hi] of absolute dividend coefficients that all yield the same
+// result scale when divided by a constant y. The result scale is monotonic in the dividend, so a
+// dividend inside the range can skip both the scale computation and the overflow check.
 type dividendRange struct {
 	lo, hi  uint64
 	in, out uint8 // scales of the dividend and the quotient
@@ -136,7 +136,7 @@ func smallMagnitude(d column.Decimal) (uint64, bool) {
 	return u, d.Coef.Hi == x>>63 && u-1 < 1e18-1 && !d.IsWide()
 }
 
-// smallWeight is decimalWeight for the result of smallMagnitude.
+// smallWeight is a faster decimalWeight for the value x × 10^-scale, where 0 < x < 10^18.
 func smallWeight(x uint64, scale int) (w, first int) {
 	n := bits.Len64(x) * 1233 >> 12 // 1233/4096 approximates log10(2)
 	if x >= uint64(column.PowersOfTen[n]) {

@@ -83,7 +83,8 @@ func words64[T int64 | float64](v []T) []uint64 {
 	return unsafe.Slice((*uint64)(unsafe.Pointer(unsafe.SliceData(v))), len(v))
 }
 
-// AppendRows appends the rows of src that pos names to dst, which has its type.
+// AppendRows appends the rows of src at the positions pos to dst. Both vectors must have the same
+// type.
 func AppendRows(dst, src *column.Vector, pos []uint32) {
 	if src.Const || src.Wide() {
 		for _, p := range pos {
@@ -175,7 +176,8 @@ func gatherBytes(src *column.Vector, pos []uint32, dst *column.Vector) {
 		}
 		from, n := int(starts[p]), int(ends[i]-uint32(at))
 		if n <= shortCopy && from+shortCopy <= len(in) && at+shortCopy <= len(out) {
-			// Later values overwrite the excess.
+			// This copies shortCopy bytes instead of n. The following values overwrite the extra
+			// bytes.
 			*(*[shortCopy]byte)(out[at : at+shortCopy : at+shortCopy]) = [shortCopy]byte(in[from : from+shortCopy : from+shortCopy])
 		} else {
 			copy(out[at:], in[from:from+n])
@@ -271,8 +273,9 @@ func AddScaled(dst, ids []uint32, stride, base uint32) {
 	}
 }
 
-// AddTable adds table[ids[i]] to dst[i]: one column of a mixed-radix group
-// number, with the stride multiplied into the table.
+// AddTable adds table[ids[i]] to dst[i]. It is used to combine the dictionary IDs of several GROUP
+// BY columns into one mixed-radix group number. table must already be multiplied by the column's
+// stride.
 func AddTable(dst, ids, table []uint32) {
 	dst = dst[:len(ids)]
 	for i := addTableWide(dst, ids, table); i < len(ids); i++ {

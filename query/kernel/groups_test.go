@@ -39,7 +39,7 @@ func TestAppendRows(t *testing.T) {
 	}
 }
 
-// vectorOf has the values a, NULL, b, a, b.
+// vectorOf returns the five-row vector [a, NULL, b, a, b].
 func vectorOf(t schema.Type, a, b column.Value) *column.Vector {
 	v := column.New(t, 5)
 	for _, x := range []column.Value{a, column.NullValue(t), b, a, b} {

@@ -36,7 +36,8 @@ func VectorGrowth(v *column.Vector, rows int) int64 {
 	return n
 }
 
-// more returns rows if the array is in use, and otherwise 0.
+// more returns the number of elements that appending rows adds to one of a vector's arrays. An
+// empty array (used == 0) is assumed to stay empty.
 func more(used, rows int) int {
 	if used == 0 {
 		return 0
@@ -44,7 +45,8 @@ func more(used, rows int) int {
 	return rows
 }
 
-// perRow extrapolates the size of rows rows, given that n rows have size have.
+// perRow estimates the size of the given number of new rows from the average of n existing rows,
+// whose total size is have.
 func perRow(have, n, rows int) int {
 	if n == 0 {
 		return 0

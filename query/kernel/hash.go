@@ -7,13 +7,13 @@ const (
 	mixB = 0xD6E8FEB86659FD93
 )
 
-// HashWord mixes 64 bits so that both halves of the result are usable.
+// HashWord hashes x. The upper and the lower 32 bits of the result can each serve as a hash.
 func HashWord(x uint64) uint64 {
 	hi, lo := bits.Mul64(x^mixA, mixB)
 	return hi ^ lo
 }
 
-// HashPair mixes a group and a word.
+// HashPair returns a hash of the group number g and the value w.
 func HashPair(g uint32, w uint64) uint64 {
 	hi, lo := bits.Mul64(w^mixA, uint64(g)*2+mixB)
 	return HashWord(hi ^ lo)

@@ -45,8 +45,8 @@ func matchIDRangeAVX2(ids []uint32, lo, hi uint32, dst column.Bitmap) int {
 	return n * 64
 }
 
-// selectIDsAVX2 appends the positions of eight ids at a time and returns the
-// number of ids done.
+// selectIDsAVX2 implements SelectIDs for eight IDs at a time. It also returns the number of IDs
+// processed, so that the caller can handle the rest.
 func selectIDsAVX2(ids []uint32, lo, hi uint32, dst []uint32) ([]uint32, int) {
 	n := len(ids) &^ 7
 	dst = slices.Grow(dst, n+8)
@@ -86,8 +86,9 @@ func addScaledAVX2(dst, ids []uint32, stride, base uint32) int {
 // smallTableAVX2 is the largest table of 32-bit elements that four registers hold.
 const smallTableAVX2 = 32
 
-// lookUp returns the elements of a table in four registers: the lower three bits
-// of an index choose the element of each, and the comparisons the register.
+// lookUp indexes a 32-element table, held in registers a to d, with each lane of i. The low three
+// bits of an index select the element within a register. Comparing the index with the thresholds
+// isB, isC and isD selects the register.
 func lookUp(a, b, c, d, i archsimd.Uint32x8, isB, isC, isD archsimd.Int32x8) archsimd.Uint32x8 {
 	n := i.AsInt32x8()
 	x := b.Permute(i).Merge(a.Permute(i), n.Greater(isB))

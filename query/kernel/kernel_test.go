@@ -420,8 +420,8 @@ func TestMagnitude(t *testing.T) {
 	f(1<<63, 0, 0, 0, 0, 0, 0, 0, 0, math.MaxInt64)
 }
 
-// TestExactArithmetic compares products of columns, and numbers of 128 bits, with big
-// integers, near the end of their ranges too.
+// TestExactArithmetic checks the products and overflow detection of MulExact and Int128.Mul against
+// math/big.
 func TestExactArithmetic(t *testing.T) {
 	r := rand.New(rand.NewPCG(6, 6))
 	for range 3000 {
@@ -481,7 +481,7 @@ func TestDecimalsLikeNumerics(t *testing.T) {
 	}
 }
 
-// TestMatchNumbers looks for numbers in, below and above a set.
+// TestMatchNumbers checks set membership for values inside, below and above the range of the set.
 func TestMatchNumbers(t *testing.T) {
 	set := column.NewBitmap(200)
 	for _, at := range []int{0, 63, 64, 190} {
@@ -509,7 +509,7 @@ func TestMatchNumbers(t *testing.T) {
 	}
 }
 
-// Sorts call CompareBytes once per pair of values.
+// CompareBytes must not allocate, because a sort calls it for every comparison.
 func TestCompareJSONBDoesNotAllocate(t *testing.T) {
 	a := []byte(`{"a": [true, null, "x"], "b": {"c": 9.5}}`)
 	b := []byte(`{"a": [true, null, "x"], "b": {"c": 10}}`)

@@ -32,7 +32,9 @@ func WordKey(v *column.Vector, i int) (int64, bool) {
 // FloatKey returns the bits of f after normalizing -0 to 0 and all NaNs to one NaN.
 func FloatKey(f float64) int64 {
 	switch {
-	case math.Float64bits(f) == 1<<63: // unlike f == 0, predictable if zeros are common
+	case math.Float64bits(f) == 1<<63:
+		// Normalize -0. Testing f == 0 instead would cause branch mispredictions in columns with
+		// many zeros.
 		f = 0
 	case f != f:
 		f = math.NaN()
@@ -60,7 +62,8 @@ func AppendKey(dst []byte, v *column.Vector, i int) []byte {
 	case schema.KindBytes:
 		b := v.Bytes(i)
 		if IsStructured(v.Type) {
-			// Passing dst would move the stack buffers of all callers to the heap.
+			// Build the key in a temporary buffer. Passing dst to appendStructuredKey would make it
+			// escape, which would move the stack buffers of all callers to the heap.
 			return append(dst, appendStructuredKey(make([]byte, 0, len(b)+16), v.Type, b)...)
 		}
 		dst = binary.AppendUvarint(dst, uint64(len(b)))

@@ -7,7 +7,7 @@ import (
 // The range filters set bit i of dst if lo <= v[i] <= hi and clear the other bits. NaN is greater
 // than all numbers. SIMD code handles full words of dst and scalar code handles the tail.
 
-// MatchInt32 is the range filter of int32.
+// MatchInt32 sets bit i of dst if lo <= v[i] <= hi, and clears the other bits.
 func MatchInt32(v []int32, lo, hi int32, dst column.Bitmap) {
 	n := 0
 	if lo <= hi {
@@ -16,7 +16,7 @@ func MatchInt32(v []int32, lo, hi int32, dst column.Bitmap) {
 	matchInts(v[n:], lo, hi, dst[n/64:])
 }
 
-// MatchInt64 is the range filter of int64.
+// MatchInt64 sets bit i of dst if lo <= v[i] <= hi, and clears the other bits.
 func MatchInt64(v []int64, lo, hi int64, dst column.Bitmap) {
 	n := 0
 	if lo <= hi {
@@ -25,20 +25,20 @@ func MatchInt64(v []int64, lo, hi int64, dst column.Bitmap) {
 	matchInts(v[n:], lo, hi, dst[n/64:])
 }
 
-// MatchFloat32 is the range filter of float32.
+// MatchFloat32 sets bit i of dst if lo <= v[i] <= hi, and clears the other bits.
 func MatchFloat32(v []float32, lo, hi float32, dst column.Bitmap) {
 	n := matchFloat32Wide(v, lo, hi, dst)
 	matchFloats(v[n:], lo, hi, dst[n/64:])
 }
 
-// MatchFloat64 is the range filter of float64.
+// MatchFloat64 sets bit i of dst if lo <= v[i] <= hi, and clears the other bits.
 func MatchFloat64(v []float64, lo, hi float64, dst column.Bitmap) {
 	n := matchFloat64Wide(v, lo, hi, dst)
 	matchFloats(v[n:], lo, hi, dst[n/64:])
 }
 
-// matchInts turns the two comparisons into one: v-lo as an unsigned number is
-// at most hi-lo exactly within the range.
+// matchInts is the scalar range filter. It needs only one comparison per value, because lo <= x <=
+// hi is equivalent to x-lo <= hi-lo in unsigned arithmetic.
 func matchInts[T int32 | int64](v []T, lo, hi T, dst column.Bitmap) {
 	clear(dst)
 	if lo > hi {

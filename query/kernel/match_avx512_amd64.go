@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// The match functions write whole words of dst, for 64 values each, and return
-// the number of values done.
+// The match functions process 64 values at a time, which fills one word of dst. They return the
+// number of values processed and leave the remainder to the scalar code.
 
 func matchInt32AVX512(v []int32, lo, hi int32, dst column.Bitmap) int {
 	least, span := archsimd.BroadcastInt32x16(lo), archsimd.BroadcastUint32x16(uint32(hi)-uint32(lo))
@@ -103,10 +103,12 @@ func matchIDRangeAVX512(ids []uint32, lo, hi uint32, dst column.Bitmap) int {
 	return n * 64
 }
 
-// setTableWords is the size of the sets that two registers hold.
+// setTableWords is the size, in 64-bit words, of the largest bitmap that fits in two AVX-512
+// registers.
 const setTableWords = 16
 
-// matchIDBitsAVX512 looks ids up in registers and does nothing for larger sets.
+// matchIDBitsAVX512 implements MatchIDBits with the set held in two registers. It returns the
+// number of IDs processed, which is 0 if the set does not fit.
 func matchIDBitsAVX512(ids []uint32, set, dst column.Bitmap) int {
 	if len(set) > setTableWords {
 		return 0
@@ -129,8 +131,8 @@ func matchIDBitsAVX512(ids []uint32, set, dst column.Bitmap) int {
 	return n * 64
 }
 
-// selectIDsAVX512 compresses the positions of sixteen ids at a time and returns
-// the number of ids done.
+// selectIDsAVX512 implements SelectIDs for sixteen IDs at a time. It also returns the number of IDs
+// processed, so that the caller can handle the rest.
 func selectIDsAVX512(ids []uint32, lo, hi uint32, dst []uint32) ([]uint32, int) {
 	n := len(ids) &^ 15
 	dst = slices.Grow(dst, n+16)

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// MicrosPerDay is the length of a day of an interval.
+// MicrosPerDay is the number of microseconds in one day of an interval.
 const MicrosPerDay = 86_400_000_000
 
 // IntervalSpan returns the length of an interval as a 128-bit number of

@@ -91,7 +91,8 @@ func (s *PairSet) reserve(size int) {
 	s.groups, s.words, s.mask = make([]uint32, size), make([]uint64, size), uint32(size-1)
 }
 
-// put places a pair that is not in the table; group is 1 + the group.
+// put inserts a pair that is known to be absent. group is in its stored form, the group number plus
+// 1.
 func (s *PairSet) put(group uint32, w uint64) {
 	i := uint32(HashPair(group-1, w)) & s.mask
 	for s.groups[i] != 0 {
@@ -202,7 +203,9 @@ func (s *PairSet) switchToPairs() {
 // another set in slot order would overfill one region of its table long before the table grows, and
 // linear probing would take quadratic time.
 func (s *PairSet) Each(f func(g uint32, w uint64)) {
-	const run = 16 // consecutive slots, for locality; no table is smaller
+	// Visit runs of consecutive slots, for cache locality. An allocated table has at least this
+	// many slots.
+	const run = 16
 	for k := range len(s.groups) / run {
 		from := run * permuteIndex(k, len(s.groups)/run)
 		for i, g := range s.groups[from : from+run] {

@@ -14,7 +14,7 @@ import (
 // verifies the candidate matches one column at a time. Create one with NewRowTable.
 type RowTable struct {
 	keys  []*column.Vector // indexed by ID
-	kinds []schema.Kind    // of keys
+	kinds []schema.Kind    // storage kind of each key column
 	n     int
 	// slots holds hash<<32 | (ID + 1), or 0 if empty.
 	slots  []uint64
@@ -62,7 +62,8 @@ func (t *RowTable) Growth(rows int) int64 {
 // row about five times but wastes less memory.
 const minDoublingRows, maxDoublingRows = 1 << 14, 1 << 19
 
-// roomFor returns the number of rows to allocate before the given number is inserted.
+// roomFor returns the additional capacity, in rows, to reserve before inserting the given number of
+// rows.
 func (t *RowTable) roomFor(rows int) int {
 	if t.n+rows > cap(t.hashes) && minDoublingRows <= t.n && t.n < maxDoublingRows {
 		return max(rows, t.n)
@@ -70,7 +71,7 @@ func (t *RowTable) roomFor(rows int) int {
 	return rows
 }
 
-// sizeFor returns the size of the table with n rows: at least a third is free.
+// sizeFor returns the number of slots needed to hold n rows at a load factor of at most 2/3.
 func (t *RowTable) sizeFor(n int) int {
 	size := len(t.slots)
 	for n*3 > size*2 {
@@ -107,7 +108,9 @@ func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
 			clearMismatches(t.keys[k], v, from, part)
 		}
 		for i, c := range part {
-			if c == 0 && (insert || candidates[i] != 0) { // a row without a candidate is absent
+			// Do a full search for each unmatched row. A pure lookup skips rows for which no entry
+			// had a matching hash, because such rows cannot be in the table.
+			if c == 0 && (insert || candidates[i] != 0) {
 				at := uint64(0)
 				if c, at = t.search(h[i], cols, from+i); c == 0 && insert {
 					c = t.insert(h[i], at, cols, from+i)
@@ -156,7 +159,8 @@ func (t *RowTable) grow(rows int) {
 	}
 }
 
-// growExactly makes room for n more elements in an array that is in use.
+// growExactly ensures capacity for n more elements without over-allocating. It leaves an empty
+// array unchanged.
 func growExactly[T any](array []T, n int) []T {
 	if len(array) == 0 || len(array)+n <= cap(array) {
 		return array

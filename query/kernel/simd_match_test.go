@@ -29,7 +29,8 @@ func checkVariants[T comparable](t *testing.T, name string, f func() []T) {
 	})
 }
 
-// dirty returns a bitmap for n bits whose words are not clear.
+// dirty returns an n-bit bitmap filled with garbage, to expose kernels that fail to overwrite their
+// output.
 func dirty(n int) column.Bitmap {
 	b := make(column.Bitmap, column.Words(n))
 	for i := range b {

@@ -26,7 +26,7 @@ func checkBitmapVariants(t *testing.T, a, b column.Bitmap, base uint32) {
 	checkVariants(t, "positions", func() []uint32 { return Positions(a, base, []uint32{7, 8, 9}[:2]) })
 }
 
-// checkScaled compares the kernels that scale ids.
+// checkScaled checks that the SIMD variants of SetScaled and AddScaled match the scalar code.
 func checkScaled(t *testing.T, ids, before []uint32, stride, base uint32) {
 	t.Helper()
 	for name, op := range map[string]func(dst, ids []uint32, stride, base uint32){"set scaled": SetScaled, "add scaled": AddScaled} {

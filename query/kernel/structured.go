@@ -47,7 +47,9 @@ func appendStructuredKey(dst []byte, t schema.Type, value []byte) []byte {
 	}
 	fields, err := column.Record(value)
 	if err != nil {
-		return appendOrderedBytes(dst, value) // The error surfaces when the value is read.
+		// A malformed record is ordered by its raw bytes. The error is reported when the value is
+		// read.
+		return appendOrderedBytes(dst, value)
 	}
 	for _, f := range fields {
 		dst = AppendOrderKey(dst, column.NewConst(comparableField(f.Value), 1), 0, false, false)

@@ -14,7 +14,8 @@ type FloatSumCount struct {
 	Count int64
 }
 
-// The sums. SumInt32 is exact below 2^32 values; SumInt64 is always exact.
+// These kernels sum a slice. SumInt32 cannot overflow for fewer than 2^32 values, and SumInt64
+// never overflows.
 var (
 	SumInt32   = sumInt32
 	SumInt64   = sumInt64

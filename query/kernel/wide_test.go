@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestWideKeys compares the keys of numbers of any length with their order.
+// TestWideKeys checks that hash keys, sort keys and abbreviated keys agree with numeric comparison,
+// including for numerics that exceed 128 bits.
 func TestWideKeys(t *testing.T) {
 	testutil.Slow(t)
 	v := column.New(schema.Numeric, 0)

@@ -43,7 +43,9 @@ func Compile(t *schema.Table, where string, now int64) (*Condition, error) {
 		return nil, errNotCondition
 	case leaf.Filter == nil:
 		return nil, errAllRows
-	case leaf.Temporal != nil: // match stored rows, without temporal resolution
+	case leaf.Temporal != nil:
+		// Match every stored row version, instead of resolving which versions of a temporal table
+		// are visible.
 		own := *leaf
 		own.Temporal = nil
 		leaf = &own

@@ -18,7 +18,8 @@ func (s *radixSorter) code(dst []uint64, v *column.Vector) {
 	}
 }
 
-// codeDirectly is code for values that fit in 64 bits. It returns false for others.
+// codeDirectly encodes the values of v as order-preserving integers without building a dictionary.
+// It returns false if the values do not fit in 64 bits.
 func codeDirectly(dst []uint64, v *column.Vector) bool {
 	const sign = 1 << 63
 	switch v.Kind() {
@@ -140,7 +141,8 @@ func intern(dst []uint64, v *column.Vector) *kernel.KeyTable {
 	return table
 }
 
-// yieldAtRow lets short queries run during a long loop that hashes rows.
+// yieldAtRow is called for each row i of a hashing loop. Once the loop has become long, it
+// periodically yields the CPU so that short queries can run.
 func yieldAtRow(i int) {
 	if i%yieldEveryItems == 0 && i >= yieldAfterItems/4 {
 		resource.Yield()

@@ -38,9 +38,9 @@ type bitPosition struct{ word, bits int }
 // BytesPerRow estimates the memory that Sort allocates per row.
 const BytesPerRow = 48
 
-// Sort puts n rows in order.
+// Sort computes the stable sort order of n rows by keys.
 func Sort(n int, keys []Key) *Order {
-	o, _ := SortChecked(n, keys, nil) // only a check can fail
+	o, _ := SortChecked(n, keys, nil) // cannot fail without a check function
 	return o
 }
 
@@ -61,7 +61,8 @@ func SortChecked(n int, keys []Key, check func() error) (*Order, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	o := p.o // a pointer into p would keep the scratch space alive
+	// Return a copy, because a pointer into p would keep the packer's scratch space alive.
+	o := p.o
 	return &o, nil
 }
 
@@ -75,8 +76,8 @@ func SortWithinGroups(groups []uint32, v *column.Vector, check func() error) (*O
 	return SortChecked(len(groups), []Key{{Vec: ids}, {Vec: v}}, check)
 }
 
-// Numbers returns a perfect hash of the keys: IDs below count that are equal exactly when the keys
-// are. ok is false if count would exceed most.
+// Numbers assigns each of the n rows an ID in [0, count), such that two rows have the same ID if
+// and only if their keys are equal. ok is false if count would exceed the limit most.
 func Numbers(n int, keys []Key, most int) (ids []uint32, count int, ok bool) {
 	p := packer{o: Order{n: n}}
 	ids, count = make([]uint32, n), 1

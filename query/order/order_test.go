@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// randomColumn makes values of a type, some of them NULL and many equal.
+// randomColumn returns a random vector with some NULLs and many duplicates.
 func randomColumn(r *rand.Rand, t schema.Type, n int) *column.Vector {
 	v := column.New(t, n)
 	spread := []int64{1, 3, 1000, 1 << 61}[r.IntN(4)]
@@ -87,7 +87,7 @@ func TestSortRandom(t *testing.T) {
 	}
 }
 
-// checkNumbers demands that rows have the same number exactly if their keys are equal.
+// checkNumbers checks that Numbers gives two rows the same ID if and only if their keys are equal.
 func checkNumbers(t *testing.T, seed uint64, n int, keys []Key, rowKey func(i, k int) []byte) {
 	t.Helper()
 	ids, count, ok := Numbers(n, keys, 1<<12)

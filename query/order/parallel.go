@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// minParallelRows is the input size from which sorting on several cores pays.
+// minParallelRows is the minimum row count at which a parallel sort is worthwhile.
 const minParallelRows = 1 << 18
 
 // workersFor returns the number of goroutines that should sort n rows.
@@ -27,7 +27,8 @@ func (s *radixSorter) sortInParallel(items []item, words []word, workers int) {
 	tasks := s.split(nil, sortTask{items, words}, len(items)/workers)
 	slices.SortFunc(tasks, func(a, b sortTask) int { return len(b.items) - len(a.items) })
 	var next atomic.Int64
-	// No task exceeds a worker's share of the scratch space.
+	// Divide the scratch space evenly among the workers. split has made every task small enough to
+	// fit.
 	share, errs := len(s.spare)/workers, make([]error, workers)
 	runWorkers(workers, func(worker int) {
 		w := radixSorter{spare: s.spare[worker*share:][:share], work: s.work, check: s.check, err: s.err}
@@ -39,7 +40,8 @@ func (s *radixSorter) sortInParallel(items []item, words []word, workers int) {
 	s.err = cmp.Or(errs...)
 }
 
-// sortTask is a range of items that hold their values of words[0].
+// sortTask is a range of items that one worker sorts by words. The val field of each item is
+// already loaded from words[0].
 type sortTask struct {
 	items []item
 	words []word
@@ -78,6 +80,8 @@ func runWorkers(workers int, f func(worker int)) {
 	}
 	g.Run(func() error { f(0); return nil })
 	if err := g.Wait(); err != nil {
-		panic(err) // a worker has panicked; the query's goroutine recovers as for a serial sort
+		// A worker panicked. Re-panic on the query's goroutine, so that the panic is recovered in
+		// the same place as for a serial sort.
+		panic(err)
 	}
 }

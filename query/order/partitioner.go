@@ -79,7 +79,9 @@ func (p *Partitioner) splitPartitions(v *column.Vector) int {
 	if v.HasNulls() {
 		for i := range p.codes {
 			if v.Nulls.Get(i) {
-				p.codes[i], p.ids[i] = 0, ^p.ids[i] // the complement differs from every ID
+				// Keep NULL distinct from a value with code 0 by complementing the row's partition
+				// ID. A complemented ID never equals a real ID.
+				p.codes[i], p.ids[i] = 0, ^p.ids[i]
 			}
 		}
 	}

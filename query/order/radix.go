@@ -11,7 +11,8 @@ const (
 	digitBits = 11
 	// insertionThreshold is the row count up to which an insertion sort is faster.
 	insertionThreshold = 24
-	// A sort that has processed yieldAfterItems is long, and yields every yieldEveryItems.
+	// Once a sort has processed yieldAfterItems items, it yields the CPU every yieldEveryItems
+	// items.
 	yieldAfterItems, yieldEveryItems = 1 << 19, 1 << 14
 )
 
@@ -37,7 +38,8 @@ func (s *radixSorter) sortWords(words []word, n int) []uint32 {
 	items := make([]item, n)
 	for i := range items {
 		if items[i].row = uint32(i); (i+1)%yieldEveryItems == 0 {
-			s.yield(yieldEveryItems) // page faults make this loop slow
+			// Even this simple loop must yield, because touching the new memory causes page faults.
+			s.yield(yieldEveryItems)
 		}
 	}
 	if workers := workersFor(n); workers > 1 {
@@ -64,7 +66,7 @@ func loadWord(items []item, w word) {
 	}
 }
 
-// sortLoaded is sortRows for items that already hold their values of the first word.
+// sortLoaded is like sortRows, but the val field of each item must already be loaded from words[0].
 func (s *radixSorter) sortLoaded(items []item, words []word) {
 	s.sortValues(items)
 	for len(words) > 1 && len(items) > 1 && s.err == nil {
@@ -144,7 +146,7 @@ func (s *radixSorter) yield(n int) {
 	}
 }
 
-// checkpoint lets short queries run and checks for cancellation.
+// checkpoint yields the CPU, so that short queries can run, and checks for cancellation.
 func (s *radixSorter) checkpoint() {
 	resource.Yield()
 	s.work = yieldAfterItems - yieldEveryItems

@@ -37,12 +37,12 @@ func (s *radixSorter) rank(dst []uint64, v *column.Vector, workers int) {
 	})
 }
 
-// ranker numbers the keys of several dictionaries in byte order. Key id of tables[i] is entry
-// id*len(tables) + i.
+// ranker computes the rank, in byte order, of every key in several dictionaries. It identifies a
+// key by an entry number, which is id*len(tables) + i for the key with ID id in tables[i].
 type ranker struct {
 	sorter *radixSorter
 	tables []*kernel.KeyTable
-	ranks  []uint32 // by entry
+	ranks  []uint32 // indexed by entry number
 }
 
 // keyRange is a range of entries that share their first depth bytes, sorted by their next word.

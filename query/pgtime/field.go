@@ -92,7 +92,9 @@ func TimestampField(f Field, ts, offset int64) (int64, uint8) {
 		if us == 0 {
 			return day + 2440588, 0
 		}
-		return (day+2440588)*1e10 + (us*100+432)/864, 10 // 10^10 units per day of 864 × 10^8 µs
+		// Return the Julian day with 10 fraction digits. A day has 864 × 10^8 µs, so the fraction
+		// is us*100/864. Adding 432 rounds it to nearest.
+		return (day+2440588)*1e10 + (us*100+432)/864, 10
 	case FieldZone:
 		return offset, 0
 	case FieldZoneHour:

@@ -111,7 +111,8 @@ func (t *TruncCursor) Trunc(ts int64) int64 {
 	return FromLocal(t.Zone.Loc, t.lo)
 }
 
-// nextUnit is the beginning of the unit after the one that begins at lo.
+// nextUnit returns the start of the next unit f, such as the next month. lo is the start of the
+// current unit.
 func nextUnit(f Field, lo int64) int64 {
 	if size, ok := TruncSizes[f]; ok {
 		return lo + size

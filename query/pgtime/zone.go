@@ -67,7 +67,7 @@ func moscowStandardTime() (*time.Location, error) {
 	for _, n := range []uint32{transitions, types, nameBytes, march2011, october2014} {
 		data = binary.BigEndian.AppendUint32(data, n)
 	}
-	data = append(data, 1, 0) // the type after each transition
+	data = append(data, 1, 0) // index into the offsets below, for each transition
 	for _, east := range []uint32{3 * 3600, 4 * 3600} {
 		data = append(binary.BigEndian.AppendUint32(data, east), 0, 0)
 	}
@@ -224,7 +224,8 @@ func FromLocal(loc *time.Location, local int64) int64 {
 	}
 	ts := local - timetext.OffsetAtLocal(loc, FloorDiv(local, MicrosPerSecond))*MicrosPerSecond
 	if loc.String() == "MSK" {
-		// An abbreviation stands for its offset at that instant, even if the clocks skipped the time.
+		// For a zone abbreviation, use the offset in effect at the resulting instant, even if the
+		// local time falls into the gap of a clock change.
 		return local - OffsetAt(loc, ts)*MicrosPerSecond
 	}
 	return ts

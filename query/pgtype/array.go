@@ -64,8 +64,9 @@ func CheckShape(l *column.Vector) error {
 	return nil
 }
 
-// ErrMixedDimensions rejects an array where one with another number of dimensions is expected. In
-// PostgreSQL the dimensions belong to the value, but here they belong to the type.
+// ErrMixedDimensions returns the error for an array that does not have the expected number of
+// dimensions. In PostgreSQL the number of dimensions is a property of the value, but here it is
+// part of the type.
 func ErrMixedDimensions() error {
 	return sqlerr.Unsupported("mixing arrays with different numbers of dimensions")
 }

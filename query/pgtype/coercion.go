@@ -129,7 +129,8 @@ func IsStringType(id schema.TypeID) bool {
 func contextOf(from, to schema.Type) castContext {
 	if a, ok := to.Array(); ok {
 		if to = a; from.List {
-			from.More = a.More // the dimensions are checked on the value
+			// Ignore the number of dimensions here. It is checked when the value is cast.
+			from.More = a.More
 		}
 	}
 	from, _ = from.Array()
@@ -249,8 +250,9 @@ func dateContext(f, t schema.TypeID) castContext {
 	return castNone
 }
 
-// otherContext covers the casts between categories: everything to text by
-// assignment, text to everything by CAST, and PostgreSQL's few others.
+// otherContext returns the context of a cast between type categories. A cast to a string type is an
+// assignment cast, and a cast from a string type must be explicit. The remaining cases are special
+// casts from PostgreSQL.
 func otherContext(f, t schema.TypeID) castContext {
 	switch {
 	case t == schema.TypeVoid || f == schema.TypeVoid || t == schema.TypeRecord || t == schema.TypeUnknown:
@@ -262,7 +264,9 @@ func otherContext(f, t schema.TypeID) castContext {
 	case IsStringType(f):
 		return castExplicit
 	case f == schema.TypeJSON && t == schema.TypeJSONB:
-		return castImplicit // assignment in PostgreSQL; here a column declared as jsonb can have type json
+		// PostgreSQL has only an assignment cast. Here the cast is implicit, because a column that
+		// was declared as jsonb can have type json.
+		return castImplicit
 	case f == schema.TypeJSONB && t == schema.TypeJSON:
 		return castAssign
 	case f == schema.TypeBool && t == schema.TypeInt32, f == schema.TypeInt32 && t == schema.TypeBool:

@@ -164,7 +164,9 @@ func FormatType(oid uint32, typmod int32) (string, bool) {
 		}
 		return "", false
 	}
-	if t.List && typmod < -1 { // the catalog encodes array dimensions this way, for pg_dump
+	if t.List && typmod < -1 {
+		// The catalog encodes the dimensions of a multidimensional array as a typmod below -1, so
+		// that pg_dump prints a type such as integer[][].
 		return t.String() + strings.Repeat("[]", min(int(-1-typmod), schema.MaxDimensions)), true
 	}
 	if t.SupportsTimePrecision() && typmod >= 0 {

@@ -30,7 +30,8 @@ func NumericToInt(n column.Numeric, to schema.Type) (int64, error) {
 	return whole.Int64(), nil
 }
 
-// DecimalToInt is NumericToInt for a Decimal that is not wide.
+// DecimalToInt is like NumericToInt, but takes a Decimal. d must hold its value inline, that is,
+// d.IsWide() must be false.
 func DecimalToInt(d column.Decimal, to schema.Type) (int64, error) {
 	if d.IsSpecial() {
 		what := "infinity"
@@ -143,7 +144,7 @@ func SubOverflows(x, y int64) bool {
 	return (x^y)&(x^s) < 0
 }
 
-// ErrDivZero is the error 22012.
+// ErrDivZero is the division by zero error (SQLSTATE 22012).
 var ErrDivZero = sqlerr.New(sqlerr.DivisionByZero, "division by zero")
 
 // ErrNumericRange is returned for a value with more digits than numeric can store.

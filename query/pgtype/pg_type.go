@@ -49,7 +49,8 @@ var PGTypes = sync.OnceValue(func() []PGType {
 		num := func(i int) int64 {
 			n, err := strconv.ParseInt(f[i], 10, 64)
 			if err != nil {
-				panic("fn: bad line of types.txt: " + line) // the file is embedded
+				// types.txt is embedded at build time, so a malformed line is a programming error.
+				panic("fn: bad line of types.txt: " + line)
 			}
 			return n
 		}
@@ -87,7 +88,8 @@ func NamedType(name string) (oid uint32, ok bool) {
 	if t, ok := ParseTypeName(name); ok {
 		return t.OID(), true
 	}
-	// What remains is a name in pg_type, whose parts may be quoted.
+	// The name is not that of an implemented type, so look it up in pg_type. It may be quoted or
+	// schema-qualified.
 	name, list := strings.CutSuffix(strings.TrimSpace(name), "[]")
 	parts, ok := SplitName(name)
 	if !ok || len(parts) > 2 || len(parts) == 2 && parts[0] != "pg_catalog" {

@@ -28,8 +28,9 @@ func constValues(list []Expr) (vals []column.Value, known bool) {
 	return vals, known
 }
 
-// PartialAggs returns the aggregate calls that produce the states in the output of n, or others if
-// it finds none. Only those calls get their parameters bound.
+// PartialAggs returns the aggregate calls of the Leaf or Aggregate, at or below n, that produces
+// n's partial states. Parameters are bound only in that operator's copy of the calls. If there is
+// no such operator, PartialAggs returns the fallback others.
 func PartialAggs(n Node, others []AggCall) []AggCall {
 	switch n := n.(type) {
 	case *Leaf:

@@ -54,8 +54,8 @@ type Virtual struct {
 	Name   string
 	OID    uint32
 	Cols   []OutCol
-	// Scan returns the rows; need lists the wanted columns (the others may be
-	// empty NULL vectors). The result has all columns.
+	// Scan returns all rows of the table. need lists the columns that the caller reads. The batch
+	// has every column, but columns not in need may be empty NULL vectors.
 	Scan func(ctx *fn.Context, need []int) (*column.Batch, error)
 	// Batches, if set, is used instead of Scan. It returns an iterator that yields nil at the end.
 	// If the iterator itself is nil, Scan is used.
@@ -63,8 +63,8 @@ type Virtual struct {
 	// Where, if set, is used instead of Scan and Batches. It may skip rows that fail filter, which
 	// can be nil.
 	Where func(ctx *fn.Context, need []int, filter Expr) (func() (*column.Batch, error), error)
-	// Ordered, if set, returns the relation with its rows sorted by a column, or nil if that is not
-	// free. The column must be unique and not NULL.
+	// Ordered, if set, returns a variant of the table that produces its rows ordered by column col,
+	// or nil if that order would require a sort. The column must be unique and not NULL.
 	Ordered func(col int, descending bool) *Virtual
 	// Numbered adds the hidden columns _segment and _row after Cols.
 	Numbered bool
@@ -94,18 +94,20 @@ type Relation struct {
 	View    *View
 	// Schema is the schema in which an unqualified name was found, or "" for public.
 	Schema string
-	// Columns, if set, restricts Table to the columns that a stored definition references, under
-	// their names at definition time.
+	// Columns, if set, restricts Table to the columns that a stored definition, such as a view,
+	// references. The columns keep the names that they had when the definition was created.
 	Columns []KnownColumn
 	// Name, if set, overrides the name of Table as the column qualifier.
 	Name string
-	// Of, if set, is the table whose rows and column order Virtual has.
+	// Of is set if Virtual supplies the rows of a table. It is that table's definition, and Virtual
+	// has the same column order.
 	Of *schema.Table
 	// ReadErr, if set, is the error that any read of the relation currently fails with.
 	ReadErr error
 }
 
-// KnownColumn is a table column under the name that a stored definition uses.
+// KnownColumn is a table column under the name that a stored definition, such as a view, uses for
+// it.
 type KnownColumn struct {
 	ID   uint32
 	Name string
@@ -171,7 +173,8 @@ type FunctionArg struct {
 	Default *sql.Statement
 }
 
-// Definition returns the table whose columns a relation has, nil if there is none.
+// Definition returns the table definition that describes the relation's columns, or nil if there is
+// none.
 func (r *Relation) Definition() *schema.Table {
 	if r.Table != nil {
 		return r.Table

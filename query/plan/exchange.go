@@ -74,8 +74,9 @@ func TablesBelow(n Node) []uint32 {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// ColumnOf returns the table column that e, an expression over the leaf's output, is or is
-// equi-joined to. It returns nil if there is none.
+// ColumnOf traces e, an expression over the leaf's output, to a column of the scanned table. e must
+// be that column itself, or a build-side column that an inner join equates with it. Otherwise
+// ColumnOf returns nil.
 func (l *Leaf) ColumnOf(e Expr) *LeafCol {
 	c, ok := e.(*ColRef)
 	if !ok {

@@ -118,10 +118,10 @@ type OuterRef struct {
 	Typ   schema.Type
 }
 
-// SubqueryKind says how a subquery is used in an expression.
+// SubqueryKind describes how a subquery is used in an expression.
 type SubqueryKind uint8
 
-// The uses of a subquery.
+// The kinds of subquery.
 const (
 	SubqueryScalar SubqueryKind = iota // one value; SQLSTATE 21000 if there are several rows
 	SubqueryExists

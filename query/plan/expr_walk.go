@@ -45,7 +45,9 @@ func EachChild(e Expr, f func(Expr)) {
 		if e.Arg != nil {
 			f(e.Arg)
 		}
-	case *ColRef, *Const: // the common leaves skip the interface check
+	case *ColRef, *Const:
+		// These common nodes have no children. Listing them avoids the slower interface check
+		// below.
 	case LogicalExpr:
 		if children, outer := e.Children(); !outer {
 			each(children, f)
@@ -150,7 +152,9 @@ func RewriteChildren(e Expr, f func(Expr) Expr) Expr {
 				return &c
 			}
 		}
-	case *ColRef, *Const: // the common leaves skip the interface check
+	case *ColRef, *Const:
+		// These common nodes have no children. Listing them avoids the slower interface check
+		// below.
 	case LogicalExpr:
 		children, _ := e.Children()
 		if children, changed := RewriteList(children, f); changed {

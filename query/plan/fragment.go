@@ -111,7 +111,7 @@ func (f *Fragment) Context() *fn.Context {
 	ctx := &fn.Context{NowMicros: f.NowMicros, Zone: f.Zone, Dialect: f.Dialect, User: f.User}
 	for _, name := range pgtype.StyleSettings {
 		if v, ok := f.Settings[name]; ok {
-			ctx.Styles.Set(name, v) // checked by the broker's session
+			ctx.Styles.Set(name, v) // the broker has already validated the value
 		}
 	}
 	return ctx

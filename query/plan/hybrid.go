@@ -50,7 +50,9 @@ func (l *Leaf) SplitHybrid(at int64) ([]*Leaf, error) {
 	if err != nil {
 		return nil, err
 	}
-	if asked == everything { // otherwise the filter rejects NULL times anyway
+	// Rows with a NULL time belong to the REALTIME table. If the filter restricts the time column,
+	// it rejects those rows anyway.
+	if asked == everything {
 		behind = &Or{Args: []Expr{behind, &IsNull{Arg: realtime.timeRef(i)}}}
 	}
 	offline.Cols = realtime.Cols
@@ -81,7 +83,8 @@ func (l *Leaf) timeRef(i int) *ColRef {
 	return &ColRef{Index: i, Name: l.Cols[i].Name, Typ: l.Cols[i].Type}
 }
 
-// boundaryValue returns a time of a segment as a value of the time column.
+// boundaryValue converts at from the unit of a segment's time bounds to a value of the time
+// column's type t.
 func boundaryValue(t schema.Type, at int64) column.Value {
 	if t.ID == schema.TypeDate {
 		days := at / DayMicros

@@ -61,7 +61,7 @@ func sideOf(e Expr, shift int) int {
 				side |= rightSide
 			}
 		case *Subquery:
-			side = leftSide | rightSide // it may read any column of the pair
+			side = leftSide | rightSide // a subquery may read columns of either input
 		}
 		return true
 	})

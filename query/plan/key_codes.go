@@ -4,12 +4,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// KeyCodes asks one execution of a leaf to return string columns as order-preserving dictionary
-// codes. Codes of different executions are not comparable, so the request is passed on only to an
-// execution that runs in this process and returns all rows of the leaf.
+// KeyCodes requests that one execution of a leaf return string columns as order-preserving
+// dictionary codes. Codes of different executions are not comparable, so the request is passed on
+// only to an execution that runs in this process and returns all rows of the leaf.
 //
-// The execution decides per column. An encoded column has type int32 in all batches, and keeps its
-// NULLs.
+// The execution decides for each column whether to encode it. An encoded column has type int32 in
+// all batches, and keeps its NULLs.
 type KeyCodes struct {
 	// Columns lists indexes into Leaf.Output.
 	Columns []int

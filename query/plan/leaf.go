@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
-// GroupColumn returns the index in Cols of the table column that group key i is, or is equi-joined
-// to. It returns -1 if there is none.
+// GroupColumn traces group key i to a column of the scanned table, either directly or through an
+// inner equi-join. It returns the column's index in Cols, or -1 if there is no such column.
 func (l *Leaf) GroupColumn(i int) int { return l.ownColumn(l.GroupBy[i]) }
 
 // SplitByRanges splits the leaf for partition-wise aggregation. common reads the rows whose column

@@ -17,7 +17,7 @@ type LeafJoin struct {
 	Kind JoinKind
 	// Build is the plan of the build side, which runs before the leaf. It is nil on a server.
 	Build Node
-	// Keys equal the columns BuildKeys of Build.
+	// Keys are the probe-side join keys. Keys[i] is compared with column BuildKeys[i] of Build.
 	Keys      []Expr
 	BuildKeys []int
 	// Residual is an additional join predicate, or nil.
@@ -25,8 +25,8 @@ type LeafJoin struct {
 	// NullAware makes JoinAnti mean NOT IN: a NULL on either side keeps a row out,
 	// unless Build has no rows.
 	NullAware bool
-	// SwapRows, if not 0, is the size of Build from which its estimate counts as wrong, and the join
-	// would be cheaper with its sides swapped.
+	// SwapRows, if not 0, is a threshold for the actual row count of Build. Reaching it means that
+	// the build side was underestimated, and that the join would be cheaper with its sides swapped.
 	SwapRows float64
 	// Table is the hash table, once Build has run.
 	Table *join.Table

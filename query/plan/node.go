@@ -89,7 +89,8 @@ type Leaf struct {
 	OutNames []string
 	// Of is the planned leaf from which this one was derived at run time, or nil.
 	Of *Leaf
-	// Codes is the request of the operator that reads the leaf, or nil. It is never set in a plan.
+	// Codes, if not nil, requests string columns as dictionary codes. The operator that reads the
+	// leaf sets it at run time; the planner never does.
 	Codes *KeyCodes
 }
 
@@ -211,7 +212,7 @@ type Join struct {
 // JoinSide is a side of a join, or none.
 type JoinSide uint8
 
-// The sides.
+// The sides of a join.
 const (
 	NoSide JoinSide = iota
 	LeftSide
@@ -268,7 +269,7 @@ type FunctionScan struct {
 // Base UNION [ALL] Step, where Step reads it by a CTEScan.
 type CTE struct {
 	Name      string
-	Plan      Node // not recursive
+	Plan      Node // the plan of a non-recursive CTE
 	Recursive bool
 	All       bool
 	Base      Node

@@ -8,10 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
-// Pinot also treats an empty multi-value column as missing. Segment metadata does not record empty
-// lists, so a general test for them could never be removed and would defeat indexes and
-// dictionaries. The test is added only where the default affects the result. When grouping by
-// elements, the broker applies it.
+// Pinot substitutes the default value for an empty multi-value column, as it does for NULL. Segment
+// metadata does not record whether a column has empty lists, so a server could never optimize away
+// an emptiness check, and the check would prevent the use of indexes and dictionaries. The planner
+// therefore adds the check only where the default affects the result. When a query groups by the
+// elements of a list, the broker applies the check.
 
 // DefaultedList is like DefaultedColumn, but matches only multi-value columns.
 func DefaultedList(e Expr) (ref *ColRef, with *Const, ok bool) {
@@ -125,7 +126,7 @@ func (l *Leaf) WithoutNulls(free func(c *LeafCol) bool) *Leaf {
 	return out
 }
 
-// withoutNullTests takes "OR c IS NULL" out of a condition.
+// withoutNullTests removes "OR c IS NULL" from a condition.
 func withoutNullTests(e Expr, free func(col int) bool) Expr {
 	return RewriteUp(e, func(x Expr) Expr {
 		never := func(a Expr) bool {

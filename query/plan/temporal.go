@@ -27,13 +27,14 @@ type Temporal struct {
 	Past bool
 }
 
-// TimeSpan is the point From if AsOf is set, and otherwise the range from From to To. For a point
-// in system time, a nonzero To allows omitting rows that are the same at the commit before To.
+// TimeSpan is the single point From if AsOf is set, and otherwise the range from From to To. For a
+// point in system time, a nonzero To is a hint for DIFF: the scan may omit rows that are identical
+// as of commit To-1.
 type TimeSpan struct {
 	AsOf     bool
 	From, To int64
-	// Expired selects the raw events that would become unreachable if system time before From,
-	// and valid time before the start of Temporal.Valid, expired.
+	// Expired selects the stored events that history expiry would make unreachable, given the
+	// cutoffs From in system time and the start of Temporal.Valid in valid time.
 	Expired bool
 	// For a system-time range, Shadowed includes versions that were overwritten within their own
 	// commit. Changes allows omitting keys that are the same in the first and last state, and

@@ -122,7 +122,9 @@ func (l *Leaf) CompleteSimilarities() {
 			return e
 		}
 		given := e.(*Call).Args
-		ref, ok := BareColumn(given[0]) // the default value of a missing vector must not match
+		// Strip Pinot's default value from the column, so that a row without a vector never
+		// matches.
+		ref, ok := BareColumn(given[0])
 		if !ok || len(given) > 3 {
 			return e
 		}
@@ -141,7 +143,7 @@ func (l *Leaf) CompleteSimilarities() {
 	})
 }
 
-// Vectors says how a leaf uses vector indexes.
+// Vectors describes how a leaf uses vector indexes.
 type Vectors struct {
 	// Off disables vector indexes.
 	Off bool

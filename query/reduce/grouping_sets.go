@@ -15,17 +15,19 @@ type SetsMerger struct {
 	types   []schema.Type
 	sets    [][]int
 	mergers []*Merger
-	rollups []rollup // by set
+	rollups []rollup // indexed by grouping set
 }
 
-// rollup finds the groups of a set from those of its parent, an earlier set that has all of its
-// columns. Only the first row of each parent group is then hashed.
+// rollup derives the groups of a grouping set from the groups of its parent, an earlier set with a
+// superset of its columns. For example, (a, b) is a parent of (a). Only the first row of each
+// parent group then needs to be hashed.
 type rollup struct {
 	parent *Merger  // nil if the set hashes every row
 	groups []uint32 // the group for each group of parent
 }
 
-// findGroups is Merger.findGroups for a batch that the parent has just merged.
+// findGroups sets m.gids to the group of each row of b, using the parent's group IDs. The parent
+// must have just merged the same batch.
 func (r *rollup) findGroups(m *Merger, b *column.Batch) {
 	known := len(r.groups)
 	if fresh := kernel.Fresh(r.parent.gids, known, nil); len(fresh) > 0 {
@@ -127,9 +129,9 @@ func (m *SetsMerger) Add(b *column.Batch) error {
 	return nil
 }
 
-// Finish returns the groups of all sets with their results: all group columns,
-// NULL for those outside the row's set, the results, and with number the index
-// of the set (int32). The merger must not be used afterwards.
+// Finish returns the groups of all grouping sets. Each row has all group columns (NULL for columns
+// outside the row's set), then the aggregate results, and then, if number is true, the index of the
+// set as an int32. The merger must not be used afterwards.
 func (m *SetsMerger) Finish(number bool) (*column.Batch, error) {
 	parts := make([]*column.Batch, len(m.sets))
 	for i, set := range m.sets {

@@ -28,7 +28,9 @@ func TestGrowthBounds(t *testing.T) {
 		if err := m.Add(b); err != nil {
 			t.Fatal(err)
 		}
-		const first = 256 << 10 // values of the first batch have no known length
+		// Allow some slack, because Growth cannot know the key length before it has seen the first
+		// batch.
+		const first = 256 << 10
 		if grown := m.Bytes() - before; grown > said+first {
 			t.Fatalf("after %d rows: %d bytes more, %d were announced", from, grown, said)
 		}

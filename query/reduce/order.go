@@ -12,7 +12,7 @@ import (
 
 // Order returns the positions of the first limit rows (all if negative) of a stable sort of b.
 func Order(b *column.Batch, keys []SortKey, limit int64) []uint32 {
-	rows, _ := OrderChecked(b, keys, limit, nil) // only a check can fail
+	rows, _ := OrderChecked(b, keys, limit, nil) // cannot fail without a check function
 	return rows
 }
 

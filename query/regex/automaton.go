@@ -19,7 +19,9 @@ type automaton struct {
 // newAutomaton compiles a subexpression in Go's syntax. If left is true, it scans backward.
 func newAutomaton(text string, left bool) *automaton {
 	tree, err := syntax.Parse(text, syntax.Perl)
-	if err != nil { // the whole expression was compiled before
+	if err != nil {
+		// This is not expected, because the pattern that contains this subexpression has already
+		// compiled.
 		tree = &syntax.Regexp{Op: syntax.OpNoMatch}
 	}
 	prog, err := syntax.Compile(tree.Simplify())

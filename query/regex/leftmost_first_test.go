@@ -12,7 +12,8 @@ func TestLeftmostFirstAgreesWithGo(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// The costs select a single call, a call for each match, and a reader.
+			// These costs force each search strategy in turn: one call to Go's regexp for all
+			// matches, one call per match, and a search through a cancelable reader.
 			for _, re.cost = range []int{1, maxUncheckedSteps / 20, maxUncheckedSteps} {
 				for _, src := range []string{"", "aaaaa", "ab abc\nAab\na", "éaé a\xc3a\xa9ab😀"} {
 					var got [][]int

@@ -146,7 +146,7 @@ func (p *parser) branch(depth int) (*node, error) {
 	return out, nil
 }
 
-// skip passes blanks and comments of the expanded syntax.
+// skip skips the whitespace and comments that the expanded syntax (flag x) allows.
 func (p *parser) skip() {
 	for p.expanded && p.pos < len(p.in) {
 		switch c := p.in[p.pos]; {

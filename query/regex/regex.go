@@ -48,7 +48,8 @@ type Regexp struct {
 // maxBytes bounds the text of a pattern.
 const maxBytes = 32 << 10
 
-// maxThreadSlots bounds the group positions, of 16 bytes each, that one search can hold.
+// maxThreadSlots limits the capture group positions, 16 bytes each, that all NFA threads of one
+// search can hold.
 const maxThreadSlots = 1 << 21
 
 // programSize estimates the instructions of an expression in Go's syntax, or returns 0 if the
@@ -143,7 +144,8 @@ func (re *Regexp) Groups() int { return re.groups }
 // periodically and ends with its error.
 func (re *Regexp) MatchUntil(src []byte, stop func() error) (bool, error) {
 	if re.useDFA(len(src)) {
-		// Unlike the general search below, this one does not allocate its state.
+		// This fast path uses its own run value, which stays on the stack. The run of the general
+		// search below is heap-allocated.
 		if r := (run{stop: stop}); !r.tick(len(src)) || !bytes.Contains(src, re.required()) {
 			return false, r.err
 		}
@@ -176,7 +178,8 @@ func (re *Regexp) Find(src []byte, from int, m []int, stop func() error) (bool, 
 	}
 	useDFA := re.useDFA(len(src))
 	if useDFA && re.groups == 0 {
-		// Unlike the general search below, this one does not allocate its state.
+		// This fast path uses its own run value, which stays on the stack. The run of the general
+		// search below is heap-allocated.
 		r := run{re: re, src: src, stop: stop}
 		var ok bool
 		if m[0], m[1], ok = re.root.forward(re).determinize(re).span(&r, from); ok {

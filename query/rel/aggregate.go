@@ -27,7 +27,8 @@ type mergeAgg struct {
 	given int             // number of batches in done already returned
 	more  *flow.RowFile   // spilled overflow of done, or nil
 
-	// Spill state, as in aggregate.
+	// Under memory pressure, partial states of new groups spill to the hash partitions in parts.
+	// rest then merges one partition at a time. level is the repartitioning depth.
 	level int
 	parts *flow.SpillPartitions
 	rest  *mergeAgg
@@ -141,7 +142,8 @@ func (m *mergeAgg) run() error {
 	return err
 }
 
-// merge merges a batch of partial groups.
+// merge merges a batch of partial groups. Once memory runs short, it merges only the groups that
+// are already in memory and spills the other rows to disk.
 func (m *mergeAgg) merge(merger *partialMerger, b *column.Batch) error {
 	growth := merger.growth(b.N)
 	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.CanSpill() && m.level < flow.MaxSpillLevel && m.q.Mem.UnderPressure(growth/2) {
@@ -477,12 +479,14 @@ func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 	return nil
 }
 
-// add folds a batch into every grouping set.
+// add aggregates a batch into every grouping set. It switches to spilling to disk if the hash
+// tables would grow under memory pressure.
 func (a *aggregate) add(b *column.Batch) error {
 	if !a.spilling && a.held > 0 && a.q.CanSpill() && a.level < flow.MaxSpillLevel && len(a.groupBy) > 0 {
 		more := int64(0)
 		for _, g := range a.grouped {
-			// Half of the growth is released after resizing; the results need memory too.
+			// Count only half of the growth, because a resize frees the old arrays. Also leave
+			// memory for the final results.
 			more += g.growth(b.N)/2 + g.resultBytes()
 		}
 		a.spilling = a.q.Mem.UnderPressure(more)
@@ -536,7 +540,8 @@ func (a *aggregate) addKnown(b *column.Batch) error {
 			}
 			continue
 		}
-		// Evaluate the keys for every set, because fold overwrites the programs' buffers.
+		// Re-evaluate the keys for each grouping set, because the call of fold below overwrites the
+		// vectors that EvalAll returned.
 		groups, err := flow.EvalAll(a.q.Ctx, a.groupBy, b)
 		if err != nil {
 			return err

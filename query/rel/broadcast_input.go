@@ -42,8 +42,8 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) 
 	return s, err
 }
 
-// sendsSide reports whether the build side travels directly between servers. In a subquery it does
-// not, so that it can be cached here.
+// sendsSide reports whether servers send the build side of j directly to each other, bypassing the
+// broker. Inside a subquery they never do, so that the broker can cache the build side across runs.
 func (b *builder) sendsSide(n *plan.Leaf, j *plan.LeafJoin) bool {
 	build, ok := j.Build.(*plan.Leaf)
 	return ok && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && b.q.env.Leaves.ExchangesBuildSide(n, build)

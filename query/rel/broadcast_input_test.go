@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// sideLeaves gives the rows of the first build side of every leaf.
+// sideLeaves is a fake Leaves that returns each leaf's first build side as the leaf's result.
 type sideLeaves struct {
 	NoServers
 	t   *testing.T

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// maxRounds bounds the rounds of a recursive CTE.
+// maxRounds limits the number of iterations of a recursive CTE.
 const maxRounds = 100_000
 
 // cteState is a common table expression in execution: computed at its first
@@ -21,7 +21,7 @@ type cteState struct {
 	base flow.Operator
 	step flow.Operator
 	rows *flow.Spool
-	// rows are valid if ready is set and epoch is still at computedAt.
+	// The cached rows are valid if ready is set and the value of epoch still equals computedAt.
 	ready      bool
 	epoch      epoch
 	computedAt uint64

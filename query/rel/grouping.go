@@ -36,7 +36,9 @@ func newGrouping(a *aggregate, set []int) *grouping {
 		spec := c.spec
 		var kept *flow.Buffer
 		if c.order != nil {
-			if spec.Distinct { // replay removes the duplicates
+			if spec.Distinct {
+				// An aggregate with ORDER BY is deduplicated when its buffered rows are replayed,
+				// so the accumulator does not need DISTINCT.
 				once := *spec
 				once.Distinct = false
 				spec = &once

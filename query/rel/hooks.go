@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-// hooks computes the subqueries and outer references of expressions that
-// belong to the plan sub (nil: the statement itself).
+// hooks implements eval.Hooks: it evaluates the subqueries and outer references in expressions. sub
+// is the subplan that contains the expressions, or nil at the top level of the statement.
 type hooks struct {
 	q    *query
 	sub  *subplan

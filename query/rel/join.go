@@ -36,7 +36,7 @@ type joiner struct {
 	leftMatched  column.Bitmap // matched rows of batch
 	rightMatched column.Bitmap // for RIGHT and FULL
 	ended        bool          // the left input is exhausted
-	tail         int           // next right row to check in rest
+	tail         int           // next right row to consider for output after probing
 
 	pairsCompared int64        // limited by maxPairs in joins without keys
 	ahead         *flow.Buffer // left rows read ahead for key pushdown, or nil
@@ -141,7 +141,7 @@ func columnsRead(e plan.Expr, n int) []int {
 		switch e := e.(type) {
 		case *plan.ColRef:
 			used[e.Index] = true
-		case *plan.Subquery: // it may refer to any column of the row
+		case *plan.Subquery: // a subquery may read any column
 			for i := range used {
 				used[i] = true
 			}
@@ -443,7 +443,8 @@ func (j *joiner) endBatch() *column.Batch {
 	b := j.batch
 	j.batch = nil
 	switch {
-	case j.flipped: // rest emits the result
+	case j.flipped:
+		// A right semi or anti join emits its rows only after the whole left input has been probed.
 	case j.node.Kind == plan.JoinSemi:
 		return j.leftRows(b, j.leftMatched.Positions(0, j.lpos[:0]))
 	case j.node.Kind == plan.JoinAnti:
@@ -474,8 +475,8 @@ func (j *joiner) leftRows(b *column.Batch, pos []uint32) *column.Batch {
 	return out
 }
 
-// rest returns the right rows due after probing: the unmatched rows of a RIGHT or FULL join, or the
-// result of a right semi or anti join.
+// rest returns the right rows that can be emitted only after probing has finished: the unmatched
+// rows of a RIGHT or FULL join, or the result of a right semi or anti join.
 func (j *joiner) rest() *column.Batch {
 	n := j.side.rows.N
 	for j.marksRight() && j.tail < n {
@@ -500,7 +501,8 @@ func (j *joiner) rest() *column.Batch {
 	return nil
 }
 
-// rightRows returns the rows in [from, to) that rest must emit.
+// rightRows returns the build rows in [from, to) to emit after probing: the matched rows for a
+// right semi join, and otherwise the unmatched rows.
 func (j *joiner) rightRows(from, to int) []uint32 {
 	if !j.flipped || j.node.Kind == plan.JoinAnti {
 		return unset(j.rightMatched, from, to, nil)

@@ -57,7 +57,9 @@ func (s *buildSide) fill(right flow.Operator) error {
 		if err != nil {
 			return err
 		}
-		if owned && len(vecs) > 0 { // the programs reuse these vectors
+		if owned && len(vecs) > 0 {
+			// The batch will be retained without a copy, so copy the computed keys, which the next
+			// evaluation overwrites.
 			vecs = reduce.Concat([]*column.Batch{{N: b.N, Cols: vecs}}).Cols
 		}
 		keyed := &column.Batch{N: b.N, Cols: append(b.Cols[:width:width], vecs...)}

@@ -100,9 +100,9 @@ type nestedLoopMatcher struct {
 	l, r int
 }
 
-// maxPairs limits the pairs compared by a join without keys to a minute or more of work. It is
-// enforced while running, not predicted from input sizes, so that an earlier timeout or
-// cancellation reports its own error. Tests lower it.
+// maxPairs limits the row pairs that a join without equality keys may compare. Reaching it takes a
+// minute or more. The limit is enforced while running, not predicted from input sizes, so that an
+// earlier timeout or cancellation reports its own error. Tests lower it.
 var maxPairs int64 = 20_000_000_000
 
 func (p *nestedLoopMatcher) index() error { return nil }

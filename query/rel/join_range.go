@@ -128,7 +128,8 @@ func (p *rangeMatcher) index() error {
 	return nil
 }
 
-// reach inverts w if necessary, so that an upper bound acts as a lower bound.
+// reach maps the order-preserving key w to the domain of the maxTree, which can only search for
+// values above a threshold. For an upper bound it inverts w, which reverses the order.
 func (p *rangeMatcher) reach(w uint64) uint64 {
 	if p.below {
 		return ^w

@@ -58,7 +58,7 @@ func (c pairCond) expr(t *testing.T) plan.Expr {
 		&plan.ColRef{Index: c.l, Typ: joinTypes[c.l]}, &plan.ColRef{Index: len(joinTypes) + c.r, Typ: joinTypes[c.r]}}}
 }
 
-// test says whether the condition is true and whether it is unknown.
+// test evaluates the condition and reports whether the result is TRUE and whether it is NULL.
 func (c pairCond) test(l, r *column.Batch, i, j int) (yes, unknown bool) {
 	a, b := l.Cols[c.l].Value(i), r.Cols[c.r].Value(j)
 	if a.Null || b.Null {
@@ -122,7 +122,7 @@ func naiveJoin(n *plan.Join, l, r *column.Batch, keys, rest []pairCond) []string
 	return out
 }
 
-// line prints a row, one of NULLs for -1.
+// line formats a row. Row -1 stands for a row of NULLs.
 func line(b *column.Batch, i int) string {
 	out := ""
 	for _, v := range b.Cols {

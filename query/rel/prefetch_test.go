@@ -52,7 +52,7 @@ func (m *barrierLeaves) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*col
 	return emit(&column.Batch{N: v.N, Cols: []*column.Vector{v}})
 }
 
-// leafWithSides joins a leaf with others.
+// leafWithSides returns a leaf with n joins, each of which has another leaf as its build side.
 func leafWithSides(n int) *plan.Leaf {
 	leaf := joinedLeaf(1)
 	leaf.Joins = nil
@@ -111,7 +111,8 @@ func (panickingLeaves) RunGroups(*fn.Context, *plan.Leaf, *plan.GroupPushdown, f
 	panic("bug in a leaf")
 }
 
-// Leaves and build sides run on goroutines of their own.
+// Leaves and build sides run on separate goroutines. A panic there must become a query error
+// instead of crashing the process.
 func TestPanicFailsOnlyTheQuery(t *testing.T) {
 	_, err := drainAll(t, testContext(), leafWithSides(3), Env{Leaves: panickingLeaves{}})
 	if sqlerr.Code(err) != sqlerr.InternalError {

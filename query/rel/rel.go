@@ -25,7 +25,7 @@ type Leaves interface {
 	// final results, its groups occur in no other batch, and groups excluded by want may be
 	// omitted. Otherwise it has keys and partial states.
 	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
-	// RunGather runs what is below a Gather on servers and hands each batch to emit, as
+	// RunGather runs the subplan below a Gather node on servers and passes each batch to emit, as
 	// RunLeaf does.
 	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error
 	// ExchangesBuildSide reports whether servers should send the rows of build directly to the servers that

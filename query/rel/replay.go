@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// maxReplayed bounds the rows that a replay keeps.
+// maxReplayed is the maximum number of rows that a replay operator caches.
 const maxReplayed = 65_536
 
 // replay caches an uncorrelated part of a correlated subplan, so that servers are queried once. An

@@ -48,7 +48,8 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	}
 	out.rows = make([]uint32, n-excluded)
 	for i := range out.rows {
-		out.rows[i] = o.Row(uint32(excluded + i)) // join.None sorts first
+		// Skip the excluded rows. Their group is join.None, which sorts first.
+		out.rows[i] = o.Row(uint32(excluded + i))
 	}
 	if s.table != nil {
 		out.from, out.to = sortop.GroupRanges(groups)

@@ -71,8 +71,9 @@ func (s *subplan) ancestor(levels int) *subplan {
 // reads. They only grow, so the result is valid as long as their sum stays the same.
 type epoch []*uint64
 
-// epoch returns the epoch of a plan that runs within b.sub. depth is that of its nearest reference to
-// an outer row, 0 for none. Rows further out cannot change without that one changing too.
+// epoch returns the counters that invalidate the cached result of a plan that runs within b.sub.
+// depth is the depth of the plan's nearest outer reference, or 0 if it has none. Tracking that one
+// level suffices, because it is rerun whenever a row further out changes.
 func (b *builder) epoch(depth int, workTables []*plan.CTE) epoch {
 	var e epoch
 	if s := b.sub.ancestor(depth - 1); depth > 0 && s != nil {

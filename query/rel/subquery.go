@@ -252,7 +252,8 @@ func (s *subquery) lookUp(r *subResult, x column.Value, all bool) column.Value {
 	return column.BoolValue(all)
 }
 
-// lookUpAll is lookUp for all rows of arg, some of which may be NULL.
+// lookUpAll evaluates = ANY or <> ALL for n rows of arg by probing the hash table of the subquery
+// result r. arg may contain NULLs.
 func (s *subquery) lookUpAll(r *subResult, arg *column.Vector, n int) *column.Vector {
 	all := s.node.Kind == plan.SubqueryAll
 	s.first = rowsOf(s.first, n)

@@ -107,8 +107,9 @@ func TestPerPartitionTopNMemory(t *testing.T) {
 	}
 }
 
-// TestWindowBuckets compares parallel evaluation with a single sort, which a subquery among the
-// partition keys enforces. The sort keys have ties, so the test also checks stability.
+// TestWindowBuckets compares parallel evaluation with a single serial sort. It forces the serial
+// path by putting a subquery in PARTITION BY. The sort keys have ties, so the test also checks
+// stability.
 func TestWindowBuckets(t *testing.T) {
 	for _, key := range []string{
 		"nullif(r % 1000, 7)", "'key number ' || r % 3", "r % 50, r % 7 = 0", "r", "g / 50000",
@@ -127,8 +128,9 @@ window w as (partition by `+keys+` order by r % 977)) x`, Env{})
 	}
 }
 
-// TestStackedWindows compares windows that read the partitions of another window as they arrive
-// with the blocking algorithm, which a subquery among the partition keys enforces.
+// TestStackedWindows runs one window over the output of another, and compares streaming evaluation
+// with the blocking algorithm. It forces the blocking algorithm by putting a subquery in PARTITION
+// BY.
 func TestStackedWindows(t *testing.T) {
 	for _, c := range []struct {
 		key, second, filter string

@@ -51,7 +51,8 @@ const (
 	cpcKind                          = "CPC sketch"
 )
 
-// cpcCoupons returns the number of bits that an encoded sketch says it has.
+// cpcCoupons returns the coupon count (the number of set bits) from the header of an encoded
+// sketch.
 func cpcCoupons(b []byte) int {
 	if len(b) < 12 || b[5]&(cpcFlagExceptions|cpcFlagWindow) == 0 {
 		return 0
@@ -88,7 +89,7 @@ func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 	return s, err
 }
 
-// rowsOf returns the bits of a sketch.
+// rowsOf returns the bit matrix of s, with one word per row.
 func rowsOf(s *cpc.CpcSketch) ([]uint64, error) {
 	u := NewCPC(s.GetLgK()).union
 	if err := u.Update(s); err != nil {

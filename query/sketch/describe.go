@@ -41,7 +41,7 @@ func DescribeTheta(encoded []byte) ([]byte, error) {
 	case s.NumRetained() == 1 && !s.IsEstimationMode():
 		class = "SingleItemSketch"
 	}
-	upper, _ := s.UpperBound(2) // fails for other numbers of standard deviations
+	upper, _ := s.UpperBound(2) // cannot fail for 2 standard deviations
 	lower, _ := s.LowerBound(2)
 	r := report{fmt.Appendf(nil, "\n### %s SUMMARY: \n", class), "   %-24s: "}
 	r.line("Estimate", s.Estimate())
@@ -77,7 +77,10 @@ func DescribeCPC(encoded []byte) ([]byte, error) {
 	}
 	k, coupons := len(rows), int(state.NumCoupons)
 	offset, pairs := max(0, (8*coupons-19*k)/(8*k)), coupons
-	if state.WindowIsValid { // pairs are the clear bits before the 8-column window and the set bits after it
+	if state.WindowIsValid {
+		// CPC stores a window of 8 matrix columns explicitly, and lists the exceptions outside it
+		// as (row, column) pairs. Count them: the clear bits before the window and the set bits
+		// after it.
 		pairs = 0
 		for _, row := range rows {
 			pairs += bits.OnesCount64(row&^(0xff<<offset) ^ (1<<offset - 1))

@@ -44,7 +44,7 @@ func checkFrequent(b []byte) error {
 // ignored because counts and sizes are always valid.
 type FrequentLongs struct{ s *frequencies.LongsSketch }
 
-// NewFrequentLongs returns an empty sketch whose table grows to a size.
+// NewFrequentLongs returns an empty sketch with the given maximum hash table size.
 func NewFrequentLongs(mapSize int) *FrequentLongs {
 	s, _ := frequencies.NewLongsSketchWithMaxMapSize(mapSize)
 	return &FrequentLongs{s}
@@ -87,7 +87,7 @@ type FrequentStrings struct {
 	given, longest int64
 }
 
-// NewFrequentStrings returns an empty sketch whose table grows to a size.
+// NewFrequentStrings returns an empty sketch with the given maximum hash table size.
 func NewFrequentStrings(mapSize int) *FrequentStrings {
 	s, _ := frequencies.NewFrequencyItemsSketchWithMaxMapSize(mapSize, common.ItemSketchStringHasher{}, common.ItemSketchStringSerDe{})
 	return &FrequentStrings{s: s}

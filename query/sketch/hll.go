@@ -17,8 +17,9 @@ const (
 	MaxLog2m     = 20
 )
 
-// HLL is stream-lib's HyperLogLog, over hashes of 32 bits. Encoded it is log2m, the number of
-// bytes that follow, and words of six registers of five bits, the first lowest; all are 32 bits, big-endian.
+// HLL is stream-lib's HyperLogLog over 32-bit hashes. Its encoding is a sequence of big-endian
+// 32-bit words: log2m, the number of bytes that follow, and then the registers. Each word packs six
+// 5-bit registers, starting at the lowest bits.
 type HLL struct {
 	log2m     int
 	registers []uint8 // nil while it is empty

@@ -166,7 +166,9 @@ func (s *HLLPlus) Merge(b []byte) error {
 func (s *HLLPlus) Append(dst []byte) []byte {
 	s.compact()
 	dst = append(binary.BigEndian.AppendUint32(dst, plusVersion), byte(s.dense.log2m))
-	if s.sp == 0 || s.dense.registers != nil { // the library drops sp when it reads the dense form, so Pinot's sketches have none
+	if s.sp == 0 || s.dense.registers != nil {
+		// Write the sparse precision as 0 in the dense form. stream-lib discards it when reading
+		// this form, so Pinot's dense sketches have 0 too.
 		return s.dense.appendWords(binary.AppendUvarint(append(dst, 0, 0), uint64(4*hllWords(s.dense.log2m))))
 	}
 	dst = binary.AppendUvarint(append(dst, byte(s.sp), 1), uint64(len(s.sparse)))

@@ -37,7 +37,7 @@ const (
 	wideHashes = 1
 )
 
-// IDSetOptions say when a set becomes a Bloom filter, and its size.
+// IDSetOptions control when a set switches to a Bloom filter, and the size of that filter.
 type IDSetOptions struct {
 	// ThresholdBytes is the size up to which integers are kept exactly.
 	ThresholdBytes     int
@@ -132,7 +132,8 @@ type bloomFilter struct {
 	words  []byte
 }
 
-// probe reports whether the bits of a value are set, and may set them.
+// probe inserts x into the filter if set is true. Otherwise it reports whether the filter may
+// contain x.
 func (f *bloomFilter) probe(x column.Value, set bool) bool {
 	var buf [64]byte
 	h, step := murmur3.Sum128(appendJavaBits(buf[:0], x))

@@ -33,7 +33,7 @@ func AppendJavaFloat(dst []byte, x float64, bits int) []byte {
 		dst = append(dst, ".0"...)
 	}
 	if scientific {
-		n, _ := strconv.Atoi(string(exponent)) // as AppendFloat wrote it
+		n, _ := strconv.Atoi(string(exponent)) // AppendFloat always writes a valid exponent
 		dst = strconv.AppendInt(append(dst, 'E'), int64(n), 10)
 	}
 	return dst

@@ -25,7 +25,8 @@ type QDigest struct {
 	compacted int
 }
 
-// qnode counts values from low to low + 2^level - 1. Their sign bits are flipped, so that they are in order.
+// qnode counts the values from low to low + 2^level - 1. Values are stored with the sign bit
+// flipped, so that unsigned order matches signed order.
 type qnode struct {
 	low      uint64
 	count    float64
@@ -45,7 +46,7 @@ func NewQDigest() *QDigest {
 	return &QDigest{maxError: qdigestError, least: math.MaxInt64, greatest: math.MinInt64}
 }
 
-// Add implements Sketch. Fractions are cut off.
+// Add implements Sketch. It truncates values to integers.
 func (s *QDigest) Add(v *column.Vector, i int) {
 	x := v.Value(i).I
 	if !v.Type.IsInteger() {
@@ -80,7 +81,8 @@ func (s *QDigest) compact() {
 			distinct = append(distinct, n)
 		}
 	}
-	// A rank is off by at most the counts of the nodes above a value, of which there is one on each level.
+	// The rank error of a value is at most the sum of the counts of its ancestors. There is one
+	// ancestor per level, so divide the error budget evenly among the levels.
 	light := math.Floor(s.total * s.maxError / float64(spanOf(distinct)+1))
 	s.nodes = distinct[:0]
 	for _, n := range appendTree(nil, distinct, light) {

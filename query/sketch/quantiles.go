@@ -25,7 +25,8 @@ type KLL struct {
 	K, MinK         int
 	N               int64
 	Least, Greatest float64
-	// Levels has the items, in ascending order. One of level h stands for 2^h values.
+	// Levels holds the items of each level in ascending order. An item at level h represents 2^h
+	// values.
 	Levels [][]float64
 }
 

@@ -12,9 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The bytes that the libraries write are in the corpus of broker/httpapi.
+// Compatibility with the bytes that the Java libraries write is tested by the corpus in
+// broker/httpapi.
 
-// kinds are the sketches whose bytes depend only on the set of values.
+// kinds lists the sketch types whose encoding depends only on the set of values added, not on their
+// order.
 var kinds = map[string]func() Sketch{
 	"hll": func() Sketch { return NewHLL(5) }, "theta": func() Sketch { return NewTheta(32) },
 	"hll++": func() Sketch { return NewHLLPlus(5, 0) }, "sparse hll++": func() Sketch { return NewHLLPlus(6, 9) },
@@ -60,7 +62,8 @@ func TestHLLsOfTwoSizesDoNotMerge(t *testing.T) {
 	}
 }
 
-// The library corrects bias with tables, so compare with the true count instead.
+// stream-lib corrects bias with lookup tables and gives different estimates, so this test compares
+// with the true count instead.
 func TestHLLPlusHasNoBias(t *testing.T) {
 	s, from := NewHLLPlus(DefaultPlusPrecision, 0), int64(0)
 	for _, n := range []int64{10_000, 12_000, 25_000, 42_000, 80_000, 300_000} {

@@ -15,8 +15,8 @@ import (
 // DefaultEntries is a Theta's default nominal size.
 const DefaultEntries = 4096
 
-// Theta is the theta sketch of Apache DataSketches: the hashes, of 63 bits, that are below a
-// threshold. Encoded it is that library's compact sketch of version 3, with its default seed.
+// Theta is the theta sketch of Apache DataSketches, which retains the 63-bit hashes that are below
+// a threshold. It is encoded as that library's compact sketch, version 3, with the default seed.
 type Theta struct {
 	entries int
 	theta   uint64
@@ -29,7 +29,7 @@ const (
 	thetaSeed     = 9001
 	thetaSeedHash = 0x93cc
 	thetaVersion  = 3
-	thetaFamily   = 3 // compact
+	thetaFamily   = 3 // DataSketches family ID of a compact sketch
 	noThreshold   = math.MaxInt64
 
 	flagReadOnly, flagEmpty, flagCompact, flagOrdered = 2, 4, 8, 16
@@ -52,13 +52,13 @@ func thetaHash(v *column.Vector, i int) uint64 {
 	return h >> 1
 }
 
-// hashedBytes returns what Apache DataSketches hashes of a value.
+// hashedBytes returns the bytes that Apache DataSketches hashes for a value.
 func hashedBytes(word *[8]byte, x column.Value) []byte {
 	switch x.Type.Kind() {
 	case schema.KindBytes:
 		return x.B
 	case schema.KindFloat32, schema.KindFloat64:
-		if x.I = int64(math.Float64bits(x.F + 0)); math.IsNaN(x.F) { // -0 + 0 is 0
+		if x.I = int64(math.Float64bits(x.F + 0)); math.IsNaN(x.F) { // adding 0 normalizes -0 to +0
 			x.I = 0x7ff8 << 48
 		}
 	}

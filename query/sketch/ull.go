@@ -109,7 +109,8 @@ const (
 	ullVariance = 0.6118931496978437
 )
 
-// ullPsi is the expected weight of two bits that were not seen: the higher is clear with probability z.
+// ullPsi returns the expected estimator weight (see ullEta) of a register's two low bits when their
+// values are unknown. z is the probability that the higher bit is clear.
 func ullPsi(z float64) float64 {
 	e := ullEta
 	return z*(z*(z*(e[0]-e[1]-e[2]+e[3])+e[2]-e[3])+e[1]-e[3]) + e[3]

@@ -47,7 +47,7 @@ func (s *source) asOfJoinTable(toks []token, i int) int {
 	return join + 1
 }
 
-// tolerance is TOLERANCE and a distance in the condition of an ASOF JOIN.
+// tolerance parses the TOLERANCE clause in the condition of an ASOF JOIN.
 func tolerance(s *source, toks []token, i int) (int, error) {
 	join := s.enclosingAsOfJoin(toks, i)
 	if join < 0 || i+1 >= len(toks) || toks[i-1].kind == '.' || toks[i-1].kind == tokOp {
@@ -67,8 +67,8 @@ func tolerance(s *source, toks []token, i int) (int, error) {
 	return end - i, nil
 }
 
-// matchCondition is MATCH_CONDITION (inequality) before the ON of an ASOF JOIN, which is
-// how Pinot writes the inequality.
+// matchCondition parses MATCH_CONDITION (inequality), which is Pinot's syntax for the inequality of
+// an ASOF JOIN. The clause precedes ON.
 func matchCondition(s *source, toks []token, i int) (int, error) {
 	join := s.enclosingAsOfJoin(toks, i)
 	if join < 0 || i+1 >= len(toks) || toks[i+1].kind != '(' {

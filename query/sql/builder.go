@@ -27,8 +27,9 @@ type Builder struct {
 const (
 	// noLocation is the location of a node that was not parsed.
 	noLocation = -1
-	// Extensions are keyed by location, so a built table with time clauses needs a location of its
-	// own. These count down from firstKey, which is clear of the negative values that have a meaning.
+	// Syntax extensions are looked up by source location, so a generated table reference with time
+	// clauses needs a unique fake location. Fake locations count down from firstKey, which avoids
+	// reserved values such as noLocation.
 	firstKey = -16
 )
 
@@ -97,9 +98,9 @@ func (b *Builder) PrintedStatement(root *pg.Node) (*Statement, error) {
 
 // Select describes a query. Only the clauses that are set appear in it.
 type Select struct {
-	// With lists results of CTE.
+	// With lists the common table expressions, built with CTE.
 	With []*pg.Node
-	// Columns are expressions, or results of As.
+	// Columns lists the output expressions, optionally named with As.
 	Columns []*pg.Node
 	From    []*pg.Node
 	// Where lists conditions that must all hold.
@@ -219,7 +220,7 @@ func As(value *pg.Node, name string) *pg.Node {
 	return &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: name, Val: value, Location: noLocation}}}
 }
 
-// Column returns a reference to a column, which the name of its relation may precede.
+// Column returns a column reference, optionally qualified by a relation name.
 func Column(parts ...string) *pg.Node {
 	return &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: &pg.ColumnRef{Fields: nameNodes(parts...), Location: noLocation}}}
 }
@@ -245,7 +246,7 @@ func constantNode(c *pg.A_Const) *pg.Node {
 
 // Int returns an integer constant.
 func Int(n int64) *pg.Node {
-	if n < math.MinInt32 || n > math.MaxInt32 { // The grammar keeps such a number as text.
+	if n < math.MinInt32 || n > math.MaxInt32 { // The parser stores an integer outside the int32 range as a string.
 		return constantNode(&pg.A_Const{Val: &pg.A_Const_Fval{Fval: &pg.Float{Fval: strconv.FormatInt(n, 10)}}})
 	}
 	return constantNode(&pg.A_Const{Val: &pg.A_Const_Ival{Ival: &pg.Integer{Ival: int32(n)}}})

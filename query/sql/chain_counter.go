@@ -35,7 +35,9 @@ func (c *chainCounter) next(t token, keyword string) {
 	case '(', '[':
 		c.levels = append(c.levels, chainLevel{})
 	case ')', ']':
-		for c.top().isCase { // a column label named "case"
+		// A CASE that is still open here was really a column label named "case", so discard its
+		// level.
+		for c.top().isCase {
 			c.pop()
 		}
 		c.pop()

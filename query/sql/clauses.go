@@ -23,7 +23,8 @@ func (s *Statement) DefiningQuery() string {
 // QueryOffset returns the byte offset of the first statement after the SET statements that begin a
 // text in Pinot's dialect. It returns 0 if there is no such statement or the text does not parse.
 func QueryOffset(text string) int {
-	list, _ := Parse(text, true) // Running the text reports the syntax error.
+	// Ignore a syntax error here. It is reported when the text is executed.
+	list, _ := Parse(text, true)
 	for i := range list {
 		if list[i].Node.GetVariableSetStmt() == nil {
 			return list[i].Offset
@@ -35,7 +36,8 @@ func QueryOffset(text string) int {
 // WithDefaultLimit adds a LIMIT clause to a query in Pinot's dialect unless the outermost query has
 // one. A text that does not parse is returned unchanged.
 func WithDefaultLimit(text string, limit int64) string {
-	list, _ := Parse(text, true) // Running the text reports the syntax error.
+	// Ignore a syntax error here. It is reported when the text is executed.
+	list, _ := Parse(text, true)
 	for i := range list {
 		stmt := &list[i]
 		query := stmt.Node.GetSelectStmt()

@@ -102,7 +102,7 @@ func (s *source) offsetOf(toks []token, i int) int {
 // or masks.
 type Command struct {
 	Name  string       // as it is written: CREATE TAG, ROLLBACK TABLE, VERIFY, …
-	Table *pg.RangeVar // nil without one
+	Table *pg.RangeVar // nil if the command names no table
 	Tag   string       // the name of a tag or a hold
 	// At is the system time to tag or roll back to. A nil Node means now. Valid is the valid time
 	// of a tag. For a legal hold, Valid and Until bound the held range.
@@ -121,7 +121,8 @@ type Command struct {
 	Mask        *MaskClause // of CREATE MASK and DROP MASK
 }
 
-// Retention is RETAIN SYSTEM_TIME 'period' VALID_TIME 'period': nil where a time is not named, "" for FOREVER.
+// Retention holds the clause RETAIN SYSTEM_TIME 'period' VALID_TIME 'period'. A field is nil if its
+// time axis is omitted, and "" for FOREVER.
 type Retention struct{ System, Valid *string }
 
 // command returns the rule for a Command. read receives the index of the token after the command's
@@ -223,7 +224,7 @@ func readVerify(s *source, toks []token, i int, c *Command) (int, error) {
 	return i, err
 }
 
-// readRepeat reads the rest of REPEAT AUDIT: the number of an entry.
+// readRepeat parses the audit log entry number that follows REPEAT AUDIT.
 func readRepeat(s *source, toks []token, i int, c *Command) (int, error) {
 	n, next, err := s.count(toks, i)
 	if err != nil {
@@ -286,7 +287,7 @@ func (s *Statement) TimeSetting() string {
 // readNothing parses a command without arguments.
 func readNothing(_ *source, _ []token, i int, _ *Command) (int, error) { return i, nil }
 
-// skipUnchanged is SKIP UNCHANGED at the end of a PUT INTO.
+// skipUnchanged parses SKIP UNCHANGED at the end of a PUT INTO statement.
 func skipUnchanged(s *source, toks []token, i int) (int, error) {
 	if !s.follows(toks, i, "unchanged") || !s.ends(toks, i+2) {
 		return 0, nil

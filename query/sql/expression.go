@@ -83,7 +83,9 @@ func (e *Expression) Apply(edits []Edit) string {
 	done := len(expressionPrefix)
 	for _, edit := range edits {
 		start := int(edit.Location)
-		if start < done { // Expanded syntax, such as a period predicate, can repeat a node.
+		if start < done {
+			// Skip a duplicate edit. Syntax that the parser expands, such as a period predicate,
+			// can put the same source text in the tree twice.
 			continue
 		}
 		scan := scanner{text: text, pos: start}

@@ -55,7 +55,7 @@ var syntaxRules = []struct {
 	{"describe", "describe", command("DESCRIBE", nil, (*source).tableName)},
 	{"every", "every", every},
 	{"valid_time", "valid_time", period},
-	{"period", "", period}, // startsPeriod triggers this rule, and WITHIN PERIOD (a, b)
+	{"period", "", period}, // no trigger word: detected by startsPeriod, as is WITHIN PERIOD (a, b)
 	{"limit", "limit", pinotLimit},
 	{"option", "option", pinotOption},
 	{"explain", "plan", pinotExplain},
@@ -63,7 +63,7 @@ var syntaxRules = []struct {
 	{"qualify", "qualify", qualify},
 	{"respect", "respect", nullTreatment},
 	{"match_condition", "asof", matchCondition},
-	// mayBePinotSyntax triggers the remaining rules.
+	// The remaining rules have no trigger words. mayBePinotSyntax detects them instead.
 	{"as", "", pinotTextAlias},
 	{"and", "", pinotJunction},
 	{"count", "", pinotCount},
@@ -97,7 +97,9 @@ func (s *source) blankExtensions() error {
 	s.parse = []byte(s.text)
 	for i := 0; i < len(toks); i++ {
 		if s.pinot && s.text[toks[i].start:toks[i].end] == "$" && i+1 < len(toks) && toks[i+1].kind == tokWord && toks[i+1].start == toks[i].end {
-			s.parse[toks[i].start] = '_' // $segmentName: see DollarAt
+			// PostgreSQL's grammar rejects names such as $segmentName, so replace the $. DollarAt
+			// detects it later in the original text.
+			s.parse[toks[i].start] = '_'
 		}
 		if s.pinot {
 			s.blankDatabase(toks, i)
@@ -204,8 +206,8 @@ func pinotExplain(s *source, toks []token, i int) (int, error) {
 	return 0, nil
 }
 
-// nullTreatment is IGNORE NULLS or RESPECT NULLS, the default, of a window function:
-// before OVER, or at the end of the arguments.
+// nullTreatment parses IGNORE NULLS or RESPECT NULLS (the default) in a window function call. The
+// clause can appear before OVER or after the last argument.
 func nullTreatment(s *source, toks []token, i int) (int, error) {
 	over := i + 2
 	if over < len(toks) && toks[over].kind == ')' {

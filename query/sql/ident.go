@@ -2,17 +2,17 @@ package sql
 
 import "strings"
 
-// Ident is an identifier as it was written: the spelling of an unquoted one is
-// kept (the tree has it folded to lower case and cut to 63 bytes), a quoted
-// one is without its quotes.
+// Ident is an identifier as it was written. An unquoted identifier keeps its original spelling,
+// whereas the syntax tree folds it to lower case and truncates it to 63 bytes. A quoted identifier
+// has its quotes removed.
 type Ident struct {
 	Name   string
 	Quoted bool
 }
 
-// Idents reads the dotted name at byte offset loc of the text, as the location
-// of a column or table reference gives it. It returns nil where there is no
-// name or where the spelling cannot be read back simply (U&"…").
+// Idents reads the dotted name at byte offset loc, which is the location of a column or table
+// reference. It returns nil if there is no name at loc, or if the name uses Unicode escapes
+// (U&"…").
 func (s *Statement) Idents(loc int) []Ident {
 	text := s.source()
 	if loc < 0 || loc >= len(text) {
@@ -61,9 +61,8 @@ func readIdent(text string, kind tokenKind) (Ident, bool) {
 	return Ident{}, false
 }
 
-// AliasSpelling returns how the alias of the output expression that begins at
-// loc was written, given the alias as the tree has it: the last identifier
-// before the comma, parenthesis or keyword that ends the expression.
+// AliasSpelling returns the original spelling of an output column's alias. loc is the start of the
+// output expression, and folded is the case-folded alias from the syntax tree.
 func (s *Statement) AliasSpelling(loc int, folded string) string {
 	text := s.source()
 	if loc < 0 || loc >= len(text) {

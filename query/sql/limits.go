@@ -60,7 +60,7 @@ func checkLimits(text string) (summary, error) {
 		}
 		keyword := word
 		if before.kind == '.' || before.kind == tokWord && isWord(text, before, "as") && word == "case" {
-			keyword = "" // a name, as in t.end
+			keyword = "" // the word is an identifier here, as in t.end
 		}
 		sum.extension, before = sum.extension || mayBePinotSyntax(text, before, t) || startsPeriod(text, before, t), t
 		lists.next(text, t, word)
@@ -156,7 +156,7 @@ type level struct {
 func checkDepth(tree *pg.ParseResult) error {
 	stack := []level{{tree.ProtoReflect(), 0}}
 	node := (&pg.Node{}).ProtoReflect().Descriptor()
-	depth := 0 // of the current message's children
+	depth := 0 // depth of the current message's children
 	push := func(m protoreflect.Message) { stack = append(stack, level{m, depth}) }
 	for len(stack) > 0 {
 		top := stack[len(stack)-1]

@@ -41,7 +41,8 @@ var periodPredicates = map[string][]endComparison{
 	"immediately succeeds": {{leftFrom, "=", rightTo}},
 	"within":               {{leftFrom, ">=", rightFrom}, {leftTo, "<=", rightTo}},
 	"a moment within":      {{leftFrom, ">=", rightFrom}, {leftFrom, "<", rightTo}},
-	// The right operand is a name, of either a period or a column. The comparisons hold for both.
+	// This entry is used when the right operand is a bare name, which may turn out to be a period
+	// or a column. The comparisons are correct in both cases.
 	"contains a name": {{leftFrom, "<=", rightFrom}, {leftTo, ">", rightFrom}, {leftTo, ">=", rightTo}},
 	// The ASOF JOIN planner adds the upper bound, which depends on TOLERANCE.
 	"the nearest within": {{leftFrom, ">=", rightFrom}},
@@ -211,9 +212,10 @@ func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 	return nil
 }
 
-// The parser cannot resolve the name of a period, so it refers to the bounds as columns whose names
-// have these prefixes. They are worded for the error that reports an unknown column. With
-// NameStartPrefix and NameEndPrefix, the name can also be that of a column, which is both bounds.
+// The parser has no catalog and cannot resolve a period name. It refers to the period's bounds as
+// columns named with these prefixes, such as "start of period p", which the binder resolves. The
+// prefixes are plain English because they appear in unknown-column errors. With NameStartPrefix and
+// NameEndPrefix, the name may also be an ordinary column, which then serves as both bounds.
 const (
 	PeriodStartPrefix = "start of period "
 	PeriodEndPrefix   = "end of period "

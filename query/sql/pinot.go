@@ -53,12 +53,14 @@ func pinotCount(s *source, toks []token, i int) (int, error) {
 	return 3, nil
 }
 
-// pinotTextAlias is AS 'name', which becomes AS "name".
+// pinotTextAlias rewrites Pinot's single-quoted alias AS 'name' to AS "name".
 func pinotTextAlias(s *source, toks []token, i int) (int, error) {
 	if !s.pinot || i+2 >= len(toks) || toks[i+1].kind != tokString {
 		return 0, nil
 	}
-	if toks[i+2].kind != ',' && !s.follows(toks, i+1, "from") { // a function body also follows AS
+	// Match only at the end of a select list item, because CREATE FUNCTION also has a string after
+	// AS.
+	if toks[i+2].kind != ',' && !s.follows(toks, i+1, "from") {
 		return 0, nil
 	}
 	t := toks[i+1]
@@ -69,8 +71,8 @@ func pinotTextAlias(s *source, toks []token, i int) (int, error) {
 	return 2, nil
 }
 
-// pinotJunction is AND(a, b, …) or OR(a, b, …) where an expression begins. The grammar reads it as a call, which
-// expandJunctions replaces.
+// pinotJunction handles Pinot's prefix forms AND(a, b, …) and OR(a, b, …). It makes the grammar
+// parse them as function calls, which expandJunctions later converts to Boolean expressions.
 func pinotJunction(s *source, toks []token, i int) (int, error) {
 	if !s.pinot || i == 0 || i+1 >= len(toks) || toks[i+1].kind != '(' || toks[i+1].start != toks[i].end || !s.precedesExpression(toks[i-1]) {
 		return 0, nil
@@ -133,9 +135,9 @@ func (s *source) expandUsers(m protoreflect.Message) {
 	}
 }
 
-// pinotMinus is the set operator MINUS, which means EXCEPT. That word is one byte too long to
-// replace it, so the grammar reads UNION, which has the same precedence, and expandMinuses
-// corrects the tree.
+// pinotMinus handles the set operator MINUS, a synonym of EXCEPT. EXCEPT is one byte too long to
+// replace it in the text, so pinotMinus writes UNION, which has the same precedence, and
+// expandMinuses corrects the tree.
 func pinotMinus(s *source, toks []token, i int) (int, error) {
 	if !s.pinot || i == 0 {
 		return 0, nil

@@ -29,7 +29,9 @@ func (s *Statement) References() []Reference {
 		}
 	}
 	slices.SortFunc(w.found, func(a, b Reference) int { return a.Start - b.Start })
-	return slices.Compact(w.found) // VALID_TIME EVERY copies the bounds of a time clause
+	// Remove duplicates, which arise because VALID_TIME EVERY copies the bounds of a time clause
+	// into the tree.
+	return slices.Compact(w.found)
 }
 
 type referenceFinder struct {

@@ -24,9 +24,9 @@ type token struct {
 	start, end int
 }
 
-// scanner splits text into tokens as PostgreSQL's does, as far as limits,
-// extensions and the spelling of identifiers need it. It never fails: an
-// unterminated token reaches to the end of the text.
+// scanner splits text into tokens like PostgreSQL's lexer, but only in enough detail to check
+// limits, find syntax extensions and recover the spelling of identifiers. It never fails: an
+// unterminated token extends to the end of the text.
 type scanner struct {
 	text string
 	pos  int
@@ -136,7 +136,7 @@ func endOfLine(text string, i int) int {
 	return len(text)
 }
 
-// endOfComment finds the end of a comment, which nests.
+// endOfComment finds the end of a block comment. Block comments can nest.
 func endOfComment(text string, i int) int {
 	depth := 0
 	for i < len(text) {
@@ -157,8 +157,8 @@ func endOfComment(text string, i int) int {
 	return i
 }
 
-// endOfQuoted returns the end of the literal or identifier whose quote is at
-// i; a doubled quote, and with escapes a backslash, does not end it.
+// endOfQuoted returns the end of the literal or identifier whose opening quote is at i. It skips
+// doubled quotes and, if escapes is set, characters escaped with a backslash.
 func endOfQuoted(text string, i int, escapes bool) int {
 	quote := text[i]
 	for i++; i < len(text); i++ {
@@ -174,7 +174,8 @@ func endOfQuoted(text string, i int, escapes bool) int {
 	return len(text)
 }
 
-// endOfOperator ends an operator before a comment.
+// endOfOperator returns the end of an operator token. The start of a comment also ends the
+// operator.
 func endOfOperator(text string, i int) int {
 	start := i
 	for i < len(text) && isOpByte(text[i]) {

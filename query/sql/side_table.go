@@ -132,8 +132,9 @@ func (s *Statement) IgnoresNulls(f *pg.FuncCall) bool {
 	return s.extensions[int(f.Over.Location)].Kind == extIgnoreNulls
 }
 
-// IsComplete reports whether a subtree is known to describe its part of the statement fully. Only
-// QUALIFY can be attributed to a subtree; any other extension makes all subtrees incomplete.
+// IsComplete reports whether the subtree n is known to have no syntax extensions in the side table.
+// Only QUALIFY can be traced to a particular subtree, so any other extension in the statement makes
+// the result false.
 func (s *Statement) IsComplete(n *pg.Node) bool {
 	for _, e := range s.extensions {
 		if e.Kind != extQualify {

@@ -103,17 +103,24 @@ func (s *source) parsePoints() error {
 		if err != nil {
 			return err
 		}
-		for at, e := range parsed[0].extensions { // of a subquery
-			if e.Kind == extJoin { // JoinOf would attribute it to the join around the table
+		// Keep the syntax extensions of any subqueries in the expression.
+		for at, e := range parsed[0].extensions {
+			if e.Kind == extJoin {
+				// JoinOf finds join keywords by position, and would attribute this one to the join
+				// that contains the table.
 				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN in a point in time").At(at)
 			}
-			if s.inCommand(at) || s.inTableCopy(at) { // these evaluate their points without the side table
+			if s.inCommand(at) || s.inTableCopy(at) {
+				// Commands and COPY evaluate time expressions without the side table, so they would
+				// ignore the extension.
 				return sqlerr.Unsupported("temporal syntax in a subquery of this statement").At(at)
 			}
 			s.extend(at, e)
 		}
 		list := parsed[0].Node.GetSelectStmt().GetTargetList()
-		if len(list) != 1 { // a SELECT modifier, such as ALL
+		if len(list) != 1 {
+			// The text was not a single expression. For example, ALL parses as SELECT ALL with no
+			// outputs.
 			return sqlerr.New(sqlerr.SyntaxError, "%q is not a valid point in time", s.text[p.start:p.end]).At(p.start)
 		}
 		p.into.Node = list[0].GetResTarget().Val
@@ -379,7 +386,8 @@ func (s *source) isIntervalField(toks []token, i int) bool {
 	return slices.ContainsFunc([]string{"year", "month", "day", "hour", "minute", "second"}, func(w string) bool { return s.is(toks, i, w) })
 }
 
-// skipNested is like closed for another pair of delimiters.
+// skipNested returns the index after the matching closing delimiter, as closed does for
+// parentheses.
 func (s *source) skipNested(toks []token, i int, opening, closing string) int {
 	for depth := 0; i < len(toks); i++ {
 		switch strings.ToLower(s.text[toks[i].start:toks[i].end]) {

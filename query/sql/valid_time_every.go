@@ -153,8 +153,9 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 	if len(starts) == 0 {
 		return sqlerr.New(invalidRange, "VALID_TIME EVERY requires a table that is read with FOR VALID_TIME FROM a TO b, where both bounds are finite").At(e.at)
 	}
-	// generate_series only numbers the samples. It adds the width repeatedly, so that a series from
-	// January 31 would stay on the 28th after February.
+	// Compute sample n as start + (n-1) * width, and use generate_series only for the numbers n.
+	// Its own values drift, because it adds the width repeatedly: a monthly series from January 31
+	// stays on the 28th after February.
 	more, err := pg.Parse(fmt.Sprintf("select from (select %[1]s + (n - 1) * %[3]s from generate_series(%[1]s, %[2]s + %[3]s, %[3]s) with ordinality s(t, n)) "+
 		"valid_time(valid_time) where %[4]s",
 		"greatest("+strings.Join(starts, ", ")+")", "least("+strings.Join(ends, ", ")+")", "interval "+e.width, strings.Join(conds, " and ")))
@@ -199,7 +200,7 @@ func (e *everyClause) compare(column, op string) string {
 func shift(n *pg.Node, op string) *pg.Node {
 	x, err := pg.Parse("select ((1)::timestamp " + op + " interval '3 days')::date")
 	if err != nil {
-		panic(err) // the SQL is constant
+		panic(err) // unreachable: the SQL is not user input
 	}
 	clearLocations(x.ProtoReflect())
 	out := x.Stmts[0].Stmt.GetSelectStmt().TargetList[0].GetResTarget().Val

@@ -31,8 +31,8 @@ func (Compiler) CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetric)
 	return c, nil
 }
 
-// Check returns an error for each aggregation of the table's star-trees that
-// does not exist, does not take its column, or has no states to be merged.
+// Check returns an error for each aggregate in the table's star-tree configs that is unknown, does
+// not accept its column's type, or has no mergeable state.
 func Check(t *schema.Table) error {
 	if t.Config == nil {
 		return nil

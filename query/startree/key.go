@@ -25,8 +25,7 @@ func Key(call *plan.AggCall, cols []plan.LeafCol) (key string, ok bool) {
 	return p.b.String(), p.ok
 }
 
-// ArgKey is Key of an aggregation of that name over one expression, without
-// parameters.
+// ArgKey returns the canonical form (see Key) of the aggregate call name(arg).
 func ArgKey(name string, arg plan.Expr, cols []plan.LeafCol) (key string, ok bool) {
 	p := keyPrinter{cols: cols, ok: true}
 	p.b.WriteString(name)

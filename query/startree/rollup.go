@@ -61,8 +61,8 @@ func (r *rollup) fail(format string, args ...any) {
 	}
 }
 
-// filter adds the dimensions of a predicate. A conjunct on one untruncated time column needs none,
-// because it is usually constant across a segment.
+// filter adds the columns of a predicate as dimensions. It skips a conjunct on a single untruncated
+// time column, because a time filter usually accepts or rejects a whole segment.
 func (r *rollup) filter(e plan.Expr) {
 	if e == nil {
 		return

@@ -30,7 +30,8 @@ func planned(t *testing.T, text string) plan.Node {
 	return q.Root
 }
 
-// TestRollup checks the trees of queries, and which further queries they answer.
+// TestRollup checks the star-tree config that Rollup derives from a query, and which other queries
+// that tree can serve.
 func TestRollup(t *testing.T) {
 	ctx := &fn.Context{Context: context.Background()}
 	f := func(text, want string, answers ...string) {

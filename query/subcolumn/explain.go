@@ -29,8 +29,9 @@ func Explain(ctx context.Context, l *plan.Leaf) []string {
 	if p == nil {
 		return nil
 	}
-	// Inputs lacks the paths that are compared with a value of another type, and the lookups include
-	// parents of which only the type was checked.
+	// Combine the recorded lookups with p.Inputs, because neither list is exact. p.Inputs omits
+	// paths that are compared with a value of another type. The lookups include parent paths, which
+	// are dropped unless they are also inputs.
 	for _, in := range p.Inputs {
 		lookedUp[in.Name] = true
 	}

@@ -18,8 +18,8 @@ func (r *rewriter) floats(p *path, types typeSet) *segment.ColumnMeta {
 	return r.subColumn(p.floats)
 }
 
-// minRepeats is the number of rows per distinct number from which a numeric expression is evaluated
-// on the dictionary of the numbers' text.
+// minRepeats is the minimum number of rows per distinct value at which a numeric expression is
+// evaluated once per entry of the dictionary that holds the numbers as text.
 const minRepeats = 256
 
 // number reads the values of the given types at p, some of which have a fraction, as type to.
@@ -71,7 +71,7 @@ func asNumeric(t schema.Type) *fn.Func {
 		out.Resize(n)
 		floats, scales := args[0], args[1]
 		for i := range n {
-			// The clamp covers NULL rows, whose values are undefined, and corrupt files.
+			// Clamp the scale, because it can be out of range in a NULL row or a corrupt file.
 			scale := min(uint8(scales.Int64s[position(scales, i)]), jsonnum.MaxScale)
 			if coef := jsonnum.Coefficient(floats.Float64s[position(floats, i)], int(scale)); scaled {
 				out.Int64s[i] = coef

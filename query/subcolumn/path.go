@@ -34,7 +34,7 @@ const (
 // path is a list of object keys in a json or jsonb column.
 type path struct {
 	doc    *plan.ColRef
-	column *segment.ColumnMeta // of doc
+	column *segment.ColumnMeta // metadata of the column that doc references
 	keys   []string
 	// always is true if the path is known to exist in every row.
 	always bool
@@ -87,8 +87,8 @@ func (r *rewriter) pathOf(e plan.Expr) *path {
 	return &path{doc: ref, column: m, always: m.Nulls == 0}
 }
 
-// parentOf is like pathOf for an expression of which only members are read. It ignores Pinot's
-// default document, JSON null, which has no members either.
+// parentOf is like pathOf, for callers that only read members of e. It also looks through Pinot's
+// substitution of JSON null for a NULL document, because neither value has members.
 func (r *rewriter) parentOf(e plan.Expr) *path {
 	if ref, with, ok := plan.DefaultedColumn(e); ok && string(with.Value.B) == "null" {
 		e = ref
@@ -302,7 +302,9 @@ func (r *rewriter) castOperand(e *plan.Cast) (*path, typeSet) {
 		return nil, 0
 	}
 	types := r.types(p)
-	if asText { // casting a jsonb null is an error
+	if asText {
+		// ->> turns JSON null into SQL NULL, so the cast never sees it. With ->, the cast must see
+		// JSON null and raise an error.
 		types &^= nullType
 	}
 	return p, types

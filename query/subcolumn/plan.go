@@ -17,8 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// maxAssembled limits the assembled paths of a segment. Each searches the remainder separately, so
-// beyond this number it is cheaper to assemble the documents once.
+// maxAssembled limits how many JSON paths are reassembled individually in one segment. Each such
+// path scans the remainder column, which holds the values that have no sub-column. Beyond this
+// number it is cheaper to reassemble whole documents once.
 const maxAssembled = 32
 
 // maxLookups limits the path lookups per segment. Further paths are assembled.
@@ -234,7 +235,9 @@ func (r *rewriter) condition(e plan.Expr) plan.Expr {
 		return e
 	}
 	switch x := e.(type) {
-	case *plan.And, *plan.Or, *plan.Case: // CASE keeps its form, because it can be a security barrier
+	case *plan.And, *plan.Or, *plan.Case:
+		// Rewrite only the children. In particular, a CASE must stay a CASE, because row-level
+		// security uses it to enforce the order of evaluation.
 		return plan.RewriteChildren(e, r.condition)
 	case *plan.Call:
 		if p, result := r.documentCall(x); result != nil {

@@ -70,8 +70,9 @@ func (r *rewriter) hasKeys(p *path, keys []string, all bool) plan.Expr {
 	return plan.FoldLogic(tests, !all)
 }
 
-// contains returns a condition, never NULL, for the rows in which the value at p contains pattern.
-// It follows the rules for the members of an object, under which an array contains no scalar.
+// contains returns a never-NULL condition that the value at p contains pattern, as in @>. It
+// applies the rules for nested values: unlike at the top level, the array [1] does not contain the
+// scalar 1.
 func (r *rewriter) contains(p *path, pattern []byte) plan.Expr {
 	if hasMembers(pattern) {
 		var tests []plan.Expr
@@ -177,8 +178,9 @@ func (r *rewriter) mixedEquals(e *plan.Call) plan.Expr {
 	return or(tests...)
 }
 
-// withPrefilter restricts a rewritten condition that needs a rare path to the rows that have a
-// remainder. The NULL bitmap of the remainder finds these rows without reading it.
+// withPrefilter adds "remainder IS NOT NULL" to a condition on a path that is stored only in the
+// remainder column, which holds the values that have no sub-column. The column's NULL bitmap then
+// skips the other rows without reading any values.
 func (r *rewriter) withPrefilter(cond plan.Expr) plan.Expr {
 	value := cond
 	switch e := cond.(type) {

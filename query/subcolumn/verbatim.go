@@ -8,9 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// isVerbatim reports whether p belongs to a json column. Its sub-columns lack objects and the escapes
-// of strings. An expression that needs those stays unchanged and reads the text, so no path of a json
-// column is assembled.
+// isVerbatim reports whether p belongs to a json column, which unlike jsonb keeps each document's
+// original text. Its sub-columns store neither objects nor the original escapes of strings. An
+// expression that needs either is left unchanged and reads the text, so json values are never
+// reassembled from sub-columns.
 func (p *path) isVerbatim() bool { return p.column.Type == schema.JSON }
 
 // verbatimValue returns the value at a non-empty path of a json column as type t, json or text.

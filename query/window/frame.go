@@ -193,7 +193,8 @@ func (r *run) rangeBound(dst []uint32, end bool) {
 	if end {
 		at = k.End
 	}
-	before := func(row, i int) bool { // row's key does not reach the bound of i
+	// before reports whether row lies before the frame boundary of row i.
+	before := func(row, i int) bool {
 		c := kernel.CompareRows(k.Key, row, at, i)
 		if k.Desc {
 			c = -c

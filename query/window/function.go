@@ -15,7 +15,8 @@ type function struct {
 	// result; ok is false if there is no such form.
 	resolve func(args []schema.Type) (castTo []schema.Type, result schema.Type, ok bool)
 	compute func(r *run) (*column.Vector, error)
-	// framed functions depend on the frame; nullable ones take IGNORE NULLS.
+	// framed is true if the function depends on the frame. nullable is true if it accepts IGNORE
+	// NULLS.
 	framed, nullable bool
 }
 
@@ -51,9 +52,8 @@ func Framed(name string) bool { return functions[name].framed }
 // SupportsIgnoreNulls reports whether a function supports IGNORE NULLS.
 func SupportsIgnoreNulls(name string) bool { return functions[name].nullable }
 
-// Resolve returns the types to which the arguments of a function are cast, and the type
-// of its result; ok is false if it does not take them. An untyped literal is text where
-// nothing else decides.
+// Resolve returns the types to which the arguments of a function are cast, and its result type. ok
+// is false if the function does not accept these arguments. An untyped literal defaults to text.
 func Resolve(name string, args []schema.Type) (castTo []schema.Type, result schema.Type, ok bool) {
 	return functions[name].resolve(args)
 }

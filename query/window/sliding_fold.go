@@ -79,10 +79,11 @@ func fold[T any](f *frames, rows int, at func(row uint32) T, join func(a, b T) T
 	}
 }
 
-// slidingSums is fold for the sums of one span, without indirect calls. It adds in the same order.
-// The sum of an empty frame is undefined.
+// slidingSums is a specialization of fold for float sums over contiguous frames. It avoids indirect
+// calls, and adds the values in the same order as fold. The sum of an empty frame is undefined.
 func slidingSums(dst, vals []float64, s span) {
-	identity := math.Copysign(0, -1) // unlike +0, it preserves the sign of a zero
+	// The additive identity is -0, because adding +0 would turn -0 into +0.
+	identity := math.Copysign(0, -1)
 	var suffix []float64
 	var mid, end uint32
 	back := identity

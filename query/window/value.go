@@ -169,7 +169,8 @@ func (r *run) distance(i int) (far int64, null bool) {
 	return int64(r.Args[1].Int32s[i]), r.Args[1].IsNull(i)
 }
 
-// missing returns the position of row i's default in withDefault's result, or none.
+// missing returns the position of the lag or lead default for row i, in the vector that withDefault
+// builds. It returns none if the call has no default argument.
 func (r *run) missing(i int) uint32 {
 	if len(r.Args) < 3 {
 		return none

@@ -96,7 +96,7 @@ func randomValues(r *rand.Rand, t schema.Type, n int) *column.Vector {
 		case t.Kind() == schema.KindDecimal:
 			v.Append(column.DecimalValue(column.DecimalFromInt64(x, 1)))
 		case t.Kind() == schema.KindFloat64:
-			v.Append(column.FloatValue(t, float64(x)/4)) // sums are exact
+			v.Append(column.FloatValue(t, float64(x)/4)) // multiples of 1/4 add without rounding
 		default:
 			v.Append(column.IntValue(t, x))
 		}
@@ -167,7 +167,7 @@ func TestAggregatesOverFrames(t *testing.T) {
 	}
 }
 
-// close reports whether row i of v is the only row of want, floats to 12 digits.
+// close reports whether row i of v equals the single row of want. Floats are compared to 12 digits.
 func close(v *column.Vector, i int, want *column.Vector) bool {
 	a, b := v.Value(i), want.Value(0)
 	if a.Null || b.Null || v.Kind() != schema.KindFloat64 {

@@ -263,8 +263,8 @@ func TestDisk(t *testing.T) {
 	}
 }
 
-// A tail evicts pieces but is not evicted by them, survives a restart, and is removed with its
-// object.
+// A cached tail (an object's footer) evicts data pieces but is never evicted by them. It survives a
+// restart and is removed with its object.
 func TestTail(t *testing.T) {
 	cfg := Config{MemoryBytes: 64 * kB, DiskBytes: 64 * kB, FS: vfs.NewMem(), Dir: "cache"}
 	c, a, b := open(t, cfg), newFakeObject("a", 16, 4*kB, 4*kB), newFakeObject("b", 32, 4*kB, 4*kB)

@@ -67,7 +67,8 @@ func (c *Cache) openDisk() {
 	defer c.unlock()
 	for _, object := range objects {
 		dir := c.objectDir(object)
-		names, _ := c.cfg.FS.List(dir.path) // on error, treated as empty and left to Retain
+		// Treat an unreadable directory as empty. Retain can still remove it later.
+		names, _ := c.cfg.FS.List(dir.path)
 		for _, name := range names {
 			var s span
 			if _, err := fmt.Sscanf(name, "%d-%d", &s.offset, &s.length); err != nil || s.name() != name || s.length < 0 || s.length > c.cfg.DiskBytes-c.disk.bytes-diskBlock {
@@ -232,7 +233,8 @@ func (c *Cache) load(f *file, p *Piece, raw []byte) bool {
 	}
 	c.mu.Lock()
 	defer c.unlock()
-	if !f.dropped { // a dropped file was evicted during the read
+	// If the file was evicted during the read, the failure is expected and is not a disk error.
+	if !f.dropped {
 		c.disk.errors++
 		c.dropFile(f)
 	}

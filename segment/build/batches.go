@@ -100,7 +100,8 @@ type accumulator struct {
 	// postponed is true once postponeDictionary has dropped dict, which it does at most once.
 	postponed bool
 
-	// last is the dictionary of the previous run. remap maps its ids to ids in dict.
+	// last is the source dictionary of the previous batch of input rows. remap translates its ids
+	// to ids in dict.
 	last    *column.Vector
 	remap   []uint32
 	unknown int // number of unmapped ids in remap
@@ -156,14 +157,17 @@ func (a *accumulator) enforceLimits() error {
 	return nil
 }
 
-// holdsDocuments reports whether the column is likely to be shredded, which needs plain values.
+// holdsDocuments reports whether the column holds JSON that is likely to be shredded into
+// sub-columns. Shredding needs plain values instead of dictionary ids.
 func (a *accumulator) holdsDocuments() bool { return a.data.typ == schema.JSONB && !a.plan.dict }
 
 // maxCardinality returns the cardinality above which the dictionary is dropped.
 func (a *accumulator) maxCardinality() int {
 	switch {
 	case a.rows > 0 && a.holdsDocuments() && a.textBytes()/max(1, a.dict.values.N) < math.MaxInt32/a.rows:
-		// The plain values are expected to take less than half of the 4 GiB limit.
+		// Shredding JSON needs plain values, so drop the dictionary unless documents repeat often.
+		// That is safe here because the plain values are expected to take less than half of the 4
+		// GiB limit.
 		return max(smallCardinality, a.rows/minRepeats)
 	case a.rows > 0:
 		return a.plan.cardinalityLimit(a.rows)

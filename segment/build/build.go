@@ -211,7 +211,8 @@ func (b *builder) finishMeta() {
 	}
 }
 
-// arrange adds a column to the row sums and puts its rows in their final order.
+// arrange adds the hashes of a column's values to the per-row checksums, and then puts the column's
+// rows in their final order.
 func (b *builder) arrange(p *plan, d *data) {
 	b.hashColumn(p, d)
 	if b.perm != nil {
@@ -260,7 +261,8 @@ func (b *builder) store(e *encodedColumn, d *data, p *plan) error {
 		addStripes(&c, e, d.n)
 	}
 	if shred.Supports(d.typ) && !segment.Hidden(p.field.ID) && b.cfg.supports(segment.FormatShredded) {
-		// Bytewise bounds are useless for JSON. The refresh task recognizes older files by them.
+		// Omit the minimum and maximum, because bytewise bounds are useless for JSON. The refresh
+		// task relies on this: a JSON column that still has bounds identifies an older file.
 		c.Meta.HasRange, c.Meta.Truncated, c.Meta.Min, c.Meta.Max = false, false, column.Value{}, column.Value{}
 	}
 	c.Meta.ID, c.Meta.Name = p.field.ID, p.field.Name
@@ -301,7 +303,9 @@ func (b *builder) seqColumn() error {
 	if seqs == nil {
 		_, again := b.src.(segmentSource)
 		if b.perm == nil || !b.footer.Meta.Streamed && !again {
-			return nil // batch-loaded rows are numbered by their position in the first build
+			// _seq follows from the row position: either no row moved, or this is the first build
+			// of batch-loaded rows, which defines their numbers.
+			return nil
 		}
 		seqs = make([]int64, b.rows)
 		for i := range seqs {

@@ -45,12 +45,13 @@ const probeValues = 1 << 15
 // repeat long strings, which only a dictionary can hold.
 const maxPostponedText = 512 << 20
 
-// postponeDictionary switches to plain values if nearly all values so far are distinct. The column
-// will probably get no dictionary, and otherwise buildDictionary can size its hash table once. The file
-// is the same either way.
+// postponeDictionary switches to plain values if nearly all values so far are distinct. Such a
+// column will probably not get a dictionary. If it does, buildDictionary can size its hash table
+// once. The output file is the same either way.
 //
-// A Builder must not call it: MemoryBytes decides where a load splits its segments, and a load that
-// another release resumes must split them at the same rows.
+// Builder must not call postponeDictionary, because that would change MemoryBytes. A bulk load uses
+// MemoryBytes to split its input into segments, and must split at the same rows if a different
+// release resumes it.
 func (a *accumulator) postponeDictionary() {
 	d := &a.data
 	if a.dict == nil || a.postponed || a.plan.dict || a.dict.values.N < max(probeValues, d.n-d.n/8) {

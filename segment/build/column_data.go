@@ -146,8 +146,8 @@ func zeroRow(v *column.Vector, i int) {
 	}
 }
 
-// hashRows adds the column's cells to the row sums, per dictionary value where
-// there is a dictionary.
+// hashRows adds the hash of each of the column's values to that row's checksum. With a dictionary,
+// it hashes each distinct value only once.
 func (d *data) hashRows(p *plan, sums *segment.RowSummer) {
 	p.yield()
 	h := segment.NewCellHasher(p.field.ID)

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Columns gives the rows of a build column by column, so that only one column
-// is in memory at a time.
+// Columns supplies the input of a build column by column, so that only one column is in memory at a
+// time.
 type Columns interface {
 	// Rows returns the number of rows.
 	Rows() int
@@ -66,7 +66,9 @@ func (s *columnSource) column(i int) (*data, error) {
 		if err := a.addRun(e); err != nil {
 			return err
 		}
-		if s.memory == nil { // plain values could exceed a limit that the dictionary meets
+		// Postpone the dictionary only if memory is not limited, because plain values could exceed
+		// a limit within which the dictionary-encoded column fits.
+		if s.memory == nil {
 			a.postponeDictionary()
 			return nil
 		}

@@ -78,8 +78,10 @@ func (e *encodedColumn) derived(d *data, p *plan) bool {
 	return true
 }
 
-// deriveLate makes the choice of encodedColumn.ids for a column that was encoded before its bases
-// were known.
+// deriveLate handles a column that was encoded in parallel with the columns before it. If one of
+// those columns functionally determines it, deriveLate replaces its ids with a lookup table
+// (derived encoding), as a sequential build would. Otherwise it offers the column as a base for
+// later columns.
 func (e *encodedColumn) deriveLate(d *data, p *plan) {
 	if enc := e.entry.Meta.Encoding; d.dict == nil || enc != segment.EncodingDict && enc != segment.EncodingRLE {
 		return

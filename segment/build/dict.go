@@ -114,7 +114,7 @@ func sameRepresentation(v vector, a, b uint32) bool {
 }
 
 // floatIdentity maps floats to integers that are equal only for interchangeable values. All NaNs
-// are one value; 0 and -0 are two.
+// map to the same integer, but 0 and -0 map to different ones.
 func floatIdentity(f float64) uint64 {
 	if f != f {
 		return math.MaxUint64

@@ -94,7 +94,8 @@ func (e *encodedColumn) indexes(d *data, p *plan) error {
 // useDictionary decides whether to dictionary-encode d. It converts d to a sorted dictionary if so,
 // and to plain values otherwise.
 func useDictionary(d *data, p *plan) (bool, error) {
-	if p.noDict || noDictKind(d.typ.Kind()) { // for array elements, p.noDict ignores the kind
+	// Check the kind too, because the plan for array elements does not set noDict from their kind.
+	if p.noDict || noDictKind(d.typ.Kind()) {
 		d.materialise()
 		return false, nil
 	}
@@ -328,7 +329,8 @@ func encodeInts[T int32 | int64](e *encodedColumn, v []T, d *data, p *plan) {
 	case plain <= frame && plain <= delta:
 		m.Encoding = segment.EncodingRaw
 		e.buffer(format.RoleForward, encoding.AppendRaw(nil, v))
-	case delta < frame-frame/4: // random access must decode a whole block
+	case delta < frame-frame/4:
+		// Delta encoding must save 25%, because reading a single value has to decode a whole block.
 		m.Encoding = segment.EncodingDelta
 		e.buffer(format.RoleForward, encoding.AppendDelta(nil, v))
 	default:

@@ -15,7 +15,8 @@ func encodeALP[T encoding.Float](v []T, d *data, p *plan) []byte {
 	if p.hasCodec && p.codec == encoding.CodecNone {
 		return nil
 	}
-	if d.chunksOf != d.values { // needed both to choose the encoding and to write it
+	// Cache the encoded bytes, which are needed first to choose the encoding and then to write it.
+	if d.chunksOf != d.values {
 		plain := encoding.SizeRaw(v)
 		d.chunks, _ = encoding.AppendALP(nil, fillNulls(v, d.nullBits()), plain-plain/4)
 		d.chunksOf = d.values

@@ -30,8 +30,10 @@ const (
 	minRepeats      = 32
 )
 
-// needsDictionary reports whether a jsonb column is repetitive or exceeds 4 GiB. Shredding would
-// expand every row of such a column in memory. The result does not depend on the form of d.
+// needsDictionary reports whether a jsonb column must be dictionary-encoded instead of shredded
+// into sub-columns. That is the case if it is large and repetitive, or exceeds 4 GiB, because
+// shredding would expand every row in memory. The result is the same whether d currently holds ids
+// or plain values.
 func (d *data) needsDictionary() bool {
 	var size uint64
 	nulls := d.nullBits()

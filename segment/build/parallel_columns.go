@@ -66,8 +66,9 @@ func (b *builder) writeColumns() error {
 	return nil
 }
 
-// selfContained reports whether encode is the only step that reads the column's values. Other
-// columns are built sequentially, and so are JSON columns, which need the most memory.
+// selfContained reports whether the column can be encoded in the background. That excludes columns
+// with a timestamp or vector index, whose values are read again after encoding, and JSON columns,
+// which need the most memory.
 func (p *plan) selfContained() bool {
 	id := p.field.Type.ID
 	return len(p.granularities) == 0 && p.vector == nil && id != schema.TypeJSON && id != schema.TypeJSONB

@@ -23,8 +23,8 @@ type plan struct {
 	granularities []schema.Granularity
 	bloom         *schema.BloomConfig // nil for no filter
 	json          *segment.JSONOptions
-	chunkBytes    int        // of the chunked encoding; 0 for the default
-	indexedPaths  [][]string // of a jsonb column
+	chunkBytes    int        // chunk size of the chunked encoding; 0 for the default
+	indexedPaths  [][]string // JSON paths to index in a jsonb column
 	text          bool
 	geo           bool
 	geoLevel      int                       // S2 cell level

@@ -14,7 +14,7 @@ type keyedRow struct {
 }
 
 const (
-	// minRadixRows is the size from which radix sort beats comparison sort.
+	// minRadixRows is the row count at which radix sort becomes faster than comparison sort.
 	minRadixRows = 256
 	// maxRadixDepth is the common prefix length at which sortStrings falls back to comparison sort.
 	maxRadixDepth = 128

@@ -63,7 +63,7 @@ func (r *rollupSource) bound(d *data, limit float64) {
 
 // maxMagnitude returns a safe bound on the absolute unscaled value of type t.
 func maxMagnitude(t schema.Type) (limit float64, bounded bool) {
-	const rounding = 1 - 1e-6 // magnitudes are added as floats
+	const rounding = 1 - 1e-6 // safety margin, because magnitudes are summed as floats
 	switch {
 	case t.ID == schema.TypeNumeric:
 		return math.Pow10(min(cmp.Or(int(t.Precision), decimalDigits), decimalDigits)) * rounding, true

@@ -26,7 +26,9 @@ func (b *builder) sortRows() error {
 		if err != nil {
 			return err
 		}
-		if b.cfg.Workers != nil { // a sequential build holds only one column at a time
+		// A parallel build keeps the sort column to avoid loading it twice. A sequential build does
+		// not, because it holds only one column in memory at a time.
+		if b.cfg.Workers != nil {
 			b.plans[at].loaded = d
 		}
 		if d == nil || d.allNull || b.perm == nil && d.ascending() {

@@ -33,7 +33,8 @@ func TestEqualValuesStayDistinct(t *testing.T) {
 	}
 }
 
-// The elements of an array are encoded with a plan that leaves the choice of a dictionary open.
+// Intervals must never be dictionary-encoded, even if the column's plan does not forbid it, as is
+// the case for array elements.
 func TestIntervalsGetNoDictionary(t *testing.T) {
 	v := column.New(schema.Interval, 0)
 	for i := range 100 {

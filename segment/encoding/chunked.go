@@ -235,7 +235,7 @@ func (c *Chunked) gatherUncached(i int, docs []uint32, scratch *chunk, dst *colu
 		pos, at = pos+sumLengths(raw, at, row, e.LenWidth), row
 		end := pos + uint64(readLength(raw, row, e.LenWidth))
 		if end > uint64(len(raw)) {
-			break // reported below
+			break // the check after the loop reports the corruption
 		}
 		if err := appendValue(dst, raw[pos:end]); err != nil {
 			return err

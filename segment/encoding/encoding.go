@@ -95,7 +95,7 @@ func putBits(dst column.Bitmap, at int, src *[blockWords]uint64, lo, hi int) {
 	}
 }
 
-// putWords copies the first n bits and leaves later bits of the last word.
+// putWords copies the first n bits of src to dst. It leaves the other bits of dst unchanged.
 func putWords(dst column.Bitmap, src *[blockWords]uint64, n int) {
 	full := n >> 6
 	copy(dst[:full], src[:full])

@@ -22,9 +22,9 @@ type forHeader struct {
 
 const forHeaderBytes = int(unsafe.Sizeof(forHeader{}))
 
-// FOR reads integers in frame of reference: per block of 512 values the
-// smallest value and the packed differences to it. Its buffer holds one
-// 16-byte header per block, zeros to a multiple of 64 bytes, and the blocks.
+// FOR reads integers in frame-of-reference encoding: each block of 512 values stores its minimum
+// and the bit-packed differences from that minimum. The buffer holds a 16-byte header per block,
+// zero padding to a multiple of 64 bytes, and then the blocks.
 type FOR[T Integer] struct {
 	headers []forHeader
 	words   []uint64

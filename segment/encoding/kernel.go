@@ -44,8 +44,9 @@ func twice(x uint32) uint64 { return uint64(x)<<32 | uint64(x) }
 // lowMask returns w one-bits, w <= 32.
 func lowMask(w uint) uint32 { return uint32(uint64(1)<<w - 1) }
 
-// unpack32Plain takes two neighbouring lanes at a time: a shift moves bits of
-// the upper lane into the lower one, where the mask removes them.
+// unpack32Plain is the scalar unpack32. It unpacks two adjacent 32-bit lanes with each 64-bit
+// operation. The right shift leaks bits from the upper lane into the lower lane, but the mask
+// removes them.
 func unpack32Plain(dst *[BlockLen]uint32, src []uint64, w uint) {
 	if w == 0 {
 		clear(dst[:])

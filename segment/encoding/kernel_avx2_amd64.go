@@ -136,8 +136,8 @@ func matchRange8AVX2(dst *[blockWords]uint64, rows []row32, w uint, lo, hi uint3
 	transpose, order := archsimd.LoadInt8x32(&bySlot), load32(&slotOrder)
 	for i := range dst {
 		bit := uint(i) * 4 * w
-		// If the four slots fit in one row, the bits from the next row land above them and are
-		// masked off.
+		// Each lane's next four values may straddle two rows, so always load both. If the values
+		// fit in the first row, the bits from the second row are masked off.
 		row, next := &rows[bit/32], &rows[min(bit/32+1, w-1)]
 		down, up := load32(&counts32[bit%32]), load32(&counts32[32-bit%32])
 		x := load32(&row[0]).ShiftRight(down).Or(load32(&next[0]).ShiftLeft(up))

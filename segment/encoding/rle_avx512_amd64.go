@@ -46,7 +46,7 @@ func expandRuns32AVX512(dst, vals []uint32, starts *[blockWords]uint64, lo int) 
 	archsimd.ClearAVXUpperBits()
 }
 
-// expandRuns64AVX512 is expandRuns32AVX512 for wide values.
+// expandRuns64AVX512 is the 64-bit variant of expandRuns32AVX512.
 func expandRuns64AVX512(dst, vals []uint64, starts *[blockWords]uint64, lo int) {
 	if lo != 0 || len(dst) != BlockLen {
 		expandRunsPlain(dst, vals, starts, lo)

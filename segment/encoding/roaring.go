@@ -182,8 +182,8 @@ func checkBits(b []byte, count int) (size int, last uint16, ok bool) {
 
 var iteratorPool = sync.Pool{New: func() any { return new(roaring.IntIterator) }}
 
-// SetNulls marks rows at, at+1, … of v (which has at+n rows) as NULL where
-// bitmap b holds from, from+1, ….
+// SetNulls marks row at+i of v as NULL if b contains from+i, for each i below n. v must have at+n
+// rows.
 func SetNulls(b *roaring.Bitmap, from uint32, n int, v *column.Vector, at int) {
 	if b == nil || n == 0 {
 		return

@@ -69,8 +69,8 @@ func setListed(list []byte, dst column.Bitmap) {
 	}
 }
 
-// AppendValues appends the values of a serialized bitmap, ascending, under the
-// conditions of SetBitmap.
+// AppendValues appends the values of a serialized bitmap in ascending order. The bitmap must have
+// been validated, as for SetBitmap.
 func AppendValues(buf []byte, dst []uint32) ([]uint32, error) {
 	h, err := readRoaringHeader(buf)
 	if err != nil {

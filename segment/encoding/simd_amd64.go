@@ -90,8 +90,8 @@ func addBase64(dst []int64, src []uint32, base int64) {
 	}
 }
 
-// unscaleWide sets dst[i] to src[i]·up·down for a multiple of eight values and
-// returns their number.
+// unscaleWide sets dst[i] to src[i]·up·down with SIMD instructions, eight values at a time. It
+// returns the number of values processed, and the caller handles the rest.
 func unscaleWide(dst []float64, src []int64, up, down float64) int {
 	if level.unscale == simd.Plain {
 		return 0

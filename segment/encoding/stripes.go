@@ -129,8 +129,8 @@ func (s *Stripe) corrupt() error {
 	return segment.Corruptf("invalid stripe of rows %d to %d in encoding %d", s.From, s.To, s.Encoding)
 }
 
-// entriesOf returns a copy of the stripe's part of a table that has an entry for each block;
-// false when the table is too short.
+// entriesOf takes a table with one entry per block and returns a copy of the entries for the blocks
+// of stripe s. It returns false if the table is too short.
 func entriesOf[T view](s *Stripe, table []byte) ([]T, bool) {
 	all := View[T](table)
 	if len(all) < blocks(s.To) {

@@ -188,7 +188,7 @@ var runPairs = func() (t [8][8]uint32) {
 	return t
 }()
 
-// expandRuns64AVX2 is expandRuns32AVX2 for four wide values at a time.
+// expandRuns64AVX2 is the 64-bit variant of expandRuns32AVX2. It expands four rows at a time.
 func expandRuns64AVX2(dst, vals []uint64, starts *[blockWords]uint64, lo int) {
 	if lo != 0 || len(dst) != BlockLen {
 		expandRunsPlain(dst, vals, starts, lo)

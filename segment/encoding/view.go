@@ -42,7 +42,7 @@ func AlignedCopy(b []byte) []byte {
 	return c
 }
 
-// pairs views a block of 32-bit values as 64-bit words of two.
+// pairs reinterprets a block of 32-bit values as 64-bit words that hold two values each.
 func pairs(b *[BlockLen]uint32) *[BlockLen / 2]uint64 {
 	return (*[BlockLen / 2]uint64)(unsafe.Pointer(b))
 }

@@ -24,7 +24,9 @@ type columnEstimate struct {
 	nulls    float64 // fraction of the rows
 	ranged   bool    // lo and hi bound the values, on the scale of numberOf
 	lo, hi   float64
-	keys     float64 // distinct values before any filter if the column is unique in its table, or 0
+	// keys is the column's distinct count before any filter if the column is a unique key of its
+	// table, and 0 otherwise.
+	keys     float64
 	mean     float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
 
 	// sampled is plan.ColumnStatistics.Distribution. It is nil outside the scan of the column's table.
@@ -142,7 +144,8 @@ func (e *Estimator) estimate(n plan.Node) *Cardinality {
 	case *plan.VirtualScan:
 		return e.Filter(e.Virtual(n.Rel), n.Filter)
 	}
-	return &Cardinality{Rows: CatalogRows} // functions, recursion
+	// Use a default for operators without statistics, such as function scans and recursive CTEs.
+	return &Cardinality{Rows: CatalogRows}
 }
 
 // CatalogRows is the default row count of functions and virtual tables.
@@ -263,7 +266,8 @@ func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
 		*c = half
 		return
 	}
-	c.sampled, c.keys = nil, 0 // they describe only one of the two tables
+	// Drop the sample and the unique key count, because they describe only one of the two tables.
+	c.sampled, c.keys = nil, 0
 	c.Distinct = max(c.Distinct, half.Distinct)
 	c.nulls = (c.nulls*others + half.nulls*rows) / (others + rows)
 	c.ranged = c.ranged && half.ranged

@@ -95,7 +95,8 @@ func (p *Coster) operator(n plan.Node, c *Cost) {
 	c.Total += work
 	switch n.(type) {
 	case *plan.Sort, *plan.Aggregate, *plan.MergeAgg, *plan.Distinct, *plan.Window, *plan.SetOp, *plan.GapFill:
-		c.Startup = c.Total // blocking operators
+		// These operators are blocking: they consume all input before they return a row.
+		c.Startup = c.Total
 	default:
 		c.Startup = slowest
 	}

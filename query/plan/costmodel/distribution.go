@@ -17,8 +17,9 @@ const (
 	// minCommonCount is how often a common value must occur in the sample. It limits the relative
 	// standard error of a frequency to 25%.
 	minCommonCount = 16
-	// minSkew is the largest difference between the sample's and the uniform cumulative
-	// distribution from which a histogram is kept. Smaller differences are mostly sampling noise.
+	// minSkew is how far the sample's cumulative distribution must deviate from a uniform
+	// distribution, at some point, for a histogram to be kept. Smaller deviations are mostly
+	// sampling noise.
 	minSkew = 0.05
 )
 

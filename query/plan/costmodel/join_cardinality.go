@@ -6,7 +6,7 @@ import "github.com/alluviumdb/alluvium/query/plan"
 // inputs. It assumes that the smaller key set is contained in the larger (Selinger et al., 1979).
 func JoinSelectivity(left, right float64) float64 { return 1 / max(left, right, 1) }
 
-// minUniqueShare is the ratio of distinct values to rows from which a column counts as unique.
+// minUniqueShare is the minimum ratio of distinct values to rows for a column to count as unique.
 const minUniqueShare = 0.95
 
 // KeyDomain describes the values from which a join key is drawn. The zero value means unknown.
@@ -23,9 +23,10 @@ func (p *Cardinality) KeyDomain(i int) KeyDomain {
 	return KeyDomain{}
 }
 
-// KeysWithin estimates how many values of the unique key d are between the minimum and the maximum
-// of a foreign key, ignoring filters. It returns 0 if that is unknown. The foreign key may reference
-// any of these values, so they are the base for the selectivity of a filter on the referenced table.
+// KeysWithin estimates how many values of the unique key d fall between the minimum and the maximum
+// of a foreign key, ignoring filters. It returns 0 if that is unknown. Only those values can be
+// referenced, so their count is the denominator for the selectivity of a filter on the referenced
+// table.
 func (d KeyDomain) KeysWithin(foreign KeyDomain) float64 {
 	// Halving avoids an overflow of the differences.
 	overlap := min(d.hi, foreign.hi)/2 - max(d.lo, foreign.lo)/2

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// minSamplingRows is the size of a statement's largest table from which a bad join order costs
-	// more than sampling.
+	// minSamplingRows is the row count that a statement's largest table must reach before its
+	// columns are sampled. For smaller tables, sampling would cost more than a bad join order.
 	minSamplingRows = 1_000_000
 	// A statement waits for all of its samples for about as long as a scan of its largest table
 	// takes, and at most maxSampleWait.
@@ -23,7 +23,7 @@ type Sampling struct {
 	// Missing lists the samples that did not arrive in time.
 	Missing MissingSamples
 
-	wait time.Duration                    // remaining
+	wait time.Duration                    // remaining time to wait for samples
 	used map[columnKey]*plan.Distribution // keeps the estimates of one statement consistent
 }
 
@@ -63,7 +63,8 @@ func (s *Sampling) distribution(key columnKey, c plan.ColumnStatistics) *plan.Di
 // MissingSamples lists the columns that a plan assumes to be uniform for lack of a sample.
 type MissingSamples []columnKey
 
-// ShowSkew reports whether one of the samples has arrived and contradicts that assumption.
+// ShowSkew reports whether a sample that was missing at planning time is now available and shows
+// that its column is not uniformly distributed.
 func (m MissingSamples) ShowSkew(of plan.StatisticsOf) bool {
 	return slices.ContainsFunc(m, func(key columnKey) bool {
 		table := of(key.table)
@@ -97,7 +98,7 @@ func mapColumns(of plan.StatisticsOf, f func(columnKey, plan.ColumnStatistics) p
 	}
 }
 
-// mappedTable is a table of mapColumns.
+// mappedTable wraps the statistics of one table and applies f to the statistics of each column.
 type mappedTable struct {
 	plan.Statistics
 	id uint32

@@ -11,11 +11,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// History returns the query for HISTORY(table): every version of every row, with the commits between
-// which it was current and the author of the first one. shadowed includes the versions that were
-// overwritten within their own commit.
+// History returns the query for HISTORY(table). It lists every version of every row, with the
+// commits that added and superseded the version and the author of the commit that added it. If
+// shadowed is set, it includes versions that were overwritten within their own commit.
 func History(t *schema.Table, space, name string, shadowed bool) *sql.Statement {
-	const rows = "t" // only used as a qualifier, so no column can collide with it
+	// The table alias is used only as a qualifier, so it cannot collide with a column name.
+	const rows = "t"
 	var q sql.Select
 	for i := range t.Schema.Fields {
 		q.Columns = append(q.Columns, sql.Column(rows, t.Schema.Fields[i].Name))
@@ -26,7 +27,9 @@ func History(t *schema.Table, space, name string, shadowed bool) *sql.Statement 
 	for _, c := range []string{"sys_from", "sys_to", "asserted_at"} {
 		q.Columns = append(q.Columns, sql.As(sql.Column(rows, "_"+c), c))
 	}
-	for _, c := range []string{"author", "message"} { // a join with system.commits could read all commits
+	// Look up commit metadata with scalar functions, because a join with system.commits could scan
+	// all commits.
+	for _, c := range []string{"author", "message"} {
 		q.Columns = append(q.Columns, sql.As(sql.Call("_commit_"+c, sql.Column(rows, "_sys_from")), c))
 	}
 	all := &sql.TimeClause{Kind: sql.TimeAll}
@@ -112,10 +115,14 @@ func (d *diffBuilder) states() []*pg.Node {
 		return q.Node()
 	}
 	state := func(at, other sql.TimePoint, bound string) *pg.Node {
-		if at.Kind == sql.PointPending || other.Kind == sql.PointPending { // the changes cover only commits
+		if at.Kind == sql.PointPending || other.Kind == sql.PointPending {
+			// The CTE of changes covers only committed versions, so read the state directly from
+			// the table.
 			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, Current: true})
 		}
-		if d.expired { // a state may be retained without the changes since
+		if d.expired {
+			// Part of the history has expired. The state may still be retained although later
+			// changes are not, so read it directly from the table.
 			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, To: other})
 		}
 		// The changes contain both states where they differ: rows of the old state have no
@@ -123,13 +130,16 @@ func (d *diffBuilder) states() []*pg.Node {
 		return sql.Select{Columns: append(d.key("", d.values...), columns("", "_from_", "_to_")...), From: fromCTE("h"), Where: []*pg.Node{sql.IsNull(sql.Column(bound))}}.Node()
 	}
 	from, to := sql.TimePoint{Kind: d.args.FromKind, Node: d.parse(d.args.From)}, sql.TimePoint{Kind: d.args.ToKind, Node: d.parse(d.args.To)}
-	// Current signals that both states are derived from the changes.
+	// Setting Current tells the scan that DIFF reconstructs the old and the new state from these
+	// changes.
 	changes := read(sql.TimeClause{Kind: sql.TimeChanges, From: from, To: to, Current: !d.expired}, "_sys_from", "_sys_to")
 	return []*pg.Node{hiddenCTE("h", changes), hiddenCTE("a", state(from, to, "_sys_from")), hiddenCTE("z", state(to, from, "_sys_to"))}
 }
 
-// pieces returns cuts, the period boundaries in both states; c, the pieces between them; and d, the
-// pieces in which the states differ.
+// pieces returns the CTEs that compare the two states period by period:
+//   - "cuts" has the valid-time boundaries of each key in either state.
+//   - "c" has the pieces, which are the periods between consecutive boundaries.
+//   - "d" has the pieces in which the states differ.
 func (d *diffBuilder) pieces() []*pg.Node {
 	bounds := func(state, bound string) sql.Select {
 		return sql.Select{Columns: d.key("", bound), From: fromCTE(state)}
@@ -156,8 +166,8 @@ func (d *diffBuilder) pieces() []*pg.Node {
 	}
 }
 
-// runs coalesces adjacent pieces with the same change: g marks the first piece of each run, n numbers
-// the runs, and r has one row per run.
+// runs returns the CTEs that coalesce adjacent valid-time periods with the same change into runs.
+// "g" marks the first period of each run, "n" numbers the runs, and "r" has one row per run.
 func (d *diffBuilder) runs() []*pg.Node {
 	change := sql.Column("change")
 	continues := []*pg.Node{sql.Equal(d.window("lag", "_to_"), sql.Column("_from_")), sql.Equal(d.window("lag", "change"), change)}
@@ -182,8 +192,9 @@ func (d *diffBuilder) runs() []*pg.Node {
 	}
 }
 
-// commits returns j, the changed versions that overlap each run, and m, the commits that added or
-// superseded them.
+// commits returns the CTEs that attribute each changed period to commits. "j" has the changed row
+// versions that overlap the period, and "m" has the commits that added or superseded those
+// versions.
 func (d *diffBuilder) commits() []*pg.Node {
 	overlaps := d.sameKey("h", "r", sql.Op(sql.Column("h", "_from_"), "<", sql.Column("r", "valid_to")), sql.Op(sql.Column("r", "valid_from"), "<", sql.Column("h", "_to_")))
 	added := sql.Select{Columns: append(d.key("", "valid_from"), sql.As(sql.Column("_sys_from"), "_commit_")), From: fromCTE("j")}
@@ -199,7 +210,7 @@ func (d *diffBuilder) commits() []*pg.Node {
 	}
 }
 
-// key is like columns, with the key columns first.
+// key returns references to the key columns of relation, followed by the columns in more.
 func (d *diffBuilder) key(relation string, more ...string) []*pg.Node {
 	return columns(relation, slices.Concat(d.keys, more)...)
 }

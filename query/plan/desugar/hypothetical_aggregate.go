@@ -29,7 +29,9 @@ func HypotheticalAggregate(f *pg.FuncCall, name string) *pg.Node {
 		switch {
 		case !distinct:
 			c.AggStar = true
-		case len(f.AggOrder) == 1 && !sqltree.NullsFirst(f.AggOrder[0].GetSortBy()): // count skips NULL
+		case len(f.AggOrder) == 1 && !sqltree.NullsFirst(f.AggOrder[0].GetSortBy()):
+			// count(DISTINCT x) skips NULL, which is correct here because a NULL never precedes the
+			// argument under NULLS LAST.
 			c.AggDistinct, c.Args = true, []*pg.Node{f.AggOrder[0].GetSortBy().Node}
 		default:
 			row := &pg.RowExpr{Location: f.Location}

@@ -39,7 +39,8 @@ func PinotSyntax(name string, args []*pg.Node, loc int32) *pg.Node {
 			out = sqltree.OperatorNode(pg.A_Expr_Kind_AEXPR_OP, op, out, a, loc)
 		}
 		return out
-	case name == "item" && n == 2: // a map is JSON here
+	case name == "item" && n == 2:
+		// item(map, key) becomes a JSON lookup, because Pinot's maps are stored as JSON.
 		return sqltree.OperatorNode(pg.A_Expr_Kind_AEXPR_OP, "->>", sqltree.CastNode(args[0], "json", loc), sqltree.CastNode(args[1], "text", loc), loc)
 	case name == "negate" && n == 1:
 		return sqltree.OperatorNode(pg.A_Expr_Kind_AEXPR_OP, "-", nil, args[0], loc)

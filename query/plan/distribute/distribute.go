@@ -25,15 +25,15 @@ type Options struct {
 	Finished func(l *plan.Leaf) bool
 }
 
-// The number of join or window input rows, and of groups, from which an exchange is cheaper than sending
-// everything to the broker.
+// An exchange between servers is cheaper than sending everything to the broker once a join or
+// window has exchangeRows input rows, or an aggregation has exchangeGroups groups.
 const (
 	exchangeRows   = 250_000
 	exchangeGroups = 50_000
 )
 
-// The number and total size of partial groups up to which the broker merges them without an
-// exchange.
+// The broker merges partial groups itself, without an exchange, as long as their number and total
+// size stay within these limits.
 const (
 	mergedGroups = 250_000
 	mergedBytes  = 6 << 20
@@ -91,7 +91,8 @@ func (d *distributor) distributeInputs(n plan.Node) plan.Node {
 		s.CTE = d.cte(s.CTE)
 		return out
 	}
-	var lateral *plan.Node // runs once per row, so an exchange would not pay off
+	// The right side of a lateral join runs once per row, so an exchange would not pay off there.
+	var lateral *plan.Node
 	if j, ok := out.(*plan.Join); ok && j.Lateral {
 		lateral = &j.Right
 	}
@@ -127,7 +128,8 @@ func (d *distributor) gather(s *partitioned) plan.Node {
 	return g
 }
 
-// finish numbers the ports of each stage and distributes the build sides of its leaves.
+// finish numbers the exchange inputs (ports) of the stage n and of the stages below it. It also
+// distributes the join build sides of their leaves.
 func (d *distributor) finish(n plan.Node) {
 	for i, r := range plan.Ports(n) {
 		r.Port = i
@@ -172,7 +174,8 @@ func (d *distributor) partition(n plan.Node, keys []plan.Expr) *partitioned {
 	return nil
 }
 
-// input is like partition, but rejects a subplan that needs a combining step.
+// input is like partition, but returns nil if the broker would still have to combine the
+// partitions, because no further operator can then run on the servers.
 func (d *distributor) input(n plan.Node, keys []plan.Expr) *partitioned {
 	if s := d.partition(n, keys); s != nil && s.after == nil {
 		return s

@@ -28,7 +28,9 @@ type joinSplitter struct {
 
 func (s *joinSplitter) node(n plan.Node) plan.Node {
 	if l, ok := n.(*plan.Leaf); ok && len(l.Joins) > s.keep(l) {
-		if l.Aggregate { // its MergeAgg is further up, for example above a UNION ALL
+		if l.Aggregate {
+			// The MergeAgg for this leaf is not its direct parent (it may be above a UNION ALL), so
+			// the replacement must also output partial states.
 			return s.groups(&plan.Aggregate{Partial: true, Out: l.Out}, l)
 		}
 		return s.rows(l)
@@ -93,7 +95,8 @@ func (s *joinSplitter) rows(l *plan.Leaf) plan.Node {
 	return p
 }
 
-// groups completes a with the input, keys and aggregates of an aggregating leaf, and returns it.
+// groups builds the replacement for the aggregating leaf l. It fills in a so that a aggregates the
+// rows of l's hoisted joins, and returns a.
 func (s *joinSplitter) groups(a *plan.Aggregate, l *plan.Leaf) plan.Node {
 	n, at := s.joined(l)
 	a.Input, a.GroupBy, a.Aggs = n, slices.Clone(l.GroupBy), plan.CopyAggs(l.Aggs)

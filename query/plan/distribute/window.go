@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// minWindowPartitions is the number of partitions from which hashing spreads them well enough to
-// justify a shuffle.
+// minWindowPartitions is the minimum number of window partitions for a shuffle. Fewer partitions
+// would not hash evenly across servers.
 const minWindowPartitions = 16
 
 // window partitions a Window by the PARTITION BY keys that all its calls share.
@@ -28,7 +28,8 @@ func (d *distributor) window(n *plan.Window) *partitioned {
 		rows = min(rows, partitions*float64(l.First.Rows))
 	}
 	shuffles := s.keyPositions(keys) == nil
-	// Returning nil also keeps a join above a small window from pulling it into an exchange.
+	// Keep the window on the broker if its input is small or has too few partitions. Returning nil
+	// also prevents a join above the window from moving it to the servers.
 	if !d.opt.Always && (!s.worthwhile && rows < exchangeRows || shuffles && partitions < minWindowPartitions) {
 		return nil
 	}

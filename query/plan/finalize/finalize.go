@@ -31,8 +31,9 @@ func ForCache(ctx *fn.Context, root plan.Node, rules optrule.Config) (plan.Node,
 	return f.node(root)
 }
 
-// ForExecution returns a copy of root for one execution, with parameters and stable functions replaced by
-// their values. It first evaluates the constants in ahead, and fails if one of them does.
+// ForExecution returns a copy of root for one execution, with parameters and stable functions
+// replaced by their values. It first evaluates the constant expressions in ahead, and returns the
+// error if one of them fails.
 func ForExecution(ctx *fn.Context, root plan.Node, params []column.Value, ahead []plan.Expr, rules optrule.Config) (plan.Node, error) {
 	f := finalizer{z: norm.Normalizer{Ctx: norm.FoldContext(ctx), Dialect: ctx.Dialect, Stable: true, Rules: rules}, params: params, bound: true}
 	if err := f.computeAhead(ahead); err != nil {

@@ -36,7 +36,9 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 	plan.ReplaceExprs(l, f.forcePerRow)
 	for _, c := range plan.Conjuncts(filter) {
 		switch {
-		case soundSimilarity(c): // servers search among the rows that pass all other predicates
+		case soundSimilarity(c):
+			// Keep VECTOR_SIMILARITY as a separate conjunct. It cannot leak hidden rows, because
+			// servers search only among the rows that pass all other predicates.
 			last = append(last, c)
 		case rls.Leakproof(c, f.cannotFail):
 			safe = append(safe, f.forcePerRow(c))
@@ -74,7 +76,9 @@ func (f *finalizer) cannotFail(e plan.Expr) bool {
 	for i, a := range call.Args {
 		k, constant := a.(*plan.Const)
 		switch {
-		case constant && strings.Contains(call.Fn.Name, "~~") && strings.HasSuffix(string(k.Value.B), `\`): // LIKE fails only if matching reaches the trailing escape
+		case constant && strings.Contains(call.Fn.Name, "~~") && strings.HasSuffix(string(k.Value.B), `\`):
+			// A LIKE pattern that ends in an escape character fails only for values that match up
+			// to that point, so a trial with a dummy value would miss the error.
 			return false
 		case constant:
 		case i > 0 && a.Type().IsText(), a.Type().List, a.Type().ID == schema.TypeNumeric, !rls.Leakproof(a, f.cannotFail):

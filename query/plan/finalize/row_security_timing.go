@@ -66,7 +66,9 @@ func boundWork(e plan.Expr) workBound {
 			size = 2 * sum
 		}
 	case *plan.Cast:
-		if _, column := x.Arg.(*plan.ColRef); column || !x.Arg.Type().IsText() || x.Typ.IsText() { // '1e100000' is a long number
+		// A cast adds little to the size, unless it parses a computed string. For example, the
+		// short string '1e100000' becomes a numeric with over 100,000 digits.
+		if _, column := x.Arg.(*plan.ColRef); column || !x.Arg.Type().IsText() || x.Typ.IsText() {
 			size = sum + usualSize
 		}
 	default:

@@ -101,7 +101,8 @@ func (d *decoder) split(send *plan.Send) *plan.Split {
 	return s
 }
 
-// inputCols describes the columns of an operator to the expressions above it.
+// inputCols returns the concatenated output columns of the given operators, in the form that the
+// decoder uses to resolve column references.
 func inputCols(of ...plan.Node) []plan.LeafCol {
 	var out []plan.LeafCol
 	for _, n := range of {
@@ -112,7 +113,8 @@ func inputCols(of ...plan.Node) []plan.LeafCol {
 	return out
 }
 
-// inputs appends the build sides that other servers send, and the range filters of the sender.
+// inputs encodes f.Inputs, which describes the join build sides that other servers will send,
+// followed by the per-receiver range filters in f.Send.
 func (w *encoder) inputs(f *plan.Fragment) {
 	var near []*plan.RangeFilter
 	if f.Send != nil {

@@ -129,7 +129,8 @@ func TestStagesRoundTrip(t *testing.T) {
 	}
 }
 
-// sideFragments returns the fragments that receive and send a build side.
+// sideFragments returns two fragments for one join: the first receives the build side from other
+// servers, and the second sends it.
 func sideFragments(t *testing.T) []*plan.Fragment {
 	t.Helper()
 	c, s := plantest.TPCH()

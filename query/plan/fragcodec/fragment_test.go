@@ -241,7 +241,8 @@ func TestTemporalLeaf(t *testing.T) {
 	}
 }
 
-// The bits of the smallest denormals coincide with the tags of the temporal section.
+// A tiny (denormal) TABLESAMPLE fraction has a bit pattern that could be mistaken for the tag of
+// the leaf's temporal section. It must still decode as a sample.
 func TestDenormalSampleFraction(t *testing.T) {
 	for bits := range uint64(130) {
 		sample := plan.Sample{Share: math.Float64frombits(bits), Blocks: true, Seed: 3}

@@ -73,7 +73,8 @@ func (w *encoder) sample(s *plan.Sample) {
 	if s != nil {
 		bits := math.Float64bits(s.Share)
 		if bits < 0x80 {
-			// A one-byte varint could be read as a temporal tag. These denormals select no rows, like 0.
+			// These bits would encode as a single byte, which the decoder could mistake for the tag
+			// of the temporal section. Such a tiny fraction selects no rows, so encode 0 instead.
 			bits = 0
 		}
 		w.uvarint(bits)

@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// A field that the codec omits still reaches a server in the broker's process, so the omission would
-// show only in a cluster.
+// Every field of a leaf must be either encoded or listed as local. Other tests would miss a field
+// that the codec forgets, because a server in the broker's process receives the leaf without
+// encoding.
 func TestLeafFieldsAreClassified(t *testing.T) {
 	check := func(typ reflect.Type, encoded, local string) {
 		known := strings.Fields(encoded + " " + local)

@@ -146,7 +146,8 @@ func (d *decoder) node() plan.Node {
 	}
 }
 
-// input reads the input of an operator, whose expressions are over its columns.
+// input decodes an operator's input, and makes the input's columns the scope for decoding the
+// operator's expressions.
 func (d *decoder) input() plan.Node {
 	n := d.node()
 	if d.err == nil {

@@ -93,7 +93,8 @@ func (b *SelectBody) Clauses() Clauses {
 func (j *JoinItem) Plain() bool {
 	rest := *j
 	rest.Kind, rest.Left, rest.Right, rest.On = 0, nil, nil, nil
-	rest.Sequenced, rest.Tolerance = false, nil // the binder has turned both into conditions
+	// The binder has already expanded SEQUENCED and the ASOF tolerance into join conditions.
+	rest.Sequenced, rest.Tolerance = false, nil
 	return unknownIn(&rest) == 0
 }
 
@@ -107,7 +108,7 @@ func take[T comparable](field *T, c Clauses) Clauses {
 	return c
 }
 
-// takeList is take for a slice.
+// takeList clears a slice field and returns c if the slice was not empty.
 func takeList[T any](field *[]T, c Clauses) Clauses {
 	if len(*field) == 0 {
 		c = 0

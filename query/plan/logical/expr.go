@@ -43,8 +43,8 @@ type SubqueryExpr struct {
 	// only compared.
 	Syntax *pg.SubLink
 	Scope  any
-	// Fetched marks a policy's value set, which must become a constant in the leaf's filter; see
-	// package rls.
+	// Fetched marks a subquery that lists the values that a row-level security policy allows. Its
+	// result must become a constant in the leaf's filter; see package rls.
 	Fetched bool
 }
 

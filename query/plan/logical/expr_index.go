@@ -77,7 +77,8 @@ func (h *exprHasher) expr(e plan.Expr, depth int) {
 		h.add(uint64(e.Index) + 4)
 		return
 	case *SubqueryExpr, *OuterAgg, *WindowExpr, *GroupingExpr, SetNumber, *RecordExpr:
-		return // rare, so collisions are cheap
+		// These nodes are rare, so their contents are not worth hashing.
+		return
 	}
 	plan.EachChild(e, func(c plan.Expr) { h.expr(c, depth-1) })
 }

@@ -39,7 +39,7 @@ func Flatten(items []FromItem, where []plan.Expr, rules optrule.Config) ([]FromI
 
 // flattens reports whether the join is no more than a product with a filter.
 func (j JoinItem) flattens() bool {
-	j.KeepOuter = false // it only keeps an outer join from being reduced
+	j.KeepOuter = false // irrelevant for an inner join
 	return j.Kind == plan.JoinInner && j.Plain() && !slices.ContainsFunc(j.On, HasVolatile)
 }
 

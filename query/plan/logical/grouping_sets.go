@@ -25,8 +25,9 @@ func (*GroupingExpr) Type() schema.Type { return schema.Int32 }
 // Type implements plan.Expr.
 func (SetNumber) Type() schema.Type { return schema.Int32 }
 
-// GroupingValue is the value of GROUPING per grouping set: a bit per argument,
-// the last one lowest, which is set when the set lacks the argument.
+// GroupingValue returns an expression that computes the GROUPING call g from the row's grouping set
+// number. The result has one bit per argument, with the last argument in the lowest bit. A bit is
+// set if the grouping set omits that argument.
 func (b *SelectBody) GroupingValue(g *GroupingExpr) (plan.Expr, error) {
 	at := make([]int, len(g.Args))
 	for i, a := range g.Args {
@@ -82,7 +83,9 @@ func (b *SelectBody) OverGroups(e plan.Expr) plan.Expr {
 			switch x := x.(type) {
 			case *ColumnVar:
 				return b.OverGroups(x)
-			case *OuterAgg: // reads the input rows; returning a copy keeps Substitute from descending into it
+			case *OuterAgg:
+				// The aggregate's arguments read input rows, so they must not be rewritten to group
+				// references. Returning a copy stops Substitute from descending into them.
 				return &OuterAgg{Of: x.Of, Agg: x.Agg}
 			}
 			return x

@@ -13,7 +13,7 @@ type OuterAgg struct {
 }
 
 // aggOwner identifies the SELECT that computes an OuterAgg.
-type aggOwner struct{ _ byte } // nonzero size keeps pointers distinct
+type aggOwner struct{ _ byte } // not empty, because pointers to zero-size values may compare equal
 
 // Type implements plan.Expr.
 func (e *OuterAgg) Type() schema.Type { return e.Agg.Typ }

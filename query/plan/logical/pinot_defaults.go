@@ -42,8 +42,9 @@ func pinotDefault(ctx *fn.Context, cfg *schema.TableConfig, f *schema.Field) (v 
 	return v, true
 }
 
-// neutralValue returns the identity of an ingestion aggregate, so that sum, min and max are the
-// same before and after rows are rolled up.
+// neutralValue returns the identity element of combine ("sum", "min" or "max"), the function that
+// aggregates a column at ingestion. Reading NULL as this value gives the same aggregate result
+// before and after rows are rolled up.
 func neutralValue(ctx *fn.Context, t schema.Type, combine string) (column.Value, bool) {
 	v, ok := typeDefault(ctx, t, combine != "sum")
 	switch {
@@ -118,8 +119,9 @@ func (r *Relation) ScanColumn(ctx *fn.Context, col, place int) plan.Expr {
 	return ref
 }
 
-// AsStored returns a column without its default, for IS NULL and COALESCE. If the table config
-// enables null vectors, Pinot uses them regardless of the query options.
+// AsStored returns a reference to column e that reads stored NULLs instead of Pinot's default
+// value, for IS NULL and COALESCE. This applies only if the table config enables null vectors,
+// which Pinot then consults regardless of the query options. Otherwise AsStored returns e.
 func AsStored(e plan.Expr) plan.Expr {
 	v, ok := e.(*ColumnVar)
 	if !ok || !v.Rel.Defaulted || v.Rel.Cols[v.Col].Pseudo != "" || !keepsNulls(v.Rel.Table.Table) {

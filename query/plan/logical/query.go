@@ -17,7 +17,7 @@ import (
 type Query struct {
 	Body          Body
 	Cols          []OutputColumn
-	Order         []SetKey // of a set operation or VALUES; a SELECT has its own
+	Order         []SetKey // ORDER BY of a set operation or VALUES; a SELECT keeps its ORDER BY in Body
 	Limit, Offset plan.Expr
 	CTEs          []*CTEDef
 	// Barrier marks a security barrier, into which only leakproof predicates may be pushed. Fenced
@@ -43,7 +43,7 @@ type SetKey struct {
 // Body is a *SelectBody, a *ValuesBody or a *SetBody.
 type Body interface{ isBody() }
 
-// SelectBody is a SELECT.
+// SelectBody holds the bound clauses of a SELECT.
 type SelectBody struct {
 	From         *FromGroup
 	Grouped      bool // GROUP BY, HAVING or an aggregation
@@ -67,7 +67,7 @@ type Target struct {
 	Hidden bool
 }
 
-// ValuesBody is VALUES.
+// ValuesBody is a bound VALUES list.
 type ValuesBody struct{ Rows [][]plan.Expr }
 
 // SetBody is UNION, INTERSECT or EXCEPT.
@@ -91,7 +91,9 @@ type CTEDef struct {
 	All          bool
 	Materialized bool // MATERIALIZED was written
 	Refs         int
-	PeriodScans  int // number of temporal scans in the CTE that are not AS OF one valid time
+	// PeriodScans counts the scans in the CTE that read a temporal table over a range of valid
+	// time, rather than AS OF a single point.
+	PeriodScans  int
 }
 
 // FromItem is a part of FROM.
@@ -107,10 +109,11 @@ type JoinItem struct {
 	On          []plan.Expr
 	Asof        bool           // ASOF JOIN; Kind is JoinInner or JoinLeft
 	Sequenced   bool           // SEQUENCED JOIN
-	Tolerance   *sql.TimePoint // of an ASOF JOIN, nil for none
+	Tolerance   *sql.TimePoint // TOLERANCE of an ASOF JOIN, or nil
 	KeepOuter   bool           // the LEFT JOIN must not be reduced, because a predicate has to see all left rows
-	// Periods and Pieces are set for a SEQUENCED LEFT JOIN until its query has been bound. Periods are
-	// the start and end of the left input, then of the right input. Pieces will replace the join.
+	// Periods and Pieces are temporary state of a SEQUENCED LEFT JOIN, set only while its query is
+	// being bound. Periods holds the valid-time start and end of the left input, then of the right
+	// input. Pieces is the relation that will replace the join.
 	Periods []plan.Expr
 	Pieces  *Relation
 }

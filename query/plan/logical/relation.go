@@ -29,7 +29,7 @@ type Relation struct {
 	// fields maps the field indexes of a stored table to columns. Columns are added on first
 	// reference, because a table can have thousands.
 	fields map[int]int
-	Sample *plan.Sample // of a stored table
+	Sample *plan.Sample // TABLESAMPLE clause of a stored table
 	AsOf   string       // the snapshot that a stored table is read as of, "" for none
 	// Temporal is set only for a temporal table.
 	Temporal *plan.Temporal
@@ -61,13 +61,14 @@ type relationColumn struct {
 	record   *recordInfo
 	Hidden   bool // not part of * and not found by name
 	Stored   bool // read without Pinot's default
-	Unmasked bool // for references at OwnLocation
-	// Computed, if set, is an expression on column input that the scan of a stored table evaluates.
+	Unmasked bool // bypasses the column mask; see plan.OwnLocation
+	// Computed, if set, is an expression that the table scan evaluates to produce this column. It
+	// reads only the column whose index is input.
 	Computed plan.Expr
 	input    int
 }
 
-// recordInfo says where the fields of a record column are.
+// recordInfo locates the hidden columns that hold the fields of a record column.
 type recordInfo struct {
 	names    []string
 	first    int
@@ -167,7 +168,7 @@ const (
 	NoMatch        MatchKind = iota
 	caseMatch                // differs by case only
 	ExactMatch               // exact, or lower case for an unquoted name
-	AmbiguousMatch           // ambiguous
+	AmbiguousMatch           // several columns match
 )
 
 // Find looks up a column.
@@ -266,7 +267,7 @@ func (r *Relation) Rename(names []string) error {
 	return nil
 }
 
-// Ref is a reference to a column.
+// Ref returns an expression that references a column of the relation.
 func (r *Relation) Ref(col, loc int) plan.Expr {
 	if loc == plan.OwnLocation && r.Restricted && r.Table != nil && (r.Target || r.Cols[col].Pseudo != "") {
 		col = r.unmaskedColumn(col)
@@ -345,7 +346,8 @@ func (r *Relation) StoredColumn(field int) int {
 	return len(r.Cols) - 1
 }
 
-// unmaskedColumn returns the hidden duplicate of a column that references at OwnLocation use.
+// unmaskedColumn returns a hidden duplicate of a column to which no column mask applies. It serves
+// generated references whose values the client never sees; see plan.OwnLocation.
 func (r *Relation) unmaskedColumn(col int) int {
 	twin := r.Cols[col]
 	twin.Unmasked, twin.Hidden = true, true
@@ -387,7 +389,9 @@ func (r *Relation) LeafCol(i int) plan.LeafCol {
 	}
 	switch c.Pseudo {
 	case "":
-	case "_sys_from_at", "_sys_to_at": // the column type selects commit timestamps instead of commit numbers
+	case "_sys_from_at", "_sys_to_at":
+		// Read _sys_from or _sys_to. The timestamp type makes the scan return commit times instead
+		// of commit numbers.
 		return plan.LeafCol{Name: c.Pseudo, Type: c.Typ, Pseudo: strings.TrimSuffix(c.Pseudo, "_at")}
 	default:
 		return plan.LeafCol{Name: c.Pseudo, Type: c.Typ, Pseudo: c.Pseudo}

@@ -47,7 +47,8 @@ func (s *SetFunctions) Place(aggregated bool) error {
 		return sqlerr.Unsupported("combining this set-returning function with aggregates or other set-returning functions in a select list")
 	}
 	if len(s.Body.DistinctOn) > 0 && len(calls)+len(s.rels) > 0 && !s.sortsBySet() {
-		// PostgreSQL would expand the functions after DISTINCT ON.
+		// PostgreSQL expands the functions after DISTINCT ON in this case, which this planner
+		// cannot do.
 		return sqlerr.Unsupported("a set-returning function in the select list of DISTINCT ON")
 	}
 	if !grouped && (len(calls) == 1 || s.checkSets() != nil) {

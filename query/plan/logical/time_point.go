@@ -2,8 +2,9 @@ package logical
 
 import "github.com/alluviumdb/alluvium/query/plan"
 
-// A point in time with a subquery or a volatile function is computed by the broker before the scan
-// starts. All tables of a view must get the same value, so the view computes it once, in a CTE.
+// If the argument of a time clause, such as FOR SYSTEM_TIME AS OF, contains a subquery or a
+// volatile function, the broker computes it before the scan starts. When the clause applies to a
+// view, all of the view's tables must get the same value, so the value is computed once, in a CTE.
 
 // ComputedPoint wraps a point in time in a scalar subquery if constant folding cannot evaluate it.
 func ComputedPoint(e plan.Expr) plan.Expr {
@@ -18,8 +19,8 @@ func scalarOf(q *Query) plan.Expr {
 	return &SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: q.Cols[0].Typ}
 }
 
-// SharePoints moves the computed points of c, a clause of the view, to CTEs that the view's scans
-// read. c may be nil.
+// SharePoints moves the computed bounds of c, a time clause on a view, into CTEs, so that all scans
+// in the view see the same values. c may be nil.
 func SharePoints(view *Query, c *plan.TimeClause) {
 	if c == nil {
 		return
@@ -41,7 +42,8 @@ func SharePoints(view *Query, c *plan.TimeClause) {
 	}
 }
 
-// VariesByRow reports whether a point of c refers to a row outside its own subqueries. c may be nil.
+// VariesByRow reports whether a bound of the time clause c is correlated, as in FOR SYSTEM_TIME AS
+// OF o.created_at. c may be nil.
 func VariesByRow(c *plan.TimeClause) bool {
 	varies := func(e plan.Expr) bool {
 		if sub, ok := e.(*SubqueryExpr); ok {

@@ -298,7 +298,7 @@ func FoldOne(ctx *fn.Context, e plan.Expr, stable bool) plan.Expr {
 		return foldCase(x)
 	case *plan.Call:
 		if !x.Fn.NullCall && !x.Fn.Set && slices.ContainsFunc(x.Args, isNullConst) {
-			return &plan.Const{Value: column.NullValue(x.Typ)} // strict function
+			return &plan.Const{Value: column.NullValue(x.Typ)} // a strict function of NULL is NULL
 		}
 	}
 	if !constParts(e) {

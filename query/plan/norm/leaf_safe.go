@@ -36,7 +36,9 @@ func LeafSafe(e plan.Expr, d fn.Dialect) bool {
 // resolvable reports whether decoding a fragment would resolve the call to the same function.
 func resolvable(c *plan.Call, d fn.Dialect) bool {
 	if strings.HasPrefix(c.Fn.Name, plan.FilterMVPrefix) {
-		return true // the decoder compiles the name just as the binder did
+		// The name contains the FILTERMV predicate, which the decoder compiles in the same way as
+		// the binder.
+		return true
 	}
 	f, err := plan.ResolveExact(c.Fn.Name, plan.ExprTypes(c.Args), d)
 	if err != nil {

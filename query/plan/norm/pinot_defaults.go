@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// withEmptyLists adjusts a predicate on a list so that its result for an empty list is passes.
+// withEmptyLists adjusts cond, a predicate on the column list, so that it accepts an empty list if
+// passes is true and rejects it otherwise.
 func (z *Normalizer) withEmptyLists(cond plan.Expr, list *plan.ColRef, passes bool) plan.Expr {
 	empty := &plan.Const{Value: column.Value{Type: list.Typ, List: column.New(list.Typ.Elem(), 0)}}
 	v, err := Evaluate(z.Ctx, plan.Rewrite(cond, func(e plan.Expr) plan.Expr {

@@ -27,14 +27,16 @@ func (z *Normalizer) unwrapCast(e *plan.Call, c *plan.Cast, k column.Value) plan
 		return nil
 	}
 	if c.Arg.Type().IsScaled() {
-		// Operators exist only for unscaled numeric, but an IN list needs no operator.
+		// Comparison operators do not accept fixed-point (scaled) numerics. An IN list needs no
+		// operator, so = and <> can still be rewritten.
 		if !exact || op != "=" && op != "<>" {
 			return nil
 		}
 		return plan.NewIn(c.Arg, []column.Value{lo}, op == "<>")
 	}
 	if !exact {
-		// lo is the largest value of the column below the constant.
+		// The column's type cannot represent the constant. lo is the largest representable value
+		// below it.
 		switch op {
 		case "<", "<=":
 			op = "<="
@@ -89,7 +91,8 @@ func (z *Normalizer) unwrapZoneCast(e *plan.Call, c *plan.Cast, k column.Value) 
 	if isUTC(z.Ctx.Zone) {
 		return compare(e.Fn.Name, local)
 	}
-	if plan.Contains(c.Arg, plan.IsVolatileCall) { // the added comparisons would call it again
+	if plan.Contains(c.Arg, plan.IsVolatileCall) {
+		// The added comparisons would evaluate the volatile operand more than once.
 		return nil
 	}
 	const margin = 24 * 3600 * 1_000_000

@@ -42,8 +42,8 @@ const (
 	// FilterSharedCTE filters a CTE by the disjunction of the filters of its references, under the
 	// conditions of PushImpliedFilter. The CTE is not recursive, MATERIALIZED or volatile.
 	FilterSharedCTE
-	// PruneColumns replaces unused outputs of a subquery by NULL. The output is not volatile or
-	// set-returning, is no sort key of a set operation, and no duplicates are removed by it.
+	// PruneColumns replaces unused outputs of a subquery with NULL. The output must not be volatile
+	// or set-returning, be a sort key of a set operation, or take part in duplicate removal.
 	PruneColumns
 	// PruneSharedCTE applies PruneColumns to the outputs of a CTE that no reference reads. The CTE
 	// is not recursive, MATERIALIZED or volatile, and the outputs cannot fail.
@@ -100,8 +100,8 @@ const (
 	// SkipNullArrays filters out NULLs in the scan of a JSON value that a set-returning function
 	// expands. The table and the function are joined by an inner join.
 	SkipNullArrays
-	// FlattenJoins merges inner joins into the surrounding product. The join is no ASOF join
-	// and its condition is not volatile.
+	// FlattenJoins merges inner joins into the enclosing FROM list. The join must not be an ASOF
+	// join or have a volatile condition.
 	FlattenJoins
 	// ReduceOuterJoin turns an outer join into an inner or one-sided join under a predicate that
 	// rejects its NULL-extended rows.
@@ -124,20 +124,21 @@ const (
 	// PropagateEqualities builds equivalence classes from equi-join predicates between columns
 	// of the same type, and copies comparisons with constants to all columns of a class.
 	PropagateEqualities
-	// ReorderJoins orders inner joins by cost. No input is lateral.
+	// ReorderJoins orders inner joins by cost. It does not apply if an input is lateral.
 	ReorderJoins
 	// SemiJoinReduction filters the right side of a join by the keys of the left side, which is
 	// read a second time. The second read must return the same keys; see repeatable and
 	// needsAllMatches.
 	SemiJoinReduction
 	// LateJoinReduction applies SemiJoinReduction to a left or anti join in a leaf when a later
-	// inner join makes the leaf selective. No join condition of the leaf can fail.
+	// inner join makes the leaf selective. It does not apply if a join condition of the leaf can
+	// raise an error.
 	LateJoinReduction
 	// DistinctSemiKeys removes duplicate keys from the right side of a semi or anti join that has
 	// no residual predicate.
 	DistinctSemiKeys
-	// LeafJoin runs an uncorrelated inner, left, semi or anti equi-join in the leaf that is its
-	// left side. Servers can evaluate its keys and predicate.
+	// LeafJoin runs an uncorrelated inner, left, semi or anti equi-join on servers, inside the leaf
+	// that scans its left side. Servers must be able to evaluate its keys and predicate.
 	LeafJoin
 	// PrecomputeSubquery evaluates an uncorrelated, non-volatile subquery before the scan whose
 	// filter contains it.
@@ -154,8 +155,8 @@ const (
 	// ShareSums computes sum(a + c) from sum(a) and count(a). a is a smallint column and c is
 	// small enough to rule out an overflow.
 	ShareSums
-	// PartialAggregation aggregates in leaves. Servers can evaluate all keys and arguments, and
-	// no aggregate has ORDER BY.
+	// PartialAggregation computes partial aggregates on servers. It requires that servers can
+	// evaluate all keys and arguments, and that no aggregate has ORDER BY.
 	PartialAggregation
 	// PushIntoUnion applies filters, projections, partial aggregation and limits to each branch of a
 	// UNION ALL whose branches are all plain scans with the same column types.
@@ -170,7 +171,8 @@ const (
 	// A virtual table that can produce the order is read only up to the limit, or up to its first row
 	// for a lone min or max.
 	PushLimit
-	// PushHaving lets servers drop finished groups by HAVING. There are no grouping sets.
+	// PushHaving lets servers apply HAVING to the groups that they finalize. It does not apply with
+	// grouping sets.
 	PushHaving
 	// WindowTopN keeps only the first rows of each window partition under an upper bound on a
 	// rank. All window functions of the query are ranks over the same window.
@@ -302,7 +304,7 @@ func (r Set) String() string {
 	return strings.Join(r.Names(), ",")
 }
 
-// Config says which rules may run. Its zero value enables all of them.
+// Config selects the rules that may run. Its zero value enables all of them.
 type Config struct{ Disabled Set }
 
 // Enabled reports whether a rule may run.

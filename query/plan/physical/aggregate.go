@@ -47,7 +47,9 @@ func (p *planner) aggregateElements(n plan.Node, keys []plan.Expr, calls []plan.
 		if err != nil {
 			return nil, err
 		}
-		if _, with, ok := plan.DefaultedList(grouped[i]); ok { // otherwise any default has already been applied
+		// Replace empty lists with Pinot's default if the key is a plain column with a default. For
+		// any other key, the default has already been applied.
+		if _, with, ok := plan.DefaultedList(grouped[i]); ok {
 			apart.Exprs[i] = plan.UnlessEmpty(apart.Exprs[i], with)
 		}
 		apart.Exprs[i], apart.Out[i].Type = &plan.Call{Fn: unnest, Args: []plan.Expr{apart.Exprs[i]}, Typ: k.Type()}, k.Type()

@@ -12,8 +12,8 @@ import (
 // yields {a, b, c}. Any two members can join their relations, so the join order does not depend on
 // how the predicates are written.
 //
-// A held column has a use count that keeps it in the output of its subtree. One held column per
-// subtree suffices until the whole class is joined.
+// A member is called held while the class owns a use count on it, which prevents the column from
+// being pruned. Until the whole class is joined, each join subtree needs only one held member.
 type equivalenceClass struct {
 	eq   *plan.Call // one of the original predicates
 	vars []*logical.ColumnVar
@@ -120,9 +120,9 @@ func (j *joiner) propagateBounds(k *equivalenceClass) {
 	}
 }
 
-// joinPredicate returns the equality that joins two subtrees, or nil if one has no member of the
-// class. The predicate takes over the use counts of both columns. The left column stays held if
-// other members remain to be joined.
+// joinPredicate returns the equality that joins two subtrees, or nil if either subtree has no
+// member of the class. The class's use counts on both columns pass to the predicate. If other
+// members remain to be joined, the left column gets a new use count so that it is not pruned.
 func (k *equivalenceClass) joinPredicate(left, right logical.RelSet, uses logical.UseCounts) plan.Expr {
 	l, r, others := -1, -1, false
 	for i, v := range k.vars {

@@ -98,8 +98,8 @@ func (j *joiner) onlyOf(e plan.Expr, r logical.RelSet) bool {
 	return len(used) > 0 && r.ContainsAll(used)
 }
 
-// impliedFor reduces each arm of an OR to the conjuncts that satisfy is. It returns nil if an arm
-// has none.
+// impliedFor returns a weaker form of or in which each arm keeps only the conjuncts that the
+// callback accepts. It returns nil if an arm has no such conjunct.
 func impliedFor(or *plan.Or, is func(plan.Expr) bool) plan.Expr {
 	var arms []plan.Expr
 	for _, a := range or.Args {

@@ -151,7 +151,8 @@ func (j *joiner) pick(left []int, have logical.RelSet) int {
 			}
 		}
 	}
-	// Lateral references form no cycles, so one item is always free.
+	// Lateral references cannot form a cycle, so there is always an item whose dependencies are
+	// already joined.
 	return max(fallback, 0)
 }
 

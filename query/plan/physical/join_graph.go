@@ -107,7 +107,8 @@ func (j *joiner) relsIn(set itemSet) logical.RelSet {
 	return out
 }
 
-// keyOf returns the items and the distinct count of one operand of an equality.
+// keyOf describes e, one operand of a join equality: the FROM items that it reads and its estimated
+// number of distinct values.
 func (j *joiner) keyOf(e plan.Expr, parts []subplan) joinKey {
 	k := joinKey{set: j.itemsOf(e), distinct: 1}
 	plan.Walk(e, func(x plan.Expr) bool {

@@ -139,7 +139,8 @@ func (o *orderer) greedy() *joinTree {
 					continue
 				}
 				keyed := o.keyCount(left[i].set, left[k].set) > 0
-				// The cost of the subtrees is sunk.
+				// Compare only the cost of the new join. The two subtrees have to be computed
+				// whichever pair is chosen.
 				cost, _ := o.cost(left[i], left[k])
 				cost -= left[i].cost + left[k].cost
 				if keyed && !withKey || keyed == withKey && cost < least {

@@ -6,13 +6,15 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// reduceEarlierJoins applies semi-join reduction to the left and anti joins of a leaf, with the keys
-// of the rows that pass its inner joins. Join ordering cannot move an inner join below those joins:
+// reduceEarlierJoins shrinks the build sides of a leaf's left and anti joins to the keys of the
+// rows that pass the leaf's inner joins (semi-join reduction). This helps because join ordering
+// cannot move the selective inner join first in a query such as:
 //
 //	FROM sales LEFT JOIN returns USING (ticket) JOIN days USING (day) WHERE days.week = 7
 //
-// A row that loses its match is one that an inner join drops. Other joins may see that row first,
-// so their conditions must be unable to fail. reduceEarlierJoins modifies l.Joins.
+// A probe row loses its match only if an inner join drops that row anyway. Other joins may see the
+// row before it is dropped, so their conditions must be unable to fail. reduceEarlierJoins modifies
+// l.Joins.
 func (p *planner) reduceEarlierJoins(l *plan.Leaf) {
 	fallible := func(j plan.LeafJoin) bool { return slices.ContainsFunc(j.Keys, canFail) || canFail(j.Residual) }
 	for i := range l.Joins {

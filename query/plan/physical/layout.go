@@ -117,8 +117,9 @@ func (l *layout) outerRef(v plan.Expr) (plan.Expr, error) {
 	return nil, errors.New("plan: could not resolve a column")
 }
 
-// subqueryKey identifies a subquery at one operator. A repeated expression, such as an argument of
-// COALESCE, is thereby planned and run once.
+// subqueryKey identifies a subquery together with the operator that evaluates it. Plans are cached
+// by this key, so that a duplicated subquery, such as an argument of COALESCE, is planned and run
+// once.
 type subqueryKey struct {
 	query *logical.Query
 	at    *layout

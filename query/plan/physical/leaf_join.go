@@ -63,7 +63,8 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 		if e != nil && !norm.LeafSafe(e, p.dialect) {
 			return nil
 		}
-		// After runs after all joins, so it would no longer keep rows from an expression that can fail.
+		// The leaf's After filter runs after all its joins. If this join moved into the leaf, e
+		// could raise an error for a row that After should have removed first.
 		if left.After != nil && canFail(e) {
 			return nil
 		}
@@ -84,8 +85,8 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 	return &leaf
 }
 
-// A build side is worth a restart if it has at least minSwapRows rows, and exceeds both its estimate
-// and the unfiltered probe table by these factors.
+// A statement is re-planned with the join sides swapped if the actual build side has at least
+// minSwapRows rows, and exceeds both its estimate and the unfiltered probe table by these factors.
 const (
 	minSwapRows        = 100_000
 	swapEstimateFactor = 8

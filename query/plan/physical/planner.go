@@ -51,8 +51,8 @@ type planner struct {
 	// ctes holds the planning state of each CTE.
 	ctes       map[*logical.CTEDef]*cteState
 	subqueries map[subqueryKey]*plan.Subquery
-	keys       []*plan.CTE // key sources of semi-join reductions
-	keyBuilds  []plan.Node // CTE scans of the build sides that are also key sources
+	keys       []*plan.CTE // CTEs that supply the join keys for semi-join reductions
+	keyBuilds  []plan.Node // scans of join build sides that are shared with a semi-join reduction
 	rules      optrule.Config
 	// eager is true if a subquery is precomputed although its value may not be needed.
 	eager bool
@@ -439,7 +439,8 @@ func (p *planner) computeQualified(n plan.Node, l *layout, b *logical.SelectBody
 func fitsOverLeaf(leaf *plan.Leaf, e plan.Expr) bool {
 	added := 0
 	return !plan.Contains(e, func(x plan.Expr) bool {
-		if c, ok := x.(*plan.ColRef); ok && x != e { // a bare reference only moves the expression
+		// If e is just a column reference, the leaf's expression replaces it and nothing grows.
+		if c, ok := x.(*plan.ColRef); ok && x != e {
 			added += logical.NodeCount(leaf.Output[c.Index]) - 1
 		}
 		return added > logical.MaxCopiedNodes

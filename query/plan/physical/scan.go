@@ -66,7 +66,9 @@ func (p *planner) scanTable(r *logical.Relation, where []plan.Expr, outer *outer
 		}
 		c, place := r.LeafCol(i), -1
 		computed = computed || r.Cols[i].Computed != nil
-		if r.Cols[i].Stored || r.Restricted || computed { // a variant of the column may already be read
+		// Several columns of the relation can read the same table column, for example with and
+		// without a mask. Reuse the leaf column if it already exists.
+		if r.Cols[i].Stored || r.Restricted || computed {
 			place = slices.Index(leaf.Cols, c)
 		}
 		if place < 0 {
@@ -171,7 +173,8 @@ func (p *planner) scanCTE(r *logical.Relation, outer *outerLink) (plan.Node, err
 	}
 	s := &plan.CTEScan{CTE: state.node, Out: out, Up: outer.depth() - state.defined.depth(), WorkTable: state.inStep}
 	if state.link != nil && state.link.used {
-		// The scan depends on the row that the CTE reads, through every subquery in between.
+		// The CTE is correlated, so mark every subquery between this scan and the CTE's definition
+		// as correlated too.
 		for o, i := outer, 0; i <= s.Up; o, i = o.layout.outer, i+1 {
 			o.used = true
 		}
@@ -193,7 +196,8 @@ func (p *planner) planCTE(c *logical.CTEDef) error {
 	defined := state.defined
 	state.node = &plan.CTE{Name: c.Name, Recursive: c.Recursive, All: c.All, Out: outCols(c.Cols)}
 	state.node.Original = state.node
-	// A separate link reveals whether the CTE is correlated.
+	// Plan the CTE with its own outerLink, so that the link's used flag shows whether the CTE
+	// itself has outer references.
 	var probe *outerLink
 	if defined != nil {
 		probe = &outerLink{layout: defined.layout}

@@ -63,8 +63,9 @@ func (j *joiner) pushSemiJoins(parts []subplan) error {
 	return nil
 }
 
-// matchesMostRows reports whether a large subquery has most of the keys of item i. Its semi join
-// then removes few rows, and running it last lets semi-join reduction shrink the subquery.
+// matchesMostRows reports whether the subquery of s is large and contains most of the join keys of
+// FROM item i. Such a semi join removes few rows, and running it last lets semi-join reduction
+// shrink the subquery.
 func (j *joiner) matchesMostRows(s *plannedSemi, parts []subplan, i int) bool {
 	sub := j.p.est.Cardinality(s.node)
 	if sub.Rows < manySemiRows {
@@ -80,7 +81,8 @@ func (j *joiner) matchesMostRows(s *plannedSemi, parts []subplan, i int) bool {
 	return true
 }
 
-// mostKeys is the fraction of an item's keys from which a semi join counts as unselective.
+// mostKeys is the fraction of a FROM item's join keys that a subquery must contain for its semi
+// join to count as unselective.
 const mostKeys = 0.9
 
 // semiJoinItem returns the only item that a semi join references, or -1.

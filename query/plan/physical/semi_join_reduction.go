@@ -180,7 +180,7 @@ func (p *planner) withKeyFilter(n plan.Node, col int, keys plan.Node) plan.Node 
 		col = x.Exprs[col].(*plan.ColRef).Index
 	}
 	out := plan.CopyNode(n)
-	// sourceLeaf descends only through unary operators.
+	// n has exactly one input, because sourceLeaf only accepts paths of unary operators.
 	_ = plan.EachInput(out, func(in *plan.Node) error {
 		*in = p.withKeyFilter(*in, col, keys)
 		return nil
@@ -244,7 +244,9 @@ func (p *planner) keySources(n plan.Node, e plan.Expr) []plan.Node {
 		for n := len(l.Joins); n > 0 && !canFail(e) && l.Joins[n-1].Kind != plan.JoinInner && !readsJoin(&less, n); n-- {
 			less.Joins, less.After = l.Joins[:n-1:n-1], nil
 		}
-		if len(less.Joins) < len(l.Joins) && (l.Filter != nil || len(less.Joins) > 0) { // cheaper, but less selective
+		if len(less.Joins) < len(l.Joins) && (l.Filter != nil || len(less.Joins) > 0) {
+			// Also offer the leaf without its trailing non-inner joins. It is cheaper to run, but
+			// may return more keys.
 			less.DropUnread()
 			out = append(out, &less)
 		}
@@ -321,9 +323,9 @@ func (p *planner) buildScan(j *plan.LeafJoin) *plan.Leaf {
 	return n.(*plan.Leaf)
 }
 
-// keyScan returns an operator that yields the rows of keys, a key source of j.Left. If keys is a
-// column of a build side that is expensive for its size, keyScan replaces j.Left with a copy that
-// shares one evaluation of that build side.
+// keyScan returns an operator that produces the rows of keys, the leaf that supplies the join keys
+// of j.Left for a semi-join reduction. If keys would repeat a small but expensive build side of
+// j.Left, keyScan replaces j.Left with a copy that shares one evaluation of that build side.
 func (p *planner) keyScan(j *plan.Join, keys *plan.Leaf) plan.Node {
 	left := *j.Left.(*plan.Leaf)
 	rows := p.est.Cardinality(keys).Rows

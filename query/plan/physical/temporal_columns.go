@@ -15,9 +15,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// computeOnRead returns the expression over leaf.Cols for a column that storedexpr.ComputedOnRead
-// selects, and adds its inputs to the leaf. It returns nil for any other column. The expansion comes
-// this late so that privileges and masks apply to the column itself, not to its inputs.
+// computeOnRead returns the expression over leaf.Cols for a temporal table's column that is
+// computed at read time (see storedexpr.ComputedOnRead), and adds the expression's inputs to the
+// leaf. It returns nil for any other column. The column is expanded here, after binding, so that
+// privileges and masks apply to the column itself and not to its inputs.
 func (p *planner) computeOnRead(leaf *plan.Leaf, r *logical.Relation, col int) (plan.Expr, error) {
 	if r.Temporal == nil || r.Cols[col].Source < 0 {
 		return nil, nil

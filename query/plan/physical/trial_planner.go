@@ -21,7 +21,8 @@ type TrialPlanner struct {
 // error is reported when the whole statement is planned.
 func (t *TrialPlanner) estimate(q *logical.Query) (rows, nanos float64) {
 	rules := t.Rules
-	rules.Disabled |= optrule.ShareSums | optrule.DistinctToGroup // they modify the query
+	// These rules modify q in place, which an estimate must not do.
+	rules.Disabled |= optrule.ShareSums | optrule.DistinctToGroup
 	p := newPlanner(t.Ctx, q, t.Statistics, rules)
 	p.est.Sizes = t.Sizes
 	n, err := p.query(q, nil)

@@ -15,7 +15,7 @@ type Property struct {
 	Value any
 }
 
-// Properties are an object whose names keep their order.
+// Properties is an object whose members keep their order.
 type Properties []Property
 
 // Properties describes an operator with PostgreSQL's property names.

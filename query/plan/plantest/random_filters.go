@@ -69,7 +69,7 @@ func (g *RandomFilters) column() *plan.ColRef {
 	return &plan.ColRef{Index: i, Name: g.Cols[i].Name, Typ: g.Cols[i].Type}
 }
 
-// wider is a type that a column may be cast to.
+// wider returns a wider type to which a column can be cast.
 func wider(t schema.Type) schema.Type {
 	switch t.ID {
 	case schema.TypeInt32:

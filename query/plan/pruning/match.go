@@ -199,7 +199,8 @@ func (m *matcher) in(e *plan.In) outcome {
 		miss = canNull
 	}
 	var out outcome
-	all := true // no list value is certain to match
+	// all stays true while every equality with a list value can be false.
+	all := true
 	for i := range e.List.N {
 		o := m.compare("=", c, e.List.Value(i))
 		out |= o & (canTrue | canNull)

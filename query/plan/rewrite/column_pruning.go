@@ -27,7 +27,8 @@ func pruneSharedCTE(q *logical.Query, c *logical.CTEDef) {
 	}
 	var refs []*logical.Relation
 	eachReference(q, c, func(ref *logical.Relation, _ *logical.FromGroup) { refs = append(refs, ref) })
-	if len(refs) != c.Refs { // a reference is outside q
+	if len(refs) != c.Refs {
+		// The CTE is also referenced outside q, where its column uses cannot be counted.
 		return
 	}
 	uses := logical.CountUses(q)

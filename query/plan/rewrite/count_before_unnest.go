@@ -52,7 +52,9 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 		c.groupBy = append(c.groupBy, key)
 	}
 	if array, ok := items[1].(*logical.RelItem).Rel.Call.Args[0].(*logical.ColumnVar); ok && array.Rel == table {
-		c.own = append(c.own, &plan.IsNull{Arg: array, Negated: true}) // a NULL bitmap skips these rows
+		// A NULL array expands to no rows, and the scan can skip NULLs cheaply with the column's
+		// NULL bitmap.
+		c.own = append(c.own, &plan.IsNull{Arg: array, Negated: true})
 	}
 	counted, _ := u.preAggregate(&out, &c, []partialAgg{{aggs[0], "sum"}})
 	out.From.Items[0] = &logical.RelItem{Rel: counted}
@@ -71,7 +73,8 @@ func (u *unnester) countBeforeUnnest(q *logical.Query) {
 		}
 		i := slices.IndexFunc(columns, v.Equal)
 		if v.Typ == schema.JSONB {
-			// A direct cast from text would reject stored values that are no longer valid input.
+			// Cast through json. A direct cast from text to jsonb would validate the text again,
+			// and could reject a value that is already stored.
 			return &plan.Cast{Arg: &plan.Cast{Arg: counted.Ref(i, -1), Typ: schema.JSON}, Typ: schema.JSONB}
 		}
 		counted.Cols[i].TableOID, counted.Cols[i].AttNum = table.Cols[v.Col].TableOID, table.Cols[v.Col].AttNum

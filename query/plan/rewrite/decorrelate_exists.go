@@ -78,7 +78,8 @@ func (j *subJoins) wrapSubquery(s *logical.SubqueryExpr) {
 	j.changed = true
 }
 
-// filterOf is SELECT (first column) FROM rel WHERE where.
+// filterOf builds a query that selects the first column of rel, filtered by the predicates in
+// where.
 func filterOf(rel *logical.Relation, where []plan.Expr) *logical.Query {
 	c := rel.Cols[0]
 	return &logical.Query{
@@ -161,7 +162,9 @@ func (x *extremes) condition(rel *logical.Relation, first int) plan.Expr {
 	return plan.FoldLogic(parts, true)
 }
 
-// ofAll compares with the minimum or maximum of all rows, as uncorrelated subqueries.
+// ofAll returns the replacement for an EXISTS that has no correlated equality. It compares the
+// outer value with the minimum or maximum of all the subquery's rows, computed by uncorrelated
+// scalar subqueries.
 func (x *extremes) ofAll(c *correlation) plan.Expr {
 	var parts []plan.Expr
 	for _, a := range x.aggs {

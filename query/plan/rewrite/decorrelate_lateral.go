@@ -24,7 +24,8 @@ const (
 //	SELECT … FROM o, (SELECT x, k FROM i QUALIFY row_number() OVER (PARTITION BY k ORDER BY t) <= 3) d
 //	WHERE d.k = o.k
 //
-// it is a part of the FROM clause of q. filters are the predicates above it, for estimation only.
+// The function searches the given FROM item of q. filters are the predicates above that item, and
+// are used only for row estimates.
 func (u *unnester) decorrelateLaterals(q *logical.Query, it logical.FromItem, filters []plan.Expr) {
 	switch it := it.(type) {
 	case *logical.FromGroup:

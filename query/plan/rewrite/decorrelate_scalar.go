@@ -91,8 +91,10 @@ func emptyResult(s *agg.Spec) (column.Value, error) {
 	return out.Value(0), nil
 }
 
-// orEmpty substitutes the empty-input result if no group matched, which avoids the COUNT bug. An
-// aggregate that is non-NULL for no rows is never NULL for a group.
+// orEmpty returns COALESCE(v, empty), where empty is the aggregate's result over no rows. Without
+// it, a decorrelated count(*) would yield NULL instead of 0 when no group matches (the "COUNT
+// bug"). COALESCE is safe because an aggregate with a non-NULL empty result never returns NULL for
+// a real group.
 func orEmpty(v plan.Expr, empty column.Value) plan.Expr {
 	if empty.Null {
 		return v

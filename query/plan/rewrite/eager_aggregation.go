@@ -117,7 +117,8 @@ func (u *unnester) aggregateByJoinKey(b *logical.SelectBody) {
 		case isKey && slices.ContainsFunc(b.GroupBy, func(g plan.Expr) bool { return plan.SameExpr(g, k.out) }):
 			c.keys = append(c.keys, k)
 		default:
-			// Any other predicate would discard groups after they were computed.
+			// Allow only equi-joins among the tables that are not aggregated. Any other predicate
+			// would discard groups after they were computed, which wastes the early aggregation.
 			if _, _, ok := logical.EqualColumns(w); !ok || !c.inside.UnusedBy(w) {
 				return
 			}
@@ -138,7 +139,7 @@ func (u *unnester) aggregateByJoinKey(b *logical.SelectBody) {
 	rest.Items, rest.Where = append(rest.Items, &logical.RelItem{Rel: rel}), append(rest.Where, on...)
 }
 
-// minStringKeys is the number of string group keys from which aggregateByJoinKey pays off.
+// minStringKeys is the minimum number of string group keys for aggregateByJoinKey to pay off.
 const minStringKeys = 3
 
 func countStrings(list []plan.Expr) (n int) {

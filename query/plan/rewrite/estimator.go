@@ -2,7 +2,7 @@ package rewrite
 
 import "github.com/alluviumdb/alluvium/query/plan/logical"
 
-// Estimator answers the questions of cost-based rewrites by planning a part of the statement. The
+// Estimator provides estimates for cost-based rewrites by planning part of the statement. The
 // queries that it receives are uncorrelated and read only stored tables. It does not modify them.
 type Estimator interface {
 	// CheaperToRepeat reports whether running q once per reader costs less than materializing it.

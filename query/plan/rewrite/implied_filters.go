@@ -37,7 +37,8 @@ func (f impliedFilters) collect(it logical.FromItem, above []plan.Expr) {
 	}
 }
 
-// collectJoin is collect for a join that cannot be flattened.
+// collectJoin collects the implied filters below a join that cannot be flattened, such as an outer
+// join.
 func (f impliedFilters) collectJoin(j *logical.JoinItem, above []plan.Expr) {
 	preserved, other := j.Left, j.Right
 	if j.Kind == plan.JoinRight {
@@ -115,8 +116,9 @@ func pushImpliedFilters(b *logical.SelectBody) {
 	}
 }
 
-// canCopyInto is canPush for a predicate that must not raise an error for the rows that the other
-// predicates of q reject.
+// canCopyInto reports whether the implied filter cond can be copied into the subquery q. In
+// addition to satisfying canPush, cond must be unable to fail, because it will see rows that other
+// predicates would have rejected.
 func canCopyInto(q *logical.Query, rel *logical.Relation, cond plan.Expr) bool {
 	return canPush(q, rel, cond) && cannotFailAtSource(cond)
 }

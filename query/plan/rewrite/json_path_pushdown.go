@@ -79,7 +79,9 @@ func pathRoot(e plan.Expr, groupKeys []plan.Expr) *logical.ColumnVar {
 	}
 }
 
-// mayVaryOrFail is false only for the nodes of constant keys and subscripts.
+// mayVaryOrFail reports whether the node e might depend on the row or raise an error. It
+// conservatively returns true for everything except the nodes that make up a constant JSON key or
+// path.
 func mayVaryOrFail(e plan.Expr) bool {
 	switch e := e.(type) {
 	case *plan.Const, *plan.Param:

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
 
-// The estimates from which joinDimensionLate pays for its second aggregation.
+// The minimum estimated input rows, and rows per group, for which the extra aggregation of
+// joinDimensionLate pays off.
 const (
 	minLateJoinRows = 20_000
 	minRowsPerGroup = 2

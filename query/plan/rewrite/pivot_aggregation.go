@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// minPivotColumns is the number of conditional aggregates from which a query is a pivot.
+	// minPivotColumns is the minimum number of conditional aggregates for a query to count as a
+	// pivot.
 	minPivotColumns = 3
 	// minPivotReduction is the smallest ratio of joined rows to partial groups that pays off.
 	minPivotReduction = 20
@@ -97,7 +98,7 @@ type pivot struct {
 	u      *unnester
 	fact   logical.RelSet      // the input that is aggregated early
 	groups *logical.Relation   // the derived table
-	body   *logical.SelectBody // of groups
+	body   *logical.SelectBody // the SELECT of the derived table
 	failed bool                // an expression cannot be computed from partial groups
 }
 

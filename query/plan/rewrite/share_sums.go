@@ -90,7 +90,8 @@ func matchShiftedSum(a *logical.AggExpr) (s shiftedSum, ok bool) {
 	return s, true
 }
 
-// smallColumn returns the smallint column that an expression is, perhaps widened.
+// smallColumn returns the smallint column that an expression references, either directly or through
+// a widening cast.
 func smallColumn(e plan.Expr) (*logical.ColumnVar, bool) {
 	if c, ok := e.(*plan.Cast); ok && c.Typ.IsInteger() {
 		e = c.Arg

@@ -70,7 +70,8 @@ func filterSharedCTE(q *logical.Query, c *logical.CTEDef) {
 			filtered++
 		}
 	})
-	// Comparing with Refs also covers references outside q, such as one in a recursive term.
+	// The CTE can be filtered only if every reference has a filter. c.Refs also counts references
+	// outside q, such as one in a recursive term.
 	if filtered != c.Refs {
 		return
 	}

@@ -22,12 +22,13 @@ func pullUp(q *logical.Query, b *logical.SelectBody) bool {
 // subqueryPuller holds the state of one pass of subquery pull-up.
 type subqueryPuller struct {
 	parent *logical.Query
-	body   *logical.SelectBody // of parent
+	body   *logical.SelectBody // the SELECT of parent
 	subst  map[*logical.Relation]*logical.SelectBody
 	sizes  map[*logical.Relation][]int // nodes of each output of a relation in subst, after substitution
-	uses   logical.UseCounts           // of parent; nil until needed
+	uses   logical.UseCounts           // column use counts of parent; nil until needed
 	ctes   []*logical.CTEDef
-	// full is true once an output with a subquery is in subst, which ends the pass.
+	// full stops further merges in this pass. It is set after merging a derived table that has a
+	// subquery in its select list.
 	full bool
 }
 
@@ -64,7 +65,8 @@ func (p *subqueryPuller) replace(e plan.Expr) plan.Expr {
 	if b == nil {
 		return e
 	}
-	// The target may itself come from a subquery that is merged with this one.
+	// Substitute recursively, because the output expression may reference another subquery that is
+	// merged in the same pass.
 	return logical.SubstituteExpr(logical.AtLocation(b.Targets[v.Col].Expr, v.Loc), p.replace)
 }
 
@@ -91,8 +93,9 @@ func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logica
 		case !isVar && pinned[i]:
 			return nil
 		case logical.HasSubquery(t.Expr) && (len(p.subst) > 0 || logical.CountUses(p.parent).Count(rel, i) > 1):
-			// Rules change a subquery in place, so it must not be copied. References are counted
-			// only while no substitution is pending.
+			// An output that contains a subquery must have at most one reference, because rules
+			// modify subqueries in place and copies would interfere. The reference count is
+			// reliable only if no substitution is pending.
 			return nil
 		}
 	}
@@ -151,9 +154,10 @@ func (p *subqueryPuller) pinnedColumns(rel *logical.Relation) map[int]bool {
 	return pinned
 }
 
-// feedsVolatileKey reports whether rel is an argument of a volatile call that may be both an output
-// and a key of the parent, as with ORDER BY 1. The two are recognized as one call by their identity,
-// which a substitution in the arguments would destroy.
+// feedsVolatileKey reports whether a volatile call in the parent's select list reads rel and may
+// also be a sort or group key, as with ORDER BY 1. The output and the key are evaluated once only
+// because they are the same pointer. Substituting the arguments would turn them into two separate
+// calls.
 func (p *subqueryPuller) feedsVolatileKey(rel *logical.Relation) bool {
 	b, self := p.body, logical.RelSet{rel: true}
 	if len(b.Order)+len(b.GroupBy)+len(b.DistinctOn) == 0 && b.Qualify == nil {

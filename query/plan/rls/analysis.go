@@ -75,7 +75,8 @@ type Analysis struct {
 	// Ahead lists the constants that were accepted as leakproof. Each execution must evaluate them
 	// before it reads a row.
 	Ahead []plan.Expr
-	// passing holds the constants of the statement's predicates. They matter only if there is a barrier.
+	// passing holds the constant subexpressions of the statement's predicates. They need early
+	// evaluation only if the statement has a security barrier.
 	passing []plan.Expr
 }
 

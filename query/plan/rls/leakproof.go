@@ -32,8 +32,8 @@ var neverFail = map[string]bool{
 	"lower": true, "upper": true, "length": true, "char_length": true, "starts_with": true,
 }
 
-// Leakproof reports whether an expression cannot fail. given decides for the nodes that are not
-// known to be safe.
+// Leakproof reports whether an expression cannot fail. For a node that is not known to be safe, it
+// defers to the callback given.
 func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
 	switch x := e.(type) {
 	case *plan.Const, *plan.Param, *plan.ColRef, *logical.ColumnVar, *plan.OuterRef, *plan.And, *plan.Or, *plan.Not, *plan.IsNull, *plan.In, *plan.Case:
@@ -49,7 +49,8 @@ func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
 		return given(e)
 	}
 	ok := true
-	plan.EachChild(e, func(c plan.Expr) { ok = Leakproof(c, given) && ok }) // no short circuit: given must see every node
+	// Do not short-circuit, because the callback must see every node.
+	plan.EachChild(e, func(c plan.Expr) { ok = Leakproof(c, given) && ok })
 	return ok
 }
 

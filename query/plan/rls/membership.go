@@ -42,7 +42,9 @@ func WithSets(cond plan.Expr, rel *logical.Relation) plan.Expr {
 // other predicates.
 func asSet(cond plan.Expr, rel *logical.Relation) plan.Expr {
 	local := logical.RelSet{rel: true}
-	s, ok := logical.MatchSemiJoin(cond, local, optrule.Config{}) // policies do not depend on the enabled rules
+	// Use the default rules, so that disabling optimizer rules cannot change how a policy is
+	// enforced.
+	s, ok := logical.MatchSemiJoin(cond, local, optrule.Config{})
 	if !ok || s.Kind != plan.JoinSemi || len(s.Conds) != 1 {
 		return nil
 	}

@@ -145,8 +145,8 @@ func (e *Expr) bind(types []schema.Type, as schema.Type) (plan.Expr, error) {
 	return x.ResolveUnknown(logical.AsValue(out), -1)
 }
 
-// typeBySiblings infers the types of untyped fields from the other operands. They might also bind
-// as text, but then 10 would be less than 9.
+// typeBySiblings infers the type of each untyped field from the other operands of its operator.
+// Binding such fields as text might succeed, but would compare numbers as strings, so that 10 < 9.
 func (e *Expr) typeBySiblings(types []schema.Type, loose []int) {
 	alike := func(numbers bool, nodes ...*pg.Node) {
 		if t := e.siblingType(types, loose, nodes, numbers); t.ID != schema.TypeInvalid {

@@ -110,7 +110,8 @@ func JoinUsing(check *typecheck.Checker, item *logical.JoinItem, using []string,
 		merged.Cols = append(merged.Cols, Column{Name: name, Expr: e})
 	}
 	all := append(slices.Clone(left), right...)
-	if j.JoinUsingAlias != nil { // it names only the merged columns
+	if j.JoinUsingAlias != nil {
+		// The alias in USING (...) AS name exposes only the merged columns.
 		all = append(all, &Item{Name: j.JoinUsingAlias.Aliasname, RelVisible: true, Cols: slices.Clone(merged.Cols)})
 	}
 	addRest := func(items []*Item, used []string) {

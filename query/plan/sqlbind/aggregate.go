@@ -275,8 +275,8 @@ func (x *exprBinder) aggArgs(f *pg.FuncCall, name string) (args, params []plan.E
 	return args, params, f.AggOrder, nil
 }
 
-// orderedSetArgs binds the arguments of a call WITHIN GROUP. A last parameter
-// of true says that the order is descending.
+// orderedSetArgs binds the arguments of a call with WITHIN GROUP. A descending order is passed as
+// an extra last parameter with the value true.
 func (x *exprBinder) orderedSetArgs(f *pg.FuncCall, name string) (args, params []plan.Expr, err error) {
 	if params, err = x.constArgs(f.Args, name); err != nil {
 		return nil, nil, err

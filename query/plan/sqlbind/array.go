@@ -87,7 +87,8 @@ func (x *exprBinder) subscript(e plan.Expr, s *pg.A_Indices, loc int) (plan.Expr
 		if err != nil {
 			return nil, err
 		}
-		// An integer, or a string that is one, selects an array element or an object member.
+		// A subscript that may be an integer can select either an array element or an object
+		// member. Use #>, which handles both.
 		text, literal := typecheck.LiteralText(key)
 		if _, err := strconv.Atoi(text); literal && err == nil || !literal && (plan.IsText(key.Type()) || key.Type() == schema.Int32 || key.Type() == schema.Int16) {
 			path, err := x.Coerce(key, schema.Text, true, loc)
@@ -176,8 +177,9 @@ func (x *exprBinder) nameSubscript(e plan.Expr, s *pg.A_Indices, loc int) (plan.
 	return x.Coerce(c, schema.Type{ID: schema.TypeInternalChar}, true, loc)
 }
 
-// dimensions binds array[i][j], which is an element if there is an index for each dimension, else NULL; and
-// array[a:b][c], in which c stands for 1:c.
+// dimensions binds the subscripts of a multidimensional array. array[i][j] yields an element if
+// there is one index per dimension, and NULL otherwise. In a slice such as array[a:b][c], the plain
+// index c means 1:c.
 func (x *exprBinder) dimensions(e plan.Expr, list []*pg.A_Indices, loc int) (plan.Expr, error) {
 	t, sliced := e.Type(), false
 	for _, s := range list {

@@ -331,7 +331,8 @@ func (x *exprBinder) tableFunction(n *pg.Node) (*plan.Call, string, error) {
 	return e.(*plan.Call), name, nil
 }
 
-// recordSet binds the call of a function whose columns a column definition list gives.
+// recordSet binds a function call whose result columns are declared by a column definition list, as
+// in f() AS t(a int).
 func (x *exprBinder) recordSet(n *pg.Node, defs []*pg.Node) (*plan.Call, string, error) {
 	f := n.GetFuncCall()
 	if f == nil {

@@ -104,7 +104,8 @@ func withoutCast(e plan.Expr) plan.Expr {
 	return e
 }
 
-// fillCall is locf or interpolate without OVER; sb.gapFill completes it.
+// fillCall is a call of locf or interpolate without an OVER clause. selectBinder.gapFill sets its
+// window later.
 type fillCall struct {
 	name string
 	loc  int

@@ -152,7 +152,9 @@ func (sb *selectBinder) groupColumn(e plan.Expr, loc int) (int, error) {
 		return 0, err
 	}
 	i := -1
-	if _, isConst := e.(*plan.Const); isConst { // equal constants of different output columns stay separate
+	if _, isConst := e.(*plan.Const); isConst {
+		// Compare constants by pointer, so that equal constants in different output columns remain
+		// separate group keys.
 		i = slices.Index(sb.body.GroupBy, e)
 	} else {
 		i = sb.groups.Find(sb.body.GroupBy, e)

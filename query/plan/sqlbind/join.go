@@ -58,7 +58,9 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 	inner := &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Items: slices.Clone(sc.Items), Pending: sc.Pending}
 	if kind == plan.JoinInner || kind == plan.JoinLeft {
 		if err := scoping.AddItems(inner, leftNames); err != nil {
-			if j.Alias != nil { // the alias hides the inner names, so the statement is valid
+			if j.Alias != nil {
+				// The join's alias hides the duplicate table name, so this is valid SQL. Report it
+				// as unsupported instead of as a name conflict.
 				err = sqlerr.Unsupported("reusing a table name inside a join that has an alias")
 			}
 			return nil, nil, err
@@ -102,7 +104,9 @@ func (b *binder) join(j *pg.JoinExpr, sc *scoping.Scope) (logical.FromItem, []*s
 		if err != nil {
 			return nil, nil, err
 		}
-		item.On = append(plan.Conjuncts(cond), item.On...) // the first inequality selects the nearest row
+		// Put MATCH_CONDITION first, because an ASOF join uses the first inequality to select the
+		// nearest row.
+		item.On = append(plan.Conjuncts(cond), item.On...)
 	}
 	if item.Asof {
 		if err := b.addAsofBounds(item); err != nil {

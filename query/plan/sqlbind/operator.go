@@ -87,7 +87,9 @@ func (x *exprBinder) in(e *pg.A_Expr, name string) (plan.Expr, error) {
 		return x.ElementsIn(left, list, negated, int(e.Location))
 	}
 	var parts []plan.Expr
-	if left.Type() != schema.JSONB { // jsonb needs the order keys that Binary adds
+	// jsonb values cannot be compared by their stored bytes, so they skip these fast paths and are
+	// compared one by one through Binary.
+	if left.Type() != schema.JSONB {
 		if in := x.ConstantIn(left, list, negated); in != nil {
 			return in, nil
 		}

@@ -168,7 +168,7 @@ func (x *exprBinder) extremeRows(f *pg.FuncCall, name string) (plan.Expr, error)
 	return x.setCall(rows.(*plan.Call), int(f.Location))
 }
 
-// sumPrecision is SUMPRECISION(x [, precision [, scale]]).
+// sumPrecision binds Pinot's SUMPRECISION(x [, precision [, scale]]).
 func (x *exprBinder) sumPrecision(f *pg.FuncCall) (plan.Expr, error) {
 	sum, err := x.pinotAgg(sqltree.CallOf(f, "sum", sqltree.CastNode(f.Args[0], "numeric", f.Location)), "sum")
 	if err != nil || len(f.Args) == 1 {
@@ -211,7 +211,7 @@ func distinctArg(f *pg.FuncCall) (bool, error) {
 	return false, sqlerr.New(sqlerr.InvalidParameter, "the third argument must be true or false").At(sql.NodeLoc(f.Args[2]))
 }
 
-// listAgg is LISTAGG(x, separator [, distinct]), also WITHIN GROUP.
+// listAgg binds Pinot's LISTAGG(x, separator [, distinct]), with an optional WITHIN GROUP.
 func (x *exprBinder) listAgg(f *pg.FuncCall) (plan.Expr, error) {
 	separator := sqltree.TextNode(",", f.Location)
 	if len(f.Args) > 1 {
@@ -226,7 +226,7 @@ func (x *exprBinder) listAgg(f *pg.FuncCall) (plan.Expr, error) {
 	return x.pinotAgg(c, "string_agg")
 }
 
-// arrayAgg is ARRAYAGG(x, 'type' [, distinct]).
+// arrayAgg binds Pinot's ARRAYAGG(x, 'type' [, distinct]).
 func (x *exprBinder) arrayAgg(f *pg.FuncCall) (plan.Expr, error) {
 	t, ok := pinotfn.TypeByName(f.Args[1].GetAConst().GetSval().GetSval())
 	if !ok || t.List {

@@ -44,7 +44,9 @@ func (x *exprBinder) pinotAlias(id sql.Ident, loc int) plan.Expr {
 		return nil
 	}
 	e, err := x.sel.targetNamed(id, loc, x.clause)
-	if e == nil || err != nil || !plan.Contains(e, isAggregate) { // an ambiguous name may still be that of a column
+	// Ignore the error for an ambiguous alias, because the name may still resolve to a table
+	// column.
+	if e == nil || err != nil || !plan.Contains(e, isAggregate) {
 		return nil
 	}
 	return e

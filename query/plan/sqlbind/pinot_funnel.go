@@ -27,7 +27,8 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (plan.Expr, error
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "%s requires a timestamp, a window, the number of steps (1 to %d) and a predicate for each step", name, pinotfn.MaxFunnelSteps).At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)
-	if err := x.multiplyRepeats(2, int(f.Location)); err != nil { // the steps are also the filter
+	// Each step predicate is bound twice: as an argument and in the aggregate's filter.
+	if err := x.multiplyRepeats(2, int(f.Location)); err != nil {
 		return nil, err
 	}
 	steps, modes := f.Args[3:3+n], f.Args[3+n:]

@@ -20,7 +20,9 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (plan.Expr, 
 	if err != nil || len(stmts) != 1 || len(stmts[0].Node.GetSelectStmt().GetTargetList()) != 1 || stmts[0].Node.GetSelectStmt().FromClause != nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "the argument must be a string constant that contains an expression").At(sql.NodeLoc(arg))
 	}
-	if !sqltree.ReadsOnly("SELECT " + text) { // the statement's read-only check saw only a string
+	// The check of whether a statement is read-only does not look inside string literals, so the
+	// expression must have no side effects.
+	if !sqltree.ReadsOnly("SELECT " + text) {
 		return nil, sqlerr.Unsupported("an expression with side effects in a string argument").At(sql.NodeLoc(arg))
 	}
 	rules := x.PinotRules

@@ -97,7 +97,8 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 		return nil
 	}
 	leaky := b.leaks.LeakyConditions(q)
-	for i := 0; i < len(b.restricted); i++ { // policies may read restricted tables
+	// The list can grow during the loop, because a policy may read other restricted tables.
+	for i := 0; i < len(b.restricted); i++ {
 		x := b.restricted[i]
 		uses := logical.CountUses(q)
 		if err := x.checkColumns(uses); err != nil {
@@ -218,8 +219,9 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 			all = append(all, plan.FoldLogic(any, true))
 		}
 	}
-	// Only a plain policy is guaranteed to run in the leaf's filter before predicates that can
-	// fail.
+	// A user-written filter that can fail could reveal hidden rows through its errors. It is safe
+	// only if the table's policies are certain to run first, in the leaf's filter (see
+	// rls.Analysis.PlainPolicy).
 	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.leaks.PlainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: because %s has policies, a token's row filter can only compare columns with constants", rel.Table.Qualifier())
 	}

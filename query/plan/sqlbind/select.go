@@ -377,7 +377,8 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (plan.Expr, error)
 	if err != nil || !logical.HasVolatile(e) && !logical.HasSubquery(e) {
 		return e, err
 	}
-	// A key that repeats an output means that output, not another call.
+	// If the key has the same syntax as an output column, reuse that column, so that a volatile
+	// call or subquery is not evaluated twice.
 	for i, output := range sb.nodes {
 		if output != nil && sb.source().SameExpr(output, n) {
 			return sb.typedTarget(i)

@@ -126,7 +126,9 @@ func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr
 		if out, err = x.Coerce(out, f.Returns, true, -1); err != nil {
 			return err
 		}
-		return x.CheckRepeat(out, 1, -1) // the body may use an argument many times
+		// Check the size of the inlined expression, because the body may repeat an argument many
+		// times.
+		return x.CheckRepeat(out, 1, -1)
 	})
 	return out, err
 }

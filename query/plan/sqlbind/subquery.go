@@ -126,11 +126,15 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 		return q, x.ResolveUnknownColumns(q, loc)
 	}
 	var shared *logical.CTEDef
-	if logical.IsVolatile(q) { // every comparison must see the same rows
+	if logical.IsVolatile(q) {
+		// The expansion reads the subquery several times. Materialize it, so that every read sees
+		// the same rows.
 		shared = &logical.CTEDef{Name: "subquery", Cols: q.Cols, Query: q, Materialized: true}
 		another = func() (*logical.Query, error) { return shared.SelectAll(), nil }
 		q = shared.SelectAll()
-		fields, err := x.asOuterValues(r.Fields, loc) // withCTE moves the whole test into a subquery
+		// withCTE will wrap the whole comparison in a subquery, where the row's fields become outer
+		// references.
+		fields, err := x.asOuterValues(r.Fields, loc)
 		if err != nil {
 			return nil, err
 		}

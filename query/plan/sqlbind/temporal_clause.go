@@ -49,7 +49,9 @@ func (b *binder) withTimes(found *plan.Relation, r *pg.RangeVar, system *plan.Ti
 		return nil, err
 	}
 	outer, t := b.times, &timeDefaults{system: system, valid: period}
-	// The first relation of FROM can refer only to outer queries, and is rescanned for their rows.
+	// A correlated time clause becomes a join predicate only if there is an earlier FROM item. In
+	// the first FROM item it can refer only to outer queries, and the table is rescanned for each
+	// outer row.
 	perRow := len(sc.Items) > 0 && (logical.VariesByRow(system) || logical.VariesByRow(period))
 	if perRow {
 		if t.system, err = temporaljoin.PerRowClause(found, system, period); err != nil {
@@ -92,7 +94,8 @@ func (b *binder) temporal(t *schema.Temporal) *plan.Temporal {
 	if valid := out.Clauses.Valid; !t.SystemOnly() && (valid == nil || valid.Kind != sql.TimeAsOf) {
 		b.periodScans++
 	}
-	return out.Clone() // rewrites replace the expressions of each scan in place
+	// Each scan needs its own copy, because rewrites replace its expressions in place.
+	return out.Clone()
 }
 
 func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc *scoping.Scope) (*plan.TimeClause, error) {
@@ -123,7 +126,9 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 		if err != nil {
 			return nil, err
 		}
-		if what == "FOR VALID_TIME" && logical.HasVolatile(e) { // FOR PORTION OF and EVERY evaluate it again
+		// FOR PORTION OF and GROUP BY VALID_TIME EVERY evaluate the expression more than once, so
+		// it must not be volatile.
+		if what == "FOR VALID_TIME" && logical.HasVolatile(e) {
 			return nil, sqlerr.Unsupported("a volatile function in " + what).At(loc)
 		}
 		*p.to = plan.TimePoint{Kind: p.from.Kind, Expr: logical.ComputedPoint(e)}
@@ -131,7 +136,8 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 	return out, nil
 }
 
-// resolveAtTag returns the relation that r referred to at its tag, if r is read at a tag.
+// resolveAtTag handles a relation that is read as of a tag (a named commit). It returns the
+// relation that the name r referred to at that tag.
 func (b *binder) resolveAtTag(r *pg.RangeVar, own *plan.TimeClause, ref plan.RelationRef) (*plan.Relation, error) {
 	if b.opt.ResolveAtTag == nil || len(b.inPolicies) > 0 || r == b.stmt.Target {
 		return ref.Current, nil
@@ -216,7 +222,8 @@ func (x *exprBinder) hidesValidTime(col *pg.Node) bool {
 	return it != nil && it.Rel != nil && it.Rel.ReadsTemporal
 }
 
-// notePeriodScans binds a relation of FROM and sets its ReadsTemporal.
+// notePeriodScans calls bind for a FROM item. It sets ReadsTemporal on the resulting relation if
+// the item reads a temporal table over a range of valid time.
 func (b *binder) notePeriodScans(bind func() (logical.FromItem, []*scoping.Item, error)) (logical.FromItem, []*scoping.Item, error) {
 	before := b.periodScans
 	item, names, err := bind()

@@ -111,7 +111,9 @@ func (b *binder) bindGenerated(what string, stmt *sql.Statement, sc *scoping.Sco
 func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall, sc *scoping.Scope) (*logical.Relation, error) {
 	restricted, barriers := len(b.restricted), len(b.barriers)
 	view, err := viewhistory.Inspect(b.bindGenerated, name)
-	b.restricted, b.barriers = b.restricted[:restricted], b.barriers[:barriers] // that query is never run
+	// The query that Inspect bound is never run, so discard the restrictions and barriers that it
+	// queued.
+	b.restricted, b.barriers = b.restricted[:restricted], b.barriers[:barriers]
 	switch {
 	case err != nil:
 		return nil, err
@@ -120,7 +122,7 @@ func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall,
 	case len(f.Args) != 1 || b.stmt.Shadowed(f):
 		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY of a view accepts only the name of the view")
 	}
-	b.uncacheable = true // the plan depends on the current horizons
+	b.uncacheable = true // the plan depends on how much history has expired
 	return view.History(b.Ctx)
 }
 
@@ -152,7 +154,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, 
 
 // hasExpiredHistory reports whether part of a table's history has expired.
 func (b *binder) hasExpiredHistory(t *schema.Table) bool {
-	b.uncacheable = true // the plan depends on the current horizon
+	b.uncacheable = true // the plan depends on how much history has expired
 	if b.Ctx.Session == nil {
 		return false
 	}

@@ -12,7 +12,7 @@ import (
 // bindPerRowTime binds FOR SYSTEM_TIME AS OF a column of the other join input. The scan reads all
 // versions, and join predicates select the version that was current at that time.
 func (b *binder) bindPerRowTime(rel *logical.Relation, p plan.TimePoint) error {
-	b.uncacheable = true // the plan depends on the current horizon
+	b.uncacheable = true // the plan depends on how much history has expired
 	conds, err := temporaljoin.PerRowPredicates(b.Checker, rel, p)
 	if err == nil {
 		b.timePredicates = append(b.timePredicates, conds...)

@@ -27,7 +27,9 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 	defer func() { b.Dialect, b.PinotRules = dialect, rules }()
 	b.asOf = cmp.Or(stmt.DefaultSnapshot(), b.asOf)
 	b.stmt, b.opt.Catalog, b.opt.SearchPath, b.args = stmt, c, nil, nil
-	b.PinotRules.Multistage = true // definitions assume PostgreSQL's arithmetic
+	// Stored definitions assume PostgreSQL's integer arithmetic, which Pinot's dialect uses only in
+	// multi-stage mode.
+	b.PinotRules.Multistage = true
 	err := bind(stmt.Node.GetSelectStmt())
 	var e *sqlerr.Error
 	if errors.As(err, &e) {

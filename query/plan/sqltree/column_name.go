@@ -230,7 +230,9 @@ func (src Source) pinotCallName(f *pg.FuncCall) (string, bool) {
 	if len(args) > 1 && (strings.HasPrefix(name, "distinctcount") || name == "histogram") {
 		args = args[:1]
 	}
-	if len(args) > 1 && strings.HasPrefix(name, "percentile") { // Pinot prints a space and then a DOUBLE
+	if len(args) > 1 && strings.HasPrefix(name, "percentile") {
+		// Pinot prints the percentile after a space and with a decimal point, as in percentile(x,
+		// 95.0).
 		p := strings.Trim(args[1], "'")
 		if !strings.Contains(p, ".") {
 			p += ".0"

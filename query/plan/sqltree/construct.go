@@ -8,7 +8,8 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 )
 
-// IntegerNodes expands a collapsed integer list to the nodes that the grammar would have produced.
+// IntegerNodes converts an integer list, which the parser stores compactly outside the tree, to
+// ordinary constant nodes.
 func IntegerNodes(values []int64, loc int) []*pg.Node {
 	out := make([]*pg.Node, len(values))
 	for i, v := range values {

@@ -40,7 +40,8 @@ func NameParts(list []*pg.Node) []string {
 	return out
 }
 
-// OperatorName is the operator of a comparison with a subquery; IN has none.
+// OperatorName returns the operator of a comparison with a subquery. For IN, which names no
+// operator, it returns "=".
 func OperatorName(s *pg.SubLink) string {
 	if parts := NameParts(s.OperName); len(parts) > 0 {
 		return parts[len(parts)-1]
@@ -112,7 +113,7 @@ func ReturnsSet(n *pg.Node) bool {
 	for n.GetTypeCast() != nil {
 		n = n.GetTypeCast().Arg
 	}
-	if n.GetAConst() != nil || n.GetParamRef() != nil { // most values of an INSERT
+	if n.GetAConst() != nil || n.GetParamRef() != nil { // fast path for the typical values of an INSERT
 		return false
 	}
 	return callsSet(n.ProtoReflect())

@@ -17,8 +17,8 @@ var sideEffectFunctions = []string{
 	"pgtryadvisorylock", "pgtryadvisorylockshared", "pgtryadvisoryxactlock", "pgtryadvisoryxactlockshared",
 }
 
-// CalledName returns the function name in Pinot's canonical form, because any query text can switch
-// to that dialect.
+// CalledName returns the name of the called function, normalized by Pinot's naming rules. Any query
+// text can switch to Pinot's dialect, so checks on function names must cover Pinot's spellings too.
 func CalledName(f *pg.FuncCall) string {
 	return fn.PinotName(f.Funcname[len(f.Funcname)-1].GetString_().GetSval())
 }
@@ -52,7 +52,8 @@ func StatementsReadOnly(statements []sql.Statement) bool {
 }
 
 // HasSideEffect reports whether a function changes the session or anything outside of it. currval
-// and lastval count too: they check privileges as they run, and a default would store their result.
+// and lastval count too, because they check privileges at run time and a column default could store
+// their result.
 func HasSideEffect(f *fn.Func) bool {
 	if f.Volatility != fn.Volatile && !f.NeedsSession {
 		return false

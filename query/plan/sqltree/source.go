@@ -57,8 +57,9 @@ func (src Source) TableIdents(r *pg.RangeVar) []sql.Ident {
 	return ids
 }
 
-// ComparableSyntax returns the syntax tree by which repetitions of a subquery are recognized, or
-// nil if the tree is incomplete.
+// ComparableSyntax returns the syntax tree to compare when detecting repeated subqueries. It
+// returns nil if the subquery has clauses that are recorded outside the tree, which a comparison
+// would miss.
 func (src Source) ComparableSyntax(s *pg.SubLink) *pg.SubLink {
 	if !src.Stmt.IsComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
 		return nil

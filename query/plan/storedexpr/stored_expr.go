@@ -17,9 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// A table definition stores its expressions as text. The functions in this file answer every
-// question about such a text from its syntax tree. A word that merely looks like a column, such as
-// the type in ts::date or the field in EXTRACT(year FROM ts), is therefore never taken for one.
+// A table definition stores its expressions as SQL text. The functions in this file always analyze
+// the syntax tree, not the text. A word that merely looks like a column, such as the type in
+// ts::date or the field in EXTRACT(year FROM ts), is therefore never mistaken for a column.
 
 // storedColumn is a column reference in a stored expression.
 type storedColumn struct {
@@ -28,8 +28,8 @@ type storedColumn struct {
 	kind schema.ExpressionKind
 }
 
-// refersTo reports whether the reference means a column. The columns of a table differ by more than
-// case, so a reference that binds at all matches exactly one of them.
+// refersTo reports whether c references the named column. Table columns can be matched
+// case-insensitively, because no two columns of a table differ only in case.
 func (c *storedColumn) refersTo(column string) bool {
 	if c.kind == schema.RecordExpression {
 		return c.name.Name == column

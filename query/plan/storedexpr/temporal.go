@@ -16,8 +16,9 @@ func ComputedOnRead(t *schema.Temporal, f *schema.Field) bool {
 	return t.IsSystemTime(f.Name) || t.ValidTo != "" && (ReferencesColumn(t.ValidFrom, f.Computed) || ReferencesColumn(t.ValidTo, f.Computed))
 }
 
-// WithoutComputedOnRead returns a copy of a temporal table without the fields that are computed on
-// read. They describe a version rather than a fact, so comparisons of facts ignore them.
+// WithoutComputedOnRead returns a copy of a temporal table's definition without the columns that
+// are computed at read time, such as ROW START. Those columns describe when a row version applies,
+// not its data, so comparisons between row versions ignore them.
 func WithoutComputedOnRead(t *schema.Table) *schema.Table {
 	out, s := *t, *t.Schema
 	out.Schema, s.Fields = &s, slices.DeleteFunc(slices.Clone(s.Fields), func(f schema.Field) bool { return ComputedOnRead(t.Temporal(), &f) })

@@ -47,7 +47,9 @@ func AddBounds(tc *typecheck.Checker, item *logical.JoinItem, by plan.Inequality
 		item.Asof = len(logical.RelsOf(item.Right)) > 1 || !known || !castsAreInjective(at) || !bindsWholeKey(begins.Rel, item.On)
 		return add("<", left, end)
 	}
-	if begins.Rel.Table.Table.Temporal().Forward { // a row is valid until the next one, so the tolerance counts from its start
+	if begins.Rel.Table.Table.Temporal().Forward {
+		// In this kind of table a row stays valid until the key's next row, so TOLERANCE is
+		// measured from the start of the row's period instead of its end.
 		if err := add("<", left, end); err != nil {
 			return err
 		}

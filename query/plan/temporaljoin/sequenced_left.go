@@ -60,7 +60,9 @@ func expandItem(q *logical.Query, slot *logical.FromItem, bind scoping.BindFunc)
 }
 
 func expandJoin(q *logical.Query, slot *logical.FromItem, join *logical.JoinItem, bind scoping.BindFunc) error {
-	if q.Body.(*logical.SelectBody).AggOwner != nil { // Substitute does not reach such aggregates
+	// logical.Substitute cannot rewrite the columns of an aggregate that belongs to q but is
+	// written inside a subquery.
+	if q.Body.(*logical.SelectBody).AggOwner != nil {
 		return sqlerr.Unsupported("SEQUENCED LEFT JOIN in a query whose aggregates are inside subqueries")
 	}
 	left, numbered := join.Left, &logical.Relation{}
@@ -149,12 +151,15 @@ func splitIntoPieces(joined *logical.Query, used []*logical.ColumnVar, right log
 	if err != nil {
 		return nil, err
 	}
-	for r := range logical.DefinedIn(q) { // the CTE only served to name the input
+	// Inline the CTE. It was needed only to give the generated query a name for its input.
+	for r := range logical.DefinedIn(q) {
 		if r.CTE == input {
 			r.CTE, r.Query = nil, joined
 		}
 	}
-	for i, v := range used { // CASE drops type modifiers
+	// Restore type modifiers, such as the length of varchar(n), which the generated CASE
+	// expressions drop.
+	for i, v := range used {
 		col := len(q.Cols) - len(used) + i
 		if t := &q.Body.(*logical.SelectBody).Targets[col]; t.Expr.Type() != v.Typ {
 			t.Expr, q.Cols[col].Typ = &plan.Cast{Arg: t.Expr, Typ: v.Typ}, v.Typ

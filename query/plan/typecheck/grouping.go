@@ -102,7 +102,8 @@ func (g *groupCheck) functionallyDependent(v *logical.ColumnVar) bool {
 	return true
 }
 
-// storedOfKey reports whether v is the undefaulted variant of a group key.
+// storedOfKey reports whether v reads the same table column as a group key, but without
+// substituting Pinot's default value for NULL.
 func (g *groupCheck) storedOfKey(v *logical.ColumnVar) bool {
 	c := &v.Rel.Cols[v.Col]
 	return c.Stored && slices.ContainsFunc(g.body.GroupBy, func(x plan.Expr) bool {

@@ -39,7 +39,9 @@ func (tc *Checker) Constant(c *pg.A_Const) (plan.Expr, error) {
 // numeric, or double precision in Pinot's dialect.
 func (tc *Checker) number(text string, loc int) (plan.Expr, error) {
 	if i, err := strconv.ParseInt(text, 0, 64); err == nil && !strings.ContainsAny(text, ".eE_") {
-		if i == math.MinInt32 { // fits int4 only together with its sign
+		if i == math.MinInt32 {
+			// -2147483648 fits int4. The parser does not treat it as an int4 because the digits
+			// alone overflow.
 			return &plan.Const{Value: column.IntValue(schema.Int32, i)}, nil
 		}
 		return &plan.Const{Value: column.IntValue(schema.Int64, i)}, nil

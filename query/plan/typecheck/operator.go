@@ -82,7 +82,7 @@ func (tc *Checker) orderKey(e plan.Expr) plan.Expr {
 	}
 	key, err := tc.Call("jsonb_order_key", []plan.Expr{e}, -1)
 	if err != nil {
-		panic(err) // the function is built in
+		panic(err) // unreachable: a built-in function always resolves
 	}
 	return key
 }

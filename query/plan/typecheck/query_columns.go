@@ -57,7 +57,8 @@ func (tc *Checker) CastColumns(q *logical.Query, types []schema.Type, loc int) e
 		return nil
 	}
 	if comparesOutputs(q) && mergesValues(q.Cols, types) || castsSetCall(q, types) {
-		// The casts go into an outer query, but untyped literals must be converted where they stand.
+		// The casts are applied in a wrapping query. Untyped literals are the exception: they must
+		// be resolved first, inside q.
 		literals := slices.Clone(types)
 		for i := range literals {
 			if t := q.Cols[i].Typ; t.ID != schema.TypeUnknown {

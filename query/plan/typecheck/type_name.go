@@ -113,7 +113,7 @@ func checkNumericModifiers(name, mods string, loc int) error {
 		return nil
 	}
 	var p, s int
-	n, _ := fmt.Sscanf(mods, "(%d,%d)", &p, &s) // made by typeModifiers
+	n, _ := fmt.Sscanf(mods, "(%d,%d)", &p, &s) // typeModifiers produced mods, so it is well-formed
 	switch {
 	case n > 0 && (p < 1 || p > schema.MostDigits):
 		return sqlerr.New(sqlerr.InvalidParameter, "NUMERIC precision %d must be between 1 and %d", p, schema.MostDigits).At(loc)

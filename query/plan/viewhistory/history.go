@@ -25,8 +25,9 @@ func (v *View) History(ctx *fn.Context) (*logical.Relation, error) {
 	state := v.state(sql.Times{System: &sql.TimeClause{From: sql.TimePoint{Kind: sql.PointVersion, Node: start}}}).As("state")
 	state.GetRangeSubselect().Lateral = true
 	states := sql.Select{Columns: []*pg.Node{sql.Star()}, From: append(sql.From(sql.Table("", steps.Name, "")), state)}
-	// Numbering duplicates makes the rows of a state unique. In consecutive steps, the difference
-	// between the step and the row's occurrence number is constant (gaps and islands).
+	// Find the runs of consecutive commits ("steps") in which the view returned each row, with the
+	// gaps-and-islands technique. First number the duplicates within a step, so that rows are
+	// unique. Then step - row_number() is constant within each run.
 	states = extend(states, sql.As(sql.Over(sql.Call("row_number"), v.row(step)), "copy"))
 	states = extend(states, sql.As(sql.Op(step, "-", sql.Over(sql.Call("row_number"), v.row(copyNumber), step)), "island"))
 	ended := sql.Equal(sql.Call("count", next), sql.CountAll())

@@ -23,7 +23,7 @@ type View struct {
 	name    *pg.RangeVar
 	tree    sql.Builder
 	columns []string
-	key     []string                 // the columns for which identifies is true
+	key     []string                 // the columns that identify a row, such as group keys
 	tables  map[uint32]*schema.Table // the temporal tables, by ID
 }
 
@@ -54,9 +54,9 @@ func Inspect(bind scoping.BindFunc, name *pg.RangeVar) (*View, error) {
 	return v, nil
 }
 
-// identifies reports whether an output of q says which entity a row describes, as opposed to being
-// a figure. It is a heuristic: the key only decides which removed and added rows Diff shows as one
-// change, and need not be unique.
+// identifies reports whether output col of q is key-like, such as a group key, as opposed to a
+// measure such as a sum. It is a heuristic: the resulting key only decides which removed and added
+// rows Diff pairs up as one change, and need not be unique.
 func identifies(q *logical.Query, col int) bool {
 	switch b := q.Body.(type) {
 	case *logical.SetBody:

@@ -25,7 +25,8 @@ func NewSpool(q *Runtime, owner string, types []schema.Type) *Spool {
 
 // Add appends a copy of b.
 func (s *Spool) Add(b *column.Batch) error {
-	// The margin grows with the spool, to leave memory for the operators that read it.
+	// Require headroom proportional to the spool's size, to leave memory for the operators that
+	// read it.
 	if s.file == nil && s.rows.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure((s.held+s.rows.Growth(b))/2) {
 		f, err := s.q.NewRowFile(s.owner, VectorTypes(s.rows.Batch.Cols))
 		if err != nil {

@@ -17,7 +17,8 @@ func New(q *flow.Runtime, n *plan.SetOp, left, right flow.Operator) flow.Operato
 }
 
 const (
-	// readAheadKeys is the size of the hash table from which the left input is read ahead.
+	// readAheadKeys is the number of hash table keys at which the operator starts to read ahead in
+	// the left input.
 	readAheadKeys = 1 << 15
 	// readAheadRatio bounds the rows read ahead per key, and maxReadAheadRows their total.
 	readAheadRatio   = 4
@@ -28,8 +29,9 @@ const (
 // with left rows. Under memory pressure, rows of either side that are not in the table spill to
 // hash partitions.
 //
-// If the table grows large, the left input is read ahead. If it ends first, its rows are inserted,
-// and the remaining right rows are only looked up. The table then depends on the smaller input.
+// If the table grows large, the operator also starts to buffer the left input. If the left input
+// ends before the right one, its rows are inserted into the table, and the remaining right rows are
+// only looked up. The size of the table is then proportional to the smaller input.
 type intersect struct {
 	q           *flow.Runtime
 	left, right flow.Operator
@@ -93,7 +95,8 @@ func (x *intersect) Close() {
 
 func (x *intersect) build() error {
 	x.table, x.ahead = kernel.NewRowTable(x.types), flow.NewBatchAccumulator(x.q, x.types)
-	// flow.Drain would call readAhead from within the right operator.
+	// Pull batches with Next. With flow.Drain, this loop would be a callback, and would read ahead
+	// in the left input while still inside a call to the right operator.
 	for {
 		b, err := x.right.Next()
 		if err != nil || b == nil {
@@ -284,7 +287,9 @@ func (x *intersect) nextPart() (*column.Batch, error) {
 // wanted consumes a left row with ID k and reports whether to emit it.
 func (x *intersect) wanted(k uint32) bool {
 	if k == kernel.NoRow {
-		return x.except && x.lefts == nil // a spilled row is decided later
+		// The row is not in the table, so only EXCEPT emits it. If it was spilled, it is handled
+		// later with its partition.
+		return x.except && x.lefts == nil
 	}
 	inRight := x.count[k] > 0
 	if x.all {

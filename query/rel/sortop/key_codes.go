@@ -23,7 +23,7 @@ type keyCodes struct {
 	request plan.KeyCodes
 	input   []plan.OutCol
 	out     column.Batch
-	decoded []column.Vector // by entry of request.Columns
+	decoded []column.Vector // indexed like request.Columns
 	rows    []uint32
 }
 
@@ -63,7 +63,7 @@ func comparedColumns(keys, others []plan.Expr) (cols []plan.Expr) {
 			switch x := x.(type) {
 			case *plan.ColRef:
 				cols = slices.DeleteFunc(cols, func(k plan.Expr) bool { return k.(*plan.ColRef).Index == x.Index })
-			case *plan.Subquery: // can read any column as an outer reference
+			case *plan.Subquery: // a subquery can read any column
 				cols = nil
 			}
 			return true
@@ -72,8 +72,9 @@ func comparedColumns(keys, others []plan.Expr) (cols []plan.Expr) {
 	return cols
 }
 
-// retype returns types with the representation that the requested columns have in b, or nil if
-// that changes nothing.
+// retype returns a copy of types that matches b: each requested string column is int32 if b holds
+// dictionary codes for it, and has its original type otherwise. It returns nil if types already
+// matches.
 func (c *keyCodes) retype(types []schema.Type, b *column.Batch) (changed []schema.Type) {
 	if c == nil || b.N == 0 {
 		return nil

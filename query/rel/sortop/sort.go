@@ -215,7 +215,8 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 
 // prune trims a top-N buffer to N rows once it is much larger than N.
 func (s *sorter) prune() error {
-	// Halve the rows, because doubling the limit could overflow.
+	// Prune only once the buffer holds over twice the limit. The test halves the row count, because
+	// doubling the limit could overflow.
 	if s.limit < 0 || int64(s.buf.Batch.N/2-2*flow.BatchRows) < s.limit {
 		return nil
 	}

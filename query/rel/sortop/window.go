@@ -69,7 +69,9 @@ func NewWindow(b flow.Builder, n *plan.Window) (flow.Operator, error) {
 	if keys := contiguousKeys(n); keys != nil && w.parallelSafe() {
 		w.contiguous = keys
 	}
-	if w.parallelSafe() { // recompile has the same limits as fork
+	// Switching to dictionary codes recompiles the expressions. As for parallel workers, that
+	// requires expressions that use no statement state.
+	if w.parallelSafe() {
 		w.codes = requestCodes(w.input, n.Input, windowKeys(n))
 	}
 	return w, nil
@@ -313,7 +315,9 @@ func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned,
 		return order.Partitioned{}, err
 	}
 	split := len(s.node.PartitionBy)
-	// The order of finer partitions breaks the ties of later sorts, so it must not depend on the method.
+	// The partitioner leaves partitions in order of appearance, whereas a full sort orders them by
+	// key. If s has more partition keys than all calls share, that order decides the ties of later
+	// sorts. Use the partitioner only where the result is the same.
 	if w.reusesBuffers(in) && (split == len(w.spill.keys) || s == &w.sorts[len(w.sorts)-1]) {
 		return w.partitioner.Sort(in.N, keys[:split], keys[split:]), nil
 	}

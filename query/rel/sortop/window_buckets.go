@@ -45,7 +45,8 @@ func (w *windows) canUseBuckets() bool {
 	if w.rows.Rows < minBuckets*bucketRows || len(w.spill.keys) == 0 || w.sorts[0].whole() || !w.parallelSafe() {
 		return false
 	}
-	// With skewed keys, one bucket is a copy of the whole input.
+	// Require memory for a second copy of the input, because with skewed keys one bucket can
+	// receive every row.
 	return !w.q.Mem.UnderPressure(w.rows.Held + int64(w.rows.Rows)*order.BytesPerRow)
 }
 
@@ -129,7 +130,8 @@ func (b *windowBuckets) distribute(groups [][]*column.Batch, worker, workers int
 				w.appendInput(part, src, 0, src.N)
 			}
 		}
-		clear(groups[i]) // the part takes over their reservation
+		// Drop the source batches. Their memory reservation now covers the reordered copy.
+		clear(groups[i])
 		keys, err := flow.EvalAll(w.q.Ctx, w.spill.keys, part)
 		if err != nil {
 			return err

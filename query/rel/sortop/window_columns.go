@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// columnUse says how long a window operator needs the values of an input column. Afterwards, it
-// may replace the column by a constant NULL instead of copying it.
+// columnUse describes how long a window operator needs the values of an input column. After that
+// point, the operator may replace the column with a constant NULL instead of copying it.
 type columnUse uint8
 
 const (
@@ -34,7 +34,7 @@ func RestrictOutput(op flow.Operator, exprs []plan.Expr) {
 				if x.Index < len(uses) {
 					uses[x.Index] = min(uses[x.Index], use)
 				}
-			case *plan.Subquery: // can read any column as an outer reference
+			case *plan.Subquery: // a subquery can read any column
 				clear(uses)
 			}
 			return true

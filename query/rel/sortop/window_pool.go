@@ -116,7 +116,8 @@ func (w *windowWorker) evaluate() error {
 	}
 	in := &column.Batch{N: w.input.N, Cols: slices.Clone(w.input.Cols)}
 	if in.N > maxReusedRows {
-		// Skew has produced a large set. Let each column be collected as soon as it has been sorted.
+		// Skewed keys have made this input too large to keep for reuse. Drop the reference, so that
+		// each column can be garbage-collected as soon as its sorted copy exists.
 		w.input = column.Batch{}
 	}
 	if err := op.compute(in); err != nil {

@@ -10,10 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// windowRuns is the windowSource for input whose partitions are already contiguous, because it
-// comes from another window operator, as in sessionization. It cuts the input at partition
-// boundaries while it is being read. It leaves the last run to the blocking algorithm, which can
-// spill, and also all remaining input once a run is too large.
+// windowRuns is the windowSource for input whose partitions are already contiguous because it comes
+// from another window operator, as in sessionization. While reading, it cuts the input into runs of
+// whole partitions. The last run goes to the regular blocking algorithm, which can spill. If a run
+// grows too large, all remaining input goes there too.
 type windowRuns struct {
 	w *windows
 	// batch is the current input batch, of which the rows before pos have been consumed.

@@ -138,7 +138,7 @@ func withTotals(b *column.Batch, totals []*column.Vector) *column.Batch {
 	return out
 }
 
-// read computes the next rows.
+// read reads more input and evaluates the window functions for the next rows.
 func (w *windowStream) read() error {
 	if err := w.q.Check(); err != nil {
 		return err
@@ -217,8 +217,8 @@ func (w *windowStream) continuesGroup(keys []order.Key, n int) bool {
 	return true
 }
 
-// partitions computes the functions for the rows of some partitions, the first of which
-// may have begun before.
+// partitions evaluates the functions for the rows of one or more partitions. The first partition
+// may have started in an earlier batch.
 func (w *windowStream) partitions(in *column.Batch, keys []order.Key, parts, peers []uint32) error {
 	samePartition, samePeers := w.continuesGroup(keys, len(w.sort.node.PartitionBy)), w.continuesGroup(keys, len(keys))
 	w.last = make([]*column.Vector, len(keys))

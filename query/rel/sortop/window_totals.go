@@ -30,7 +30,8 @@ func newWindowTotals(w *windows) (*windowTotals, error) {
 	if len(w.sorts) > 1 || !s.whole() || len(w.rows.Parts) < 2 || !w.parallelSafe() {
 		return nil, nil
 	}
-	// overPartitions accounts for the copies of large results, such as those of array_agg.
+	// Leave variable-length results, such as those of array_agg, to overPartitions, which accounts
+	// for the memory needed to copy them to every row.
 	if slices.ContainsFunc(s.calls, func(c windowCall) bool { return kernel.IsVariable(c.node.Typ) }) {
 		return nil, nil
 	}

@@ -136,7 +136,9 @@ func (op *operator) Next() (*column.Batch, error) {
 			}
 			op.batch, op.next = column.Batch{N: b.N, Cols: b.Cols[:op.width]}, 0
 			if op.vectors, err = flow.EvalAll(op.q.Ctx, op.args, &op.batch); err != nil {
-				op.vectors = nil // a LIMIT may end the query before the failing row
+				// Fall back to evaluating the arguments row by row, because a LIMIT may end the
+				// query before it reaches the failing row.
+				op.vectors = nil
 			}
 		}
 	}

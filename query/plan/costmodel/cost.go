@@ -95,7 +95,7 @@ func (p *Coster) operator(n plan.Node, c *Cost) {
 	c.Total += work
 	switch n.(type) {
 	case *plan.Sort, *plan.Aggregate, *plan.MergeAgg, *plan.Distinct, *plan.Window, *plan.SetOp, *plan.GapFill:
-		// These operators are blocking: they consume all input before they return a row.
+		// Treat these operators as blocking: the first row costs as much as the whole result.
 		c.Startup = c.Total
 	default:
 		c.Startup = slowest

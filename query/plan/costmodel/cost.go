@@ -95,7 +95,8 @@ func (p *Coster) operator(n plan.Node, c *Cost) {
 	c.Total += work
 	switch n.(type) {
 	case *plan.Sort, *plan.Aggregate, *plan.MergeAgg, *plan.Distinct, *plan.Window, *plan.SetOp, *plan.GapFill:
-		c.Startup = c.Total // blocking operators
+		// Treat these operators as blocking: the first row costs as much as the whole result.
+		c.Startup = c.Total
 	default:
 		c.Startup = slowest
 	}

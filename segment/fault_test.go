@@ -2,7 +2,8 @@ package segment
 
 import "testing"
 
-// TestGuardPassesPanics checks that only faults become errors.
+// TestGuardPassesPanics checks that Guard lets a panic propagate if it is not a segment read
+// failure.
 func TestGuardPassesPanics(t *testing.T) {
 	defer func() {
 		if p := recover(); p != "x" {

@@ -7,7 +7,8 @@ import "github.com/alluviumdb/alluvium/internal/schema"
 // contribute to RowSum.
 const hiddenColumns = 1 << 31
 
-// maxDerivable bounds the ids of columns that can have a timestamp index.
+// maxDerivable limits the ids of columns that can have a timestamp index, because the ids of the
+// index's hidden columns are derived from the column id.
 const maxDerivable = 1 << 26
 
 // Hidden reports whether columnID identifies a hidden column.

@@ -13,7 +13,7 @@ type JSONType uint8
 // The JSON types.
 const (
 	JSONString JSONType = iota
-	JSONInt             // a number whose text is exactly that of an int64, so not 1.0
+	JSONInt             // a number written exactly like an int64: 1, but not 1.0
 	JSONBool
 	JSONNull
 	JSONNumber // any other number

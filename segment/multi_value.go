@@ -14,7 +14,7 @@ type Elements interface {
 	// Starts fills dst with the start positions of the lists of documents from, from+1, … The
 	// entry one past the last document is the total element count.
 	Starts(from uint32, dst []int64)
-	// Inverted returns the documents whose list holds each id, nil without an
-	// index.
+	// Inverted returns an index from each element's dictionary id to the documents that contain the
+	// element, or nil if the column has no inverted index.
 	Inverted() InvertedIndex
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// SeqColumnID is the column id under which a segment stores `_seq` when its
-// rows were reordered: int64, absolute. A streamed segment without that column
-// has _seq = FirstSeq + document id.
+// SeqColumnID is the id of the hidden int64 column that stores each row's absolute sequence number
+// (`_seq`) if the segment's rows were reordered. In a streamed segment without that column, _seq is
+// FirstSeq + document id.
 const SeqColumnID = math.MaxUint32
 
 // SeqColumnName is the name of the column SeqColumnID.

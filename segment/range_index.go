@@ -6,10 +6,9 @@ type RangeIndex interface {
 	// Span returns the buckets that hold values of a range. For a column with
 	// a dictionary the Int bounds are ids.
 	Span(r ValueRange) RangeSpan
-	// Docs returns the documents of buckets first..end-1 in one block of
-	// BlockRows documents, as offsets into the block: bucket by bucket,
-	// ascending within each. NULLs are in none. Read-only; it may share the
-	// segment's memory.
+	// Docs returns the documents of buckets [first, end) within one block of BlockRows documents,
+	// as offsets into the block. They are sorted by bucket and then by offset. NULL documents
+	// belong to no bucket. The result may alias the segment's memory and must not be modified.
 	Docs(block, first, end int) []uint16
 	// Count returns the number of documents of buckets first..end-1.
 	Count(first, end int) int

@@ -196,7 +196,8 @@ type RowSummer struct{ acc []uint64 }
 // NewRowSummer returns a summer over n rows.
 func NewRowSummer(n int) *RowSummer { return &RowSummer{acc: make([]uint64, n)} }
 
-// AddCells adds cells of rows from, from+1, … as hashed by a CellHasher.
+// AddCells adds the cell hashes of one column to consecutive rows, starting at row from. The hashes
+// come from a CellHasher.
 func (s *RowSummer) AddCells(from int, cells []uint64) {
 	acc := s.acc[from : from+len(cells)]
 	for i, c := range cells {
@@ -204,8 +205,8 @@ func (s *RowSummer) AddCells(from int, cells []uint64) {
 	}
 }
 
-// AddIDs adds cells of rows from, from+1, … given as dictionary ids; cells
-// holds the hash of each dictionary value.
+// AddIDs adds a dictionary-encoded column to the hashes of consecutive rows, starting at row from.
+// cells holds the hash of each dictionary value.
 func (s *RowSummer) AddIDs(from int, ids []uint32, cells []uint64) {
 	acc := s.acc[from : from+len(ids)]
 	for i, id := range ids {

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// BlockRows is the number of rows in one block: one roaring container, one
-// zone-map entry, the unit that a consuming segment closes.
+// BlockRows is the number of rows in a block. A block corresponds to one Roaring container and one
+// zone map entry, and a consuming segment packs its rows one block at a time.
 const BlockRows = 65536
 
 // ErrCorrupt indicates a checksum mismatch or a format violation. Open and read methods return it
@@ -90,7 +90,7 @@ type ColumnMeta struct {
 	// Truncated is true if Min or Max was shortened. They are still bounds, but may not occur in
 	// the column.
 	Truncated bool
-	// Bytes is the size of all buffers of the column, Indexes their names.
+	// Bytes is the total size of the column's buffers. Indexes lists the names of its indexes.
 	Bytes   uint64
 	Indexes []string
 	// JSON reads a jsonb column by path. It is nil if the column has no sub-columns.
@@ -141,9 +141,8 @@ type Metadata struct {
 	TimeColumn       uint32
 	HasTime          bool
 	MinTime, MaxTime int64
-	// CreatedMicros is when the consuming segment was opened, SealedMicros
-	// when it ended: chosen by the proposer of the Raft entry, so that
-	// builds are byte-deterministic.
+	// CreatedMicros is when the consuming segment was opened, and SealedMicros is when it ended.
+	// Both times come from the Raft log, so that all replicas build byte-identical files.
 	CreatedMicros, SealedMicros int64
 	// Layout identifies the configured encodings and indexes (schema.Table.Layout). It is empty if
 	// unknown.
@@ -184,9 +183,8 @@ type Column interface {
 	// NULL documents are not excluded: the caller masks them with Nulls.
 	MatchIDs(from uint32, n int, set IDSet, dst column.Bitmap)
 
-	// Read fills dst (reset to the column's type) with n values from document
-	// from on, NULLs included. It decodes through the dictionary where there
-	// is one.
+	// Read resets dst to the column's type and fills it with n values, including NULLs, starting at
+	// document from. It decodes dictionary ids to values.
 	Read(from uint32, n int, dst *column.Vector) error
 	// Gather fills dst with the values of docs, which ascend and may repeat.
 	Gather(docs []uint32, dst *column.Vector) error

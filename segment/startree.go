@@ -61,7 +61,7 @@ type StarTreeMetricMeta struct {
 // columns, which share ids and dictionaries with the parent segment.
 type StarTreeRecords interface {
 	Segment
-	// State returns column k of the states of metric m, both counted from 0.
+	// State returns column k of the partial aggregation state of metric m. Both indexes start at 0.
 	State(m, k int) Column
 	// Select appends to dst the sorted, disjoint ranges of records that cover each row matching sel
 	// exactly once. It returns false if sel.Limit is exceeded.
@@ -112,8 +112,8 @@ type StarTreeMetric interface {
 	New() StarTreeAccumulator
 }
 
-// StarTreeAccumulator aggregates rows, or states of rows, into numbered
-// records.
+// StarTreeAccumulator aggregates input rows, or merges partial aggregation states, into numbered
+// star-tree records.
 type StarTreeAccumulator interface {
 	// Grow extends the accumulator to n records. New records are empty.
 	Grow(n int)

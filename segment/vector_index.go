@@ -18,7 +18,7 @@ type VectorIndex interface {
 	Nearest(s *VectorSearch) (found VectorMatches, ok bool)
 }
 
-// VectorSearch asks for the K documents that are nearest to Vector.
+// VectorSearch is a request for the K documents that are nearest to Vector.
 type VectorSearch struct {
 	Vector   []float32
 	Distance schema.Distance

@@ -117,9 +117,10 @@ func TestCleanShutdownArchivesAllCommits(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newArchivedCluster(t)
 		rows := c.write()
-		// A feeder that never stops must not prevent the upload.
+		// Simulate a stream feeder that never stops. It must not prevent the upload of committed
+		// blocks.
 		c.srv.feeds.Sessions.Add(1)
-		c.disconnect() // a process closes its listeners first
+		c.disconnect() // a real process closes its listeners before it drains
 		c.srv.Drain(t.Context())
 		c.srv.Close()
 		if err := c.ctl.Close(); err != nil {
@@ -131,7 +132,8 @@ func TestCleanShutdownArchivesAllCommits(t *testing.T) {
 	})
 }
 
-// The state is not archived ahead of its rows.
+// The controller must not archive a cluster state that refers to row blocks that are not in the
+// deep store yet.
 func TestUnreachableBlockStallsRecoveryPoint(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newArchivedCluster(t)

@@ -33,7 +33,8 @@ type bucketCluster struct {
 	conn  *pgx.Conn
 	// failing is the ID of the server that fails all fragments, if any.
 	failing atomic.Value
-	// interrupt, if set, is called in place of the next fragment that sends rows to servers, which fails.
+	// interrupt, if set, makes the next fragment that sends rows to other servers fail. The
+	// function is called instead of running that fragment.
 	interrupt atomic.Pointer[func()]
 	// finalized counts the fragments that finalized their groups.
 	finalized atomic.Int64
@@ -168,7 +169,7 @@ func TestBucketPruning(t *testing.T) {
 			for _, v := range slices.Concat(x.pruned, x.unpruned) {
 				for _, where := range []string{"k = ? AND f = 1", "? = k AND f IN (2, 3, NULL)", "k = ?", "(k, f) IN ((?, 1), (?, 3))",
 					"k = ? AND f = 1 OR f = 2", "k = ? AND f NOT IN (1, 5)", "(k, f) IN (VALUES (?::" + x.typ + ", 2))"} {
-					if v != "100000" || !strings.Contains(where, "::") { // the cast would fail
+					if v != "100000" || !strings.Contains(where, "::") { // skip casts of the out-of-range value 100000
 						c.compare("SELECT k::text, f FROM " + name + "# WHERE " + strings.ReplaceAll(where, "?", v))
 					}
 				}
@@ -208,7 +209,8 @@ func TestBucketJoins(t *testing.T) {
 		c.createPair("fewer", columns+"KEY (k, f)", "buckets = 5")
 		c.createPair("swapped", columns+"KEY (f, k)", "buckets = 6")
 		for i, name := range []string{"a", "b", "single", "fewer", "swapped"} {
-			// Servers send build sides to each other from 50,000 stored rows. Most are superseded.
+			// Store more than 50,000 rows, the size at which servers send join build sides directly
+			// to each other. Most of the rows are superseded by later ones.
 			c.compare(fmt.Sprintf("PUT INTO %s# SELECT i %% 101 + %d, i %% 7, nullif(i %% 13, 0), DATE '2024-01-01' + i %% 2, 'infinity' FROM generate_series(1, 51000) i", name, i))
 		}
 		const on, sums = " ON x.k = y.k AND x.f = y.f", "SELECT count(*), sum(x.v), sum(y.v), sum(x.k * y.v) FROM "
@@ -245,7 +247,9 @@ func TestBucketJoins(t *testing.T) {
 			c.seal("a_many")
 		}
 
-		// Uncommitted rows follow their buckets to other replicas, and are left out with them.
+		// If a server fails, a transaction must still see its uncommitted rows on the bucket's
+		// other replicas. If a partial result omits a bucket, it must omit that bucket's
+		// uncommitted rows too.
 		c.exec("BEGIN")
 		c.compare("UPDATE a# SET v = -1 WHERE k < 50", "UPDATE single# FOR PORTION OF VALID_TIME FROM '2025-01-01' TO 'infinity' SET v = -1")
 		const keys = "SELECT k, f, count(*), sum(v) FROM single_many GROUP BY k, f"

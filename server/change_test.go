@@ -114,7 +114,7 @@ func testGapPolicyChange(t *testing.T) {
 const widerSchema = `{"schemaName":"events","dimensionFieldSpecs":[{"name":"user","dataType":"STRING"},{"name":"city","dataType":"STRING"}],
  "metricFieldSpecs":[{"name":"n","dataType":"LONG"}]}`
 
-// A new column is decoded from the next segment on, which the change forces.
+// Adding a column ends the consuming segment, and the next segment decodes the new column.
 func TestSchemaChangeForcesTheNextSegment(t *testing.T) {
 	testutil.VirtualTime(t, testSchemaChangeForcesTheNextSegment)
 }
@@ -158,7 +158,8 @@ func TestOutdatedSegmentTakesNoRecords(t *testing.T) {
 		c.call("PUT", "/schemas/events", []byte(widerSchema))
 		eventually(t, "a proposal to end the segment", func() bool { return c.link.proposed.Load() != nil })
 		c.stream.Add(0, `{"user":"a","city":"after","n":50}`)
-		time.Sleep(instance.ProposeTimeout) // In virtual time: the consumer has the chance to take the record.
+		// Give the consumer a chance to wrongly append the record to the outdated segment.
+		time.Sleep(instance.ProposeTimeout)
 		c.link.down.Store(false)
 		c.awaitEvents(51)
 		if got := c.cities(); got != "after:1" {
@@ -206,7 +207,7 @@ func (c *cluster) cities() string {
 	return strings.Join(out, " ")
 }
 
-// Queries of one plan share its leaf.
+// Concurrent queries must be able to share one plan.Leaf, as they do when they use the same plan.
 func TestConcurrentQueriesShareALeaf(t *testing.T) {
 	testutil.VirtualTime(t, testConcurrentQueriesShareALeaf)
 }

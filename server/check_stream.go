@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// maxSample and maxSampleBytes bound the records that a stream's check returns.
+// maxSample and maxSampleBytes limit the sample records that CheckStream returns.
 const (
 	maxSample      = 10_000
 	maxSampleBytes = 2 << 20

@@ -30,8 +30,8 @@ func (s *steps) cut() (before, after bool) {
 	return s.n < 0 || s.n == 0 && !s.after, s.n == 0
 }
 
-// TestDeathAtEveryStep kills the server before and after every step that it
-// takes with the controller (end, publish, durable), starts it again, and counts.
+// TestDeathAtEveryStep kills the server before and after each controller call of segment completion
+// (end, publish, mark durable). It then restarts the server and checks the row count.
 func TestDeathAtEveryStep(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -205,7 +205,8 @@ func testUnopenableSegmentIsVisible(t *testing.T) {
 	}
 }
 
-// The controller rejects the work of a former replica. That is a failure only if the segment has not moved.
+// The controller rejects a segment task's request with ErrFenced if the server is no longer a
+// replica. The server must not count that as a failure if the segment has in fact moved.
 func TestMoveDuringSegmentTaskIsNotAFailure(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		servers := startServers(t, 2, 1, func(c *cluster) { c.makeTable(1, 100, "") })

@@ -128,8 +128,8 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// engine configures the executor: on a small machine its caches are smaller than
-// they are by default.
+// engine returns the query executor's configuration, with smaller caches on machines that have
+// little memory.
 func (c *Config) engine(turns *resource.CPUScheduler) exec.Config {
 	e := exec.Config{Workers: c.Workers, CacheBytes: c.CacheBytes, Scheduler: turns}
 	if e.CacheBytes == 0 {

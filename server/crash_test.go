@@ -71,7 +71,7 @@ func testDiskFaultPasses(t *testing.T) {
 	}
 }
 
-// brokenDisk fails to create files while it is down.
+// brokenDisk simulates a disk outage during which creating files fails.
 type brokenDisk struct {
 	vfs.FS
 	down atomic.Bool

@@ -169,7 +169,7 @@ func testScrubReports(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Another replica restores it.
+	// Simulate another replica restoring the object in the deep store.
 	if err := os.WriteFile(strings.TrimPrefix(seg.Uri, "file://"), whole, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -58,8 +58,9 @@ const (
 	clusterSumFile = "CLUSTER.sum"
 )
 
-// refillFile is an empty file that preserves Env.EmptyAtStart across restarts until a startup has
-// finished. By then, the journal of each consumer records its own refill.
+// refillFile is an empty marker file that records that the server started without data
+// (Env.EmptyAtStart). It survives restarts until one startup has finished. From then on, each
+// consumer's journal records whether that consumer still has to catch up.
 const refillFile = "REFILL"
 
 // removeRefillFile ignores errors: a leftover file only hides empty partitions after the next start,

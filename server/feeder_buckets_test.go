@@ -172,7 +172,8 @@ func testFeedersHandOverPartitions(f *sharedFeed) {
 func TestFeedersShareCommits(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, feedPartitions, versionedFeed)
-		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1100 * time.Millisecond))) // within an interval
+		// Start partway through a commit interval, away from its boundaries.
+		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1100 * time.Millisecond)))
 		f.produce(time.Second, time.Second)
 		before := f.first.srv.View().State().Head()
 		f.produce(2*time.Second, 0)
@@ -208,7 +209,8 @@ func TestImpairedFeederYields(t *testing.T) {
 	})
 }
 
-// Children wait for their parent on whichever server they are read. Pausing stops all feeders.
+// A child stream partition is not read until its parent is finished, even if different servers read
+// them. Pausing stops all feeders.
 func TestFeedersFollowResharding(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, 1, versionedFeed)
@@ -240,7 +242,8 @@ func TestFeedersFollowResharding(t *testing.T) {
 	})
 }
 
-// A handover must not commit the records that still wait for their marker.
+// When a partition moves to another feeder, the old feeder must not commit records whose commit
+// marker has not arrived yet.
 func TestHandoverPreservesMarkers(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, feedPartitions, versionedFeed+", stream.commit_marker = 'end'")
@@ -282,7 +285,8 @@ func TestOmittedValuesInRemoteBuckets(t *testing.T) {
 	})
 }
 
-// Feeders wait for the only replica of a bucket. Each of them reports the records that it rejects.
+// While the only replica of a bucket is unavailable, the feeders wait. Each feeder reports the
+// records that it rejects.
 func TestFeedersWaitForUnreplicatedBucket(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, feedPartitions, "WITH SYSTEM VERSIONING WITH (replication = 1")

@@ -215,7 +215,7 @@ func (g grpcServer) Exchange(from grpc.ClientStreamingServer[pb.ExchangeChunk, p
 			break
 		}
 		if err = in.Put(exchange.Rows{Encoded: c.Batch}); err != nil {
-			in.End(nil) // the reading stage already has any error
+			in.End(nil) // the receiving stage already knows about this error
 		}
 	}
 	if err != nil && !errors.Is(err, exchange.ErrReceiverDone) {

@@ -284,7 +284,7 @@ func newController(t testing.TB, partitions int, options ...func(*cluster, *cont
 	}
 	c.deep = &flakyStore{Store: store}
 	cfg := controller.Config{ID: "Controller_test_1", HTTPListener: ls[0], GRPCListener: ls[1], RaftListener: ls[2],
-		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8} // so that most history tests read compacted commits
+		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8} // a low limit makes most history tests read compacted commits
 	for _, set := range options {
 		set(c, &cfg)
 	}

@@ -27,7 +27,7 @@ func (s *Server) missingSegments(st *clusterview.State) int {
 func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
 	h := s.segments.Get(seg.Name)
 	switch {
-	case instance.TableLocked(t): // it cannot be queried, and must not block readiness
+	case instance.TableLocked(t): // a table without its encryption key must not block readiness
 		return false
 	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
 		return h == nil || !h.IsSealed() || !h.Indexed(seg)
@@ -65,7 +65,8 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 	}
 	for name, err := range s.failures() {
 		h["segments"] = fmt.Sprintf("%s: %v", name, err)
-		// A problem with the durable copy is also reported for the table.
+		// Upload and scrub failures threaten durability, so also report them under the table's
+		// name.
 		if step, held := instance.StepOf(err), s.segments.Get(name); held != nil && (step == metrics.StepUpload || step == metrics.StepScrub) {
 			if t := st.Tables[held.TableID]; t != nil {
 				h["copies "+t.Name] = h["segments"]

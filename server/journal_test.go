@@ -160,7 +160,9 @@ func testSegmentEndsBeforeItIsShown(t *testing.T) {
 		}
 		return false
 	})
-	for range 3 { // the second request is received only after a complete pass
+	// Wait for a complete reconcile pass. The loop accepts a request only after finishing the
+	// previous pass.
+	for range 3 {
 		c.srv.env.RequestReconcile()
 		eventually(t, "reconcile looks", func() bool { return len(c.srv.env.ReconcileRequests) == 0 })
 	}

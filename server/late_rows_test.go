@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// Rows that lost to a row of a deleted segment stay invisible when the index is rebuilt, and do not
-// beat later rows.
+// An upsert row that was rejected as out of date must stay invisible after the segment with the
+// winning row is deleted and the index is rebuilt. It must not supersede later rows either.
 func TestLateRowsStayHiddenAfterRestart(t *testing.T) {
 	for name, how := range map[string]string{"upsert": keyedFull, "dedup": `"dedupConfig":{"dedupEnabled":true}`} {
 		t.Run(name, func(t *testing.T) {

@@ -24,7 +24,7 @@ func (c *cluster) createSQLTable(name string) {
 	c.makeReplicated(name, 1)
 }
 
-// makeReplicated is createSQLTable with a number of replicas.
+// makeReplicated creates a table that is written with SQL and has the given number of replicas.
 func (c *cluster) makeReplicated(name string, replicas int) {
 	c.t.Helper()
 	schema := fmt.Sprintf(`{"schemaName":%q,"metricFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"v","dataType":"INT"}]}`, name)
@@ -121,8 +121,8 @@ func testUnreachableBlockIsNotLost(t *testing.T) {
 	}
 }
 
-// A replica's view skips a write: when it catches up, the segment is in the deep store and the block
-// is gone. The rows are not lost.
+// A lagging replica can miss a write entirely: by the time its view catches up, the segment is in
+// the deep store and the block has been dropped. The replica must not report the rows as lost.
 func TestViewThatSkipsBlocksReportsNoLoss(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		var logged strings.Builder

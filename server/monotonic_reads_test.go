@@ -163,7 +163,7 @@ func testQueriesWaitForWatermark(t *testing.T) {
 		c.add(0, 150, 100)
 	}()
 	shows(250, 250)
-	shows(900, 250) // the stream has no more
+	shows(900, 250) // the stream ends at 250, so the query stops waiting
 	c.stream.Fail(errors.New("stream is away"))
 	if _, err := ask(900); err == nil || !strings.Contains(err.Error(), `partition 0 of table "events"`) {
 		t.Errorf("without the stream: %v", err)
@@ -188,7 +188,8 @@ type lateReader struct {
 
 func (r lateReader) LastResponse() (time.Time, bool) { return r.came, true }
 
-// A batch proves the end of the stream only as of its arrival, not as of its processing.
+// A batch without lag shows that the consumer was at the end of the stream when the batch arrived,
+// not when it was later processed.
 func TestWatermarkWithBufferedBatch(t *testing.T) {
 	testutil.VirtualTime(t, testWatermarkWithBufferedBatch)
 }

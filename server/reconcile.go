@@ -112,7 +112,8 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
 		s.env.StartSegmentTask(seg, work)
 	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.env.Tasks.Failed(seg.Name) {
 		s.env.Tasks.ClearStep(seg.Name, metrics.StepTier)        // the tier change was reverted
-		if s.env.Tasks.ClearStep(seg.Name, metrics.StepUpload) { // another replica was faster
+		// Another replica has uploaded the segment, so an earlier upload failure no longer matters.
+		if s.env.Tasks.ClearStep(seg.Name, metrics.StepUpload) {
 			s.env.RecordDeepStoreResult(s.env.Ctx, nil)
 		}
 	}

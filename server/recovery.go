@@ -53,7 +53,7 @@ func (s *Server) rollBack(st *clusterview.State) error {
 		case endedByRecovery(seg):
 			return s.rollBackWrites(st.Tables[tableID], seg)
 		}
-		return nil // rows of a stream do not depend on the log
+		return nil // keep the journal: stream rows do not depend on the lost Raft entries
 	})
 	if err != nil {
 		return err
@@ -62,11 +62,14 @@ func (s *Server) rollBack(st *clusterview.State) error {
 	return s.env.FS.SyncDir(s.env.DataDir)
 }
 
-// rollBackWrites removes the journal of a write segment that the recovery has ended. The segment is
-// then rebuilt from the blocks that the recovered state lists, which all replicas agree on.
+// rollBackWrites removes the journal of a segment of SQL writes that was ended by the recovery from
+// quorum loss. The segment is then rebuilt from the blocks that the recovered state lists, which
+// all replicas agree on.
 func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 	if t.Def == nil || instance.TableLocked(t) {
-		return nil // unreadable now; rebuilding the segment cuts the journal at the segment's end
+		// The journal cannot be read now. Rebuilding the segment later ignores any rows past the
+		// segment's end.
+		return nil
 	}
 	_, cfg, _, err := consume.SegmentConfig(t, seg)
 	if err != nil {
@@ -87,7 +90,8 @@ func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 		if lost <= 0 {
 			return nil
 		}
-		// The journal may be the only copy of the earlier rows, so it stays and is cut.
+		// Keep the journal, because it may be the only copy of the rows before the recovery point.
+		// The rebuild ignores the later rows, so record their loss with an empty file.
 		if err := s.env.FS.MkdirAll(s.discardedDir()); err != nil {
 			return err
 		}

@@ -30,7 +30,8 @@ type replicatedWrites struct {
 	running sync.Map // of *Server by instance id
 }
 
-// rowsPerCopy is enough rows for a block to be staged instead of traveling in its commit.
+// rowsPerCopy is large enough that the rows are staged as a block instead of being inlined in the
+// commit.
 const rowsPerCopy = 10_001
 
 func newReplicatedWrites(t *testing.T, servers int) *replicatedWrites {
@@ -176,7 +177,8 @@ func TestWriteWhileAReplicaIsStopped(t *testing.T) {
 		w.stop(replicas[0])
 		w.copyRows()
 		w.checkCount(2 * rowsPerCopy)
-		// The write has a second copy although only one replica took it.
+		// The write must have been copied to a second server, even though only one replica was
+		// running.
 		w.stop(replicas[1])
 		w.start(replicas[0])
 		eventually(t, "the restarted replica is ready", replicas[0].isReady)

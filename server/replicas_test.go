@@ -35,7 +35,7 @@ func newReplicas(t testing.TB, servers, partitions, rows int, more string) []*cl
 	return startServers(t, servers, partitions, func(c *cluster) { c.makeTable(servers, rows, more) })
 }
 
-// startServers is newReplicas with any table.
+// startServers starts several servers like newReplicas, but lets the caller create the table.
 func startServers(t testing.TB, servers, partitions int, makeTable func(*cluster)) []*cluster {
 	t.Helper()
 	first := newController(t, partitions)

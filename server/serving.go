@@ -94,7 +94,9 @@ func (s *Server) servingChanges(st *clusterview.State) (on, off []string) {
 			}
 			listed := s.env.Serves(seg)
 			switch can, good := s.canServe(seg); {
-			case good && !listed && !c.leaving.Load() && s.isOnDisk(seg): // do not undo a handover
+			// During shutdown (leaving), do not report segments that were just handed over to other
+			// replicas.
+			case good && !listed && !c.leaving.Load() && s.isOnDisk(seg):
 				on = append(on, seg.Name)
 			case !can && listed && (!s.env.Starting.Load() || s.env.EmptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
 				since, known := c.unavailable[seg.Name]

@@ -61,7 +61,7 @@ func testStuckConsumer(t *testing.T) {
 	if n := deaf.Load(); n != 0 {
 		t.Errorf("the stream was not reopened: %d", n)
 	}
-	c.srv.consumers.ReopenStream(c.ctl.State().TableByName("events").Id) // as another server would
+	c.srv.consumers.ReopenStream(c.ctl.State().TableByName("events").Id) // simulates the fresh connection of a reassigned partition
 	c.awaitEvents(20)
 	eventually(t, "the consumer has recovered", func() bool { return c.srv.consumers.All()[0].Describe().State == streams.ConsumerConsuming })
 }

@@ -20,7 +20,7 @@ import (
 // temporalProgrammes is how many random histories TestTemporalWithCrashes writes.
 var temporalProgrammes = flag.Int("temporal-programmes", 4, "random histories of temporal tables that are written while the server crashes")
 
-// crashing is a cluster whose server loses its power whenever its disk has died.
+// crashing is a test cluster that simulates a power failure whenever its server's disk fails.
 type crashing struct {
 	*cluster
 	mem *vfs.MemFS

@@ -199,7 +199,7 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 	time.Sleep(coldAge)
 	c.awaitTier(true)
 	c.awaitEvents(1000)
-	c.srv.Close() // exclude its prefetches from the count
+	c.srv.Close() // stop first, so that pending prefetches are not counted below
 	away := func(context.Context) error { return errors.New("connection refused") }
 	c.store.before.Store(&away)
 	before := c.store.ranges.Load()

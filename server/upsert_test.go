@@ -93,7 +93,7 @@ func testLatestRows(t *testing.T) {
 	followRows(t, keyedFull, &keyedRows{rng: rand.New(rand.NewPCG(3, 1)), rows: map[string][2]int64{}})
 }
 
-// TestSummedRows is TestLatestRows for partial upserts.
+// TestSummedRows runs the randomized checks of TestLatestRows on a table with partial upserts.
 func TestSummedRows(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testSummedRows)
@@ -138,7 +138,7 @@ func followRows(t *testing.T, how string, l *keyedRows) {
 	}
 }
 
-// startKeyed is newReplicas with an upsert or dedup table.
+// startKeyed starts servers that each replicate an upsert or dedup table.
 func startKeyed(t *testing.T, servers, rows int, how string) []*cluster {
 	t.Helper()
 	return startServers(t, servers, 1, func(c *cluster) { c.makeKeyed(servers, rows, how) })

@@ -44,7 +44,7 @@ type writeSteps struct {
 	fault writeFault
 }
 
-// arm sets the fault of a step, counted from 1; 0 is none.
+// arm schedules a fault for the given step, counting from 1. Step 0 disables fault injection.
 func (w *writeSteps) arm(step int, f writeFault) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

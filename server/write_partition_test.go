@@ -46,7 +46,9 @@ func TestForcedCommitIncludesAcknowledgedWrites(t *testing.T) {
 		c.createSQLTable("one")
 		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 		const rows = 20
-		release := c.link.lag.hold(t) // The server learns of the rows and of the request together.
+		// Delay state updates, so that the server sees the rows and the force-commit request at the
+		// same time.
+		release := c.link.lag.hold(t)
 		for range rows {
 			if _, err := conn.Exec(t.Context(), "INSERT INTO one VALUES (1, 1)"); err != nil {
 				t.Fatal(err)

@@ -20,7 +20,7 @@ const (
 	RoleNulls      Role = 3 // roaring bitmap of NULL documents
 	RoleZones      Role = 4
 	RoleInverted   Role = 5
-	RoleOffsets    Role = 6 // where each list begins among the elements
+	RoleOffsets    Role = 6 // start position of each list in the element column
 	RoleRange      Role = 7
 	RoleBloom      Role = 8
 	RoleText       Role = 9
@@ -43,8 +43,8 @@ func (r Role) String() string {
 	return fmt.Sprintf("role(%d)", uint8(r))
 }
 
-// known reports whether this version accepts a buffer of the role that is marked Required. It omits
-// most index roles, which are read but never required.
+// known reports whether this version can open a column that has a Required buffer with role r. Most
+// index roles are not listed, because index buffers are never marked Required.
 func (r Role) known() bool { return r >= RoleForward && r <= RoleOffsets || r == RoleTexts }
 
 // Optional reports whether a reader may ignore buffers of the role. Such buffers speed up queries
@@ -62,7 +62,8 @@ type Buffer struct {
 	Offset   uint64 // from the start of the file
 	Length   uint64
 	CRC      uint32 // CRC32C of the bytes
-	// Params are parameters of the role: the stripes of a large forward buffer, else empty.
+	// Params holds role-specific parameters. For a large RoleForward buffer, it is the stripe
+	// directory (see Stripes). For other buffers it is empty.
 	Params []byte
 }
 
@@ -76,8 +77,8 @@ type Column struct {
 	// HasDecimalScale is set.
 	DecimalScale    uint8
 	HasDecimalScale bool
-	// Child is the column of the elements of a list column; its rows are
-	// elements, and ChildRows is their number.
+	// Child stores the concatenated elements of a list column, one element per row. ChildRows is
+	// the total number of elements.
 	Child     *Column
 	ChildRows uint32
 
@@ -94,7 +95,7 @@ func (c *Column) Buffer(role Role) *Buffer {
 	return nil
 }
 
-// Flags of an entry, of a buffer and of an extension.
+// Flag bits of column directory entries, buffers and entry extensions.
 const (
 	entrySorted    = 1
 	entryHasRange  = 2
@@ -215,7 +216,7 @@ func (f *Footer) readColumns(r *reader, limit uint64) {
 	}
 }
 
-// readEntry reads an entry to the end of r.
+// readEntry decodes one column directory entry into c, consuming all of r.
 func readEntry(r *reader, c *Column, limit uint64, docs uint32) {
 	m := c.Meta
 	flags := r.byte()

@@ -48,7 +48,7 @@ func appendSection(dst []byte, typ uint16, flags byte, content []byte) []byte {
 	return append(w.b, content...)
 }
 
-// ReadFooter decodes a footer. limit is the end of the buffers' region.
+// ReadFooter decodes a footer. limit is the file offset that no buffer may extend past.
 func ReadFooter(b []byte, limit uint64) (*Footer, error) {
 	f := &Footer{Meta: &segment.Metadata{}}
 	seen := map[uint16]bool{}

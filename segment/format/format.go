@@ -70,7 +70,7 @@ type Trailer struct {
 	FooterCRC    uint32
 }
 
-// Positions in the trailer.
+// Byte offsets of fields within the trailer.
 const (
 	trailerVersion = 28
 	trailerCRC     = 52

@@ -56,8 +56,9 @@ func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 	return d
 }
 
-// validSubColumns reports whether c has a path directory that suits its encoding, and whether its
-// sub-columns have the expected types. Sub-columns are not shredded, which rules out cycles.
+// validSubColumns validates the metadata of a JSON column whose paths are stored in separate hidden
+// sub-columns (shredding). The path directory must match the encoding of c, and each sub-column
+// must have the expected type. A sub-column may not itself be shredded, which rules out cycles.
 func validSubColumns(c *segment.ColumnMeta, byID map[uint32]*segment.ColumnMeta) bool {
 	d, ok := c.JSON.(*shred.Directory)
 	if !ok {

@@ -16,11 +16,12 @@ type StarTree struct {
 	// Dimensions holds one EncodingDict column of dictionary ids per dimension. Each shares the
 	// dictionary of the segment column with the same column id.
 	Dimensions []Column
-	// Metrics are the state columns of each metric.
+	// Metrics holds, for each metric, the columns that store its partial aggregation state.
 	Metrics [][]Column
 }
 
-// EachColumn calls f for all columns of the tree and of their elements.
+// EachColumn calls f for every dimension and metric column of the tree, including the element
+// columns of lists.
 func (t *StarTree) EachColumn(f func(*Column)) {
 	each := func(c *Column) {
 		for ; c != nil; c = c.Child {
@@ -37,8 +38,8 @@ func (t *StarTree) EachColumn(f func(*Column)) {
 	}
 }
 
-// starTreesVersion is the first byte of the section. A reader skips the section
-// of another version: queries then read rows.
+// starTreesVersion is the first byte of the footer's star-tree section. A reader skips the section
+// if it has a different version, and queries then scan the rows instead.
 const starTreesVersion = 1
 
 const dimensionNoStar = 1

@@ -18,8 +18,8 @@ type Stripe struct {
 	CRC            uint32
 }
 
-// stripesVersion is the first byte of the parameters of a forward buffer. A reader that does
-// not know it reads the buffer whole.
+// stripesVersion is the version of the stripe directory, stored in the first byte of Buffer.Params.
+// A reader that finds an unknown version ignores the stripes and reads the whole buffer.
 const stripesVersion = 1
 
 // AppendStripes encodes the Params of a forward buffer that consists of head, which may be empty,
@@ -60,7 +60,8 @@ func (b *Buffer) Stripes(rows uint32) (head Stripe, stripes []Stripe, err error)
 	return head, stripes, nil
 }
 
-// Width returns the size of one value of the column where that is 4 or 8 bytes, else 0.
+// Width returns the size in bytes of one value for 32-bit and 64-bit numeric columns, and 0 for
+// other columns.
 func (c *Column) Width() int {
 	switch c.Meta.Type.Kind() {
 	case schema.KindInt32, schema.KindFloat32:

@@ -38,9 +38,9 @@ type Reader struct {
 	err       error
 }
 
-// Next returns a reader of the frame that data begins with, and what follows
-// it. Arrays point into data, which must be aligned to 8 bytes. The checksum is
-// compared only if verify is set: for bytes that were just written it need not be.
+// Next returns a reader for the first frame in data, and the bytes after that frame. The reader's
+// arrays alias data, which must be 8-byte aligned. The checksum is verified only if verify is true,
+// so callers can skip it for data that they just wrote.
 func Next(data []byte, verify bool) (r *Reader, rest []byte, err error) {
 	if len(data) < headBytes || string(data[:4]) != magic {
 		return nil, nil, segment.Corruptf("missing frame header")

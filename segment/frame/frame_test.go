@@ -102,7 +102,9 @@ func TestOversizedLengthFailsAllLaterReads(t *testing.T) {
 func TestWriteReportsErrors(t *testing.T) {
 	r, w := io.Pipe()
 	r.Close()
-	for _, size := range []int{16, 32, 4096} { // The header, the directory or the flush fails.
+	// Depending on the buffer size, the error occurs while writing the header, writing the
+	// directory or flushing.
+	for _, size := range []int{16, 32, 4096} {
 		if err := sample().Write(bufio.NewWriterSize(w, size)); !errors.Is(err, io.ErrClosedPipe) {
 			t.Errorf("buffer of %d bytes: %v", size, err)
 		}

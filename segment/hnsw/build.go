@@ -16,8 +16,9 @@ import (
 
 const maxHeight = 24
 
-// The index allocates a quantized vector even for a document that has none. To bound that waste, it
-// may hold at most freeElements plus maxExpansion times the number of input elements.
+// The index allocates space for a quantized vector even if a document has no vector. To limit that
+// waste, the index may allocate at most freeElements + maxExpansion*n vector elements, where n is
+// the number of elements in the input.
 const freeElements, maxExpansion = 32 << 20, 8
 
 // ErrSparse is returned if so few documents have vectors that the index would be many times larger
@@ -30,7 +31,8 @@ type Builder struct {
 	Graph
 	breadth       int
 	inputElements int // total input elements
-	// last maps a code's hash to the latest document with that hash, to detect duplicates.
+	// last maps the hash of a quantized vector to the latest document with that hash, to detect
+	// duplicates.
 	last map[uint64]uint32
 	w    walker
 
@@ -38,8 +40,8 @@ type Builder struct {
 	chosen, kept     []uint32
 }
 
-// NewBuilder returns an empty builder. It derives the quantization center, and the dimensions if c
-// has none, from the sample column like.
+// NewBuilder returns an empty builder. The parameter like is a sample of the vectors to index. The
+// sample determines the quantization center and, unless c specifies it, the number of dimensions.
 func NewBuilder(c schema.VectorIndexConfig, like *column.Vector) *Builder {
 	return &Builder{
 		Graph:   Graph{space: newSpace(c, like), links: cmp.Or(c.Links, schema.DefaultVectorLinks), entry: none},

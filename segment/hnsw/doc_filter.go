@@ -20,7 +20,8 @@ func (a *docFilter) has(doc uint32) bool {
 	return doc < a.docs && (a.bits == nil || a.bits.Get(int(doc)))
 }
 
-// first returns the first document in doc's duplicate chain that passes the filter, or none.
+// first returns the first document that passes the filter in the chain of documents with the same
+// vector as doc. If no document passes, it returns the constant none.
 func (a *docFilter) first(g *Graph, doc uint32) uint32 {
 	for doc != none && !a.has(doc) {
 		doc = g.row(doc)[rowDuplicate]

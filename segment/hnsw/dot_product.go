@@ -1,7 +1,8 @@
 package hnsw
 
-// products sets dst[i] to the dot product of q and the code of docs[i]. len(q) must be the code
-// stride. Sums wrap around, so the order of summation does not matter.
+// products sets dst[i] to the dot product of q and the quantized vector of docs[i]. len(q) must be
+// the padded vector length (the stride). Sums wrap around on overflow, so the order of summation
+// does not matter.
 var products = productsPlain
 
 func productsPlain(q, codes []int16, docs []uint32, dst []int32) {

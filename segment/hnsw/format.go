@@ -20,7 +20,7 @@ const (
 	headBytes = 64
 )
 
-// Version 1 has no sketches.
+// version is the current index format. Version 1 lacks the one-bit sketches (see sketch.go).
 const version = 2
 
 // Open returns the graph over docs documents that buf encodes. The graph may alias buf. Open
@@ -102,7 +102,7 @@ func (g *Graph) openRows() error {
 	return nil
 }
 
-// checkLinks checks that links lead to nodes of their layer.
+// checkLinks verifies that every edge points to a node that exists in the edge's layer.
 func (g *Graph) checkLinks() error {
 	docs := g.Docs()
 	if g.entry != none && g.entry >= docs {
@@ -111,7 +111,8 @@ func (g *Graph) checkLinks() error {
 	for doc := range docs {
 		for layer := range g.height(doc) + 1 {
 			for _, to := range g.list(doc, layer) {
-				if to+1 > docs || layer > 0 && to != none && g.height(to) < layer { // none+1 is 0
+				// The padding value none passes the range check, because none+1 wraps around to 0.
+				if to+1 > docs || layer > 0 && to != none && g.height(to) < layer {
 					return segment.Corruptf("vector index: invalid link from document %d to %d in layer %d", doc, to, layer)
 				}
 			}
@@ -120,8 +121,8 @@ func (g *Graph) checkLinks() error {
 	return nil
 }
 
-// Check performs the validation that is too expensive for Open: code norms, sketches, and that
-// edges lead only to documents with codes.
+// Check performs the validation that is too expensive for Open. It verifies the norms and sketches
+// of the quantized vectors, and that edges lead only to documents with an indexed vector.
 func (g *Graph) Check() error {
 	var product [1]int32
 	lacks := func(doc uint32) bool { return doc != none && !g.hasCode(doc) }

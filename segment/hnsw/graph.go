@@ -42,7 +42,7 @@ const none = math.MaxUint32
 const (
 	rowScale     = iota // float32 bits of the code's scale
 	rowSquare           // squared norm of the code, or a sentinel below
-	rowDuplicate        // the next document with the same code, or none
+	rowDuplicate        // next document with the same quantized vector, or none
 	rowUpper            // offset in upper, or none
 	rowWords
 )

@@ -33,9 +33,10 @@ type walker struct {
 	products []int32
 	hits     []hit
 	probe    probe
-	listed   []uint32  // the documents of a scan
-	bounds   []float32 // lower bounds of listed
-	touched  uint32    // sink that keeps prefetch loads alive
+	listed   []uint32  // candidate documents of a brute-force scan
+	bounds   []float32 // lower bound on the distance of each listed document
+	// touched receives the values that prefetch loads, so that the compiler keeps the loads.
+	touched  uint32
 }
 
 var walkers = sync.Pool{New: func() any { return new(walker) }}
@@ -90,9 +91,10 @@ func (w *walker) descend(layer int) {
 	}
 }
 
-// search runs a beam search of width n in one layer, starting from found and leaving the result
-// there. It traverses any node but returns only those that pass the optional filter some. It
-// returns false after more than limit comparisons.
+// search runs a beam search of width n in one layer. It starts from the nodes in w.found and leaves
+// the result there. If the parameter some is not nil, the search still traverses any node but
+// collects only nodes that pass that filter. It returns false if it exceeds limit distance
+// computations.
 func (w *walker) search(layer, n int, some *docFilter, limit int) bool {
 	defer w.clearVisited()
 	w.hits = append(w.hits[:0], w.found...)

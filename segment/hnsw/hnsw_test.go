@@ -203,7 +203,8 @@ func TestOddVectors(t *testing.T) {
 func TestSameBytes(t *testing.T) {
 	vectors := make([][]float32, 150)
 	for i := range vectors {
-		for d := range 83 { // full SIMD registers plus a tail
+		// 83 dimensions fill several SIMD registers and leave a remainder.
+		for d := range 83 {
 			vectors[i] = append(vectors[i], float32(mix(uint32(i*83+d))%2001)/7-100)
 		}
 	}
@@ -223,7 +224,8 @@ func TestSameBytes(t *testing.T) {
 
 func TestVectorKernelsPay(t *testing.T) { simdtest.CheckInPlace(t, "vector-products", "vector-bounds") }
 
-// TestSparse has one vector among NULLs, whose codes would take gigabytes.
+// TestSparse checks that a column with one large vector and many NULLs is rejected, because
+// allocating a quantized vector for every row would take gigabytes.
 func TestSparse(t *testing.T) {
 	vectors := make([][]float32, 100_000)
 	vectors[7] = make([]float32, schema.MaxVectorDimensions)

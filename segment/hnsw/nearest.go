@@ -10,7 +10,8 @@ import (
 const (
 	// defaultBreadth is the default candidate list size (efSearch) of an unfiltered search.
 	defaultBreadth = 256
-	// stepCost is the cost of one graph search candidate, in scanned documents.
+	// stepCost is the number of documents that can be scanned for the cost of one graph search
+	// candidate.
 	stepCost = 13
 )
 

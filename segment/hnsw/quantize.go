@@ -16,7 +16,7 @@ import (
 type code struct {
 	values []int16
 	scale  float32
-	square uint32 // values · values
+	square uint32 // squared norm of values
 }
 
 const (
@@ -111,7 +111,7 @@ func (s *space) factor(x []float32) float64 {
 		square += float64(float64(e) * float64(e))
 	}
 	switch length := math.Sqrt(square); {
-	case !(length <= longest): // NaN too
+	case !(length <= longest): // the negated comparison also catches NaN
 		return 0
 	case s.distance != schema.DistanceCosine:
 		return 1

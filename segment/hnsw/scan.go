@@ -8,11 +8,13 @@ import (
 const (
 	// scanBatch is the number of documents that a scan compares at a time.
 	scanBatch = 32
-	// minPrunedScan is the minimum scan size for sketch pruning. Smaller scans compare every code.
+	// minPrunedScan is the minimum number of documents for which a scan prunes candidates with
+	// one-bit sketches. Smaller scans compare every quantized vector.
 	minPrunedScan = 2048
 	// pruneBatch is the number of documents pruned at a time.
 	pruneBatch = 1 << 15
-	// pruneSpeedup is the cost of reading a code relative to a sketch.
+	// pruneSpeedup is the cost of reading a quantized vector divided by the cost of reading its
+	// one-bit sketch.
 	pruneSpeedup = 3
 )
 

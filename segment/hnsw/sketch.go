@@ -113,13 +113,14 @@ func (g *Graph) sketch(doc uint32, dst []uint64, scratch []float32) []float32 {
 // probe is a query quantized for comparison with sketches. Each rotated element is step·(±1 ± 2
 // ± 4), with one bit plane per term.
 type probe struct {
-	planes  [][planes]uint64 // for each word of signs
+	planes  [][planes]uint64 // the query's bit planes, one entry per 64 dimensions
 	rotated []float32
 	// With high probability, the dot product of the query and a sketch's signs is at most best −
 	// cost·h, where h is the weighted Hamming distance to the planes. Both fields include the dot
 	// product's coefficient in the distance.
 	best, cost float32
-	// The distance is weight·(squared document norm) + offset − that dot product.
+	// A document's distance is weight·(its squared norm) + offset − d, where d is the dot product
+	// that best and cost bound.
 	weight, offset float32
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/hnsw/hnswtest"
 )
 
-// unlinked returns a graph that can only be scanned, and so takes no time to build.
+// unlinked returns a graph without edges. It is fast to build but supports only scans.
 func unlinked(by schema.Distance, vectors [][]float32) *Graph {
 	b := NewBuilder(small(by), hnswtest.Column(vectors))
 	for _, x := range vectors {

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// bigDictRows is the number of rows, all different, of BenchmarkBigDictionary;
-// ALLUVIUM_BENCH_DICT changes it.
+// bigDictRows returns the number of distinct rows for BenchmarkBigDictionary. The environment
+// variable ALLUVIUM_BENCH_DICT overrides the default.
 func bigDictRows(b *testing.B) int {
 	n, err := strconv.Atoi(os.Getenv("ALLUVIUM_BENCH_DICT"))
 	if os.Getenv("ALLUVIUM_BENCH_DICT") == "" {

@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// TestLookUpTouchesFewValues checks that a large dictionary costs nothing until
-// its column is used, and that a look-up then reads a logarithmic number of its
-// values: all others may be overwritten.
+// TestLookUpTouchesFewValues checks that a large dictionary is not read until its column is used,
+// and that a lookup reads only O(log n) values. The lookup must succeed even if the other values
+// are overwritten.
 func TestLookUpTouchesFewValues(t *testing.T) {
 	const rows = 50_000
 	batch := &column.Batch{N: rows, Cols: []*column.Vector{column.New(schema.Text, rows), column.New(schema.Int64, rows)}}
@@ -36,7 +36,7 @@ func TestLookUpTouchesFewValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data := seg.data // raw, or an aligned copy
+	data := seg.data // open may have copied raw to align it
 	dict := seg.footer.Columns[0].Buffer(format.RoleDictionary)
 
 	// Opening the other column must not read the dictionary.

@@ -25,7 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// smallTable has a column of every encoding and index in few bytes.
+// smallTable returns a tiny table that has a column for every encoding and index type.
 func smallTable(rng *rand.Rand, rows int) *table {
 	tb := &table{n: rows}
 	s := &schema.Schema{Name: "t", Version: 1}
@@ -81,7 +81,8 @@ func smallTable(rng *rand.Rand, rows int) *table {
 	return tb
 }
 
-// queryAll reads everything in a segment in every way and returns a digest.
+// queryAll exercises every read method on every column of a segment and returns a hash of the
+// results.
 func queryAll(s *Segment) (uint64, error) {
 	h := fnv.New64a()
 	h.Write(format.AppendFooter(nil, s.Directory()))
@@ -305,12 +306,14 @@ func openBytes(b []byte) (uint64, error) {
 	}
 	defer s.Release()
 	if s.NumDocs() > 1<<12 {
-		return 0, s.Check() // a constant column may truly have 2^32 rows
+		// Do not read every row: even a tiny valid file can have 2^32 rows in a constant column.
+		return 0, s.Check()
 	}
 	return queryAll(s)
 }
 
-// checkCorrupt requires the correct result, ErrCorrupt or ErrUnsupported.
+// checkCorrupt checks that reading a corrupted file either returns the correct result or fails with
+// ErrCorrupt or ErrUnsupported.
 func checkCorrupt(t *testing.T, b []byte, what string) {
 	t.Helper()
 	digest, err := openBytes(b)

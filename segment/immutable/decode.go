@@ -46,14 +46,15 @@ func (c *Column) gatherDict(docs []uint32, dst *column.Vector) error {
 	return nil
 }
 
-// prepare gives dst n rows if its kind has a fixed width; others are appended to.
+// prepare resizes a fixed-width vector to n rows. It leaves variable-width vectors unchanged,
+// because decoding appends to them.
 func prepare(dst *column.Vector, n int) {
 	if k := dst.Kind(); k != schema.KindBytes && k != schema.KindList {
 		dst.Resize(n)
 	}
 }
 
-// decodeIDs writes the values of ids to rows at, at+1, … of dst.
+// decodeIDs looks up ids in dict and writes the values to dst, starting at row index at.
 func decodeIDs(dict *index.Dictionary, ids []uint32, dst *column.Vector, at int) error {
 	if x := dict.PackedStrings(); x != nil {
 		return x.Append(dst, ids)

@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// openDerived opens a column whose ids are looked up from a base column.
+// openDerived opens a derived column. Instead of a dictionary id per row, such a column stores a
+// table that maps the ids of another column, its base, to its own ids.
 func (c *Column) openDerived(raw []byte) error {
 	i, err := c.baseOf(raw, c.seg.footer, c.seg.byID)
 	if err != nil {
@@ -23,8 +24,8 @@ func (c *Column) openDerived(raw []byte) error {
 	return err
 }
 
-// baseOf returns the directory index of the base column. A base must be a top-level column with
-// stored ids, which rules out cycles.
+// baseOf returns the directory index of the column that c derives its dictionary ids from. That
+// base must be a top-level column that stores its own ids, which rules out cycles.
 func (c *Column) baseOf(raw []byte, f *format.Footer, byID map[uint32]int) (int, error) {
 	id, err := encoding.DerivedBase(raw)
 	if err != nil {

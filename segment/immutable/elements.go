@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// elements are the elements of a list column with a dictionary.
+// elements implements segment.Elements for a list column whose elements are dictionary-encoded.
 type elements struct{ col *Column }
 
 var (

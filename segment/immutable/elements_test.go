@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// queryElements reads the elements of a list column in every way.
+// queryElements exercises every read method on the elements of a list column.
 func queryElements(c *Column, note func([]byte)) error {
 	e := c.Elements()
 	if e == nil {

@@ -11,7 +11,8 @@ import (
 // An encrypted file has a sparse mapping. Each buffer is decrypted into it before its first
 // checksum verification, and stays resident until the segment is released.
 
-// fill makes bytes of the file readable. It is called within segment.Guard.
+// fill decrypts n bytes at offset off into the mapping, if the file is encrypted. It must be called
+// within segment.Guard.
 func (s *Segment) fill(off, n uint64) error {
 	if s.mapping == nil { // remote data is already in memory
 		return nil

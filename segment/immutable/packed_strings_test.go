@@ -79,7 +79,8 @@ func TestCorruptPackedStrings(t *testing.T) {
 		t.Fatal("the string dictionary is not packed")
 	}
 	r := rand.New(rand.NewPCG(11, 5))
-	for pos := range uint32(80) { // in the header and block table, and at random
+	// Corrupt both the start of the dictionary (header and block table) and random positions.
+	for pos := range uint32(80) {
 		checkCorruptStrings(t, pos*3, []byte{byte(r.IntN(256))})
 		checkCorruptStrings(t, r.Uint32(), []byte{byte(r.IntN(256)), 0xff})
 	}

@@ -91,7 +91,8 @@ func (c *Column) checkBucket(x *index.Range, b int, docs []uint32) error {
 	return nil
 }
 
-// rangeKeys returns the keys of documents in the order of the range index.
+// rangeKeys returns the range index key of each document: its dictionary id, its integer value, or
+// the index.FloatKey of its float value.
 func (c *Column) rangeKeys(docs []uint32) ([]int64, error) {
 	keys := make([]int64, len(docs))
 	if c.dict != nil {

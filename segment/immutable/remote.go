@@ -58,7 +58,7 @@ func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remo
 	return r, nil
 }
 
-// fetchTail returns the bytes of an object from its footer on.
+// fetchTail fetches the footer and trailer of a segment file from the object store.
 func fetchTail(s *blockcache.Session, o *blockcache.Object, size uint64) ([]byte, error) {
 	last := make([]byte, min(size, tailBytes))
 	from := size - uint64(len(last))
@@ -75,7 +75,7 @@ func fetchTail(s *blockcache.Session, o *blockcache.Object, size uint64) ([]byte
 	return tail, s.ReadAt(o, int64(t.FooterOffset), tail[:lacking])
 }
 
-// footerOf verifies and reads what fetchTail has returned.
+// footerOf verifies and decodes the footer in tail, which is the result of fetchTail.
 func footerOf(tail []byte, size uint64) (*format.Footer, error) {
 	if len(tail) < format.TrailerBytes {
 		return nil, segment.Corruptf("the file is too short to contain a trailer")
@@ -113,10 +113,11 @@ func (r *Remote) Retain() bool { return true }
 // Release implements segment.Segment.
 func (r *Remote) Release() {}
 
-// columnPieces maps the buffers of one column to cache pieces.
+// columnPieces maps the buffers of one column to pieces, the byte ranges that the block cache
+// fetches and caches as a unit.
 type columnPieces struct {
 	entry *format.Column
-	// buffers has a piece for each buffer of the entry.
+	// buffers holds the block cache piece for each element of entry.Buffers.
 	buffers []blockcache.Piece
 	// list spans all buffers of a list column, including those of its elements. It is nil for other
 	// columns.
@@ -127,7 +128,8 @@ type columnPieces struct {
 	starts  []uint32
 	// head is the buffer header that precedes the stripes, or nil.
 	head *blockcache.Piece
-	// base is the base of a derived column. It is nil until the lookup table is read.
+	// base is the column that this column derives its dictionary ids from, if any. It is nil until
+	// the id lookup table has been read.
 	base atomic.Pointer[columnPieces]
 	// dictionary is the dictionary's identity, which is stable across evictions.
 	dictionary *segment.Identity
@@ -181,7 +183,8 @@ func cover(p *blockcache.Piece, buffers []format.Buffer) {
 	p.Length = end - p.Offset
 }
 
-// divide finds the stripes of the forward buffer.
+// divide creates one block cache piece for each stripe (independently fetchable row range) of the
+// forward buffer b.
 func (p *columnPieces) divide(b *format.Buffer, rows uint32) error {
 	head, stripes, err := b.Stripes(rows)
 	if err != nil {
@@ -204,7 +207,7 @@ func (p *columnPieces) divide(b *format.Buffer, rows uint32) error {
 	return nil
 }
 
-// buffer returns the piece of the buffer with a role, nil if there is none.
+// buffer returns the block cache piece that holds the buffer with the given role, or nil.
 func (p *columnPieces) buffer(role format.Role) *blockcache.Piece {
 	for i := range p.buffers {
 		if p.entry.Buffers[i].Role == role {
@@ -214,7 +217,7 @@ func (p *columnPieces) buffer(role format.Role) *blockcache.Piece {
 	return nil
 }
 
-// values returns the piece of the dictionary, nil if there is none.
+// values returns the block cache piece that holds the dictionary, or nil.
 func (p *columnPieces) values() *blockcache.Piece {
 	if texts := p.buffer(format.RoleTexts); texts != nil {
 		return texts
@@ -253,7 +256,7 @@ func (p *columnPieces) index(role format.Role) *blockcache.Piece {
 	return x
 }
 
-// stripeOf returns the stripe that has a row.
+// stripeOf returns the index of the stripe that contains the given row.
 func (p *columnPieces) stripeOf(row uint32) int {
 	return sort.Search(len(p.stripes)-1, func(i int) bool { return p.starts[i+1] > row })
 }

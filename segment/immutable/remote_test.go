@@ -35,7 +35,7 @@ func openRemoteView(file []byte, memory int64) (*View, error) {
 	return r.View(s), nil
 }
 
-// expectAll declares all columns as opened and searched.
+// expectAll configures v to expose the dictionaries and indexes of all columns.
 func expectAll(v *View) {
 	var ids []uint32
 	for _, c := range v.Metadata().Columns {

@@ -122,7 +122,8 @@ func (tb *table) makeDependent(rng *rand.Rand, i int) {
 	for range tb.n {
 		from := rand.NewPCG(salt, rng.Uint64N(card))
 		same := *from
-		k := rand.New(&same).IntN(card) // the same draw that determines the key
+		// Use a copy of the key's random source, so that equal keys get the same k.
+		k := rand.New(&same).IntN(card)
 		key.Append(randomValue(rand.New(from), key.Type, card))
 		own.Append(randomValue(rand.New(rand.NewPCG(salt, uint64(card+k))), own.Type, card))
 	}
@@ -304,7 +305,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// normal makes metadata with NaN bounds comparable.
+// normal replaces NaN column bounds with a sentinel value, so that metadata can be compared for
+// equality.
 func normal(m segment.Metadata) segment.Metadata {
 	m.Columns = slices.Clone(m.Columns)
 	for i := range m.Columns {

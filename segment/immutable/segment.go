@@ -34,7 +34,7 @@ type Options struct {
 type Segment struct {
 	mapping *vfs.Mapping
 	data    []byte
-	first   uint64 // file offset of data; 0 unless it is a piece of a Remote
+	first   uint64 // file offset of data; nonzero only for a fetched range of a remote file
 	footer  *format.Footer
 	end     uint64 // file offset of the footer
 	byID    map[uint32]int
@@ -52,7 +52,7 @@ type lazyColumn struct {
 	col  *Column
 	err  error
 
-	bloom lazyBloom // separate, because it is used without opening the column
+	bloom lazyBloom // not in col, so that it can be read without opening the column
 }
 
 var _ segment.Segment = (*Segment)(nil)

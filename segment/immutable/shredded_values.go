@@ -27,7 +27,7 @@ func (s shreddedValues) gather(docs []uint32, dst *column.Vector) error {
 
 func (shreddedValues) match(uint32, int, segment.ValueRange, column.Bitmap) bool { return false }
 
-// subColumns returns the hidden columns that store the listed columns.
+// subColumns returns the ids of the hidden sub-columns of any shredded jsonb columns among ids.
 func (v *View) subColumns(ids ...uint32) (out []uint32) {
 	v.each(ids, func(p *columnPieces) {
 		if m := p.entry.Meta; m.Encoding == segment.EncodingShredded && m.JSON != nil {

@@ -55,7 +55,7 @@ type treeRecords struct {
 	seg    *Segment
 	meta   *segment.Metadata
 	nodes  *startree.Nodes
-	dims   map[uint32]*Column // nil for a dimension of which all rows are NULL
+	dims   map[uint32]*Column // nil entry if the dimension is NULL in all rows
 	states [][]*Column
 }
 
@@ -117,8 +117,8 @@ func (t *starTree) metadata() *segment.Metadata {
 	return &m
 }
 
-// openDimension opens the ids of a dimension, which are those of the segment's
-// column.
+// openDimension opens a star-tree dimension. The dimension stores only dictionary ids and shares
+// the dictionary of col, the corresponding segment column.
 func (t *starTree) openDimension(e *format.Column, col *Column) (*Column, error) {
 	if col == nil {
 		return nil, segment.Corruptf("the segment has no such column")

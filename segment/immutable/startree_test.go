@@ -196,7 +196,8 @@ func openTrees(b []byte) (uint64, error) {
 	return queryTrees(s)
 }
 
-// TestEveryFlippedByteOfStarTrees is TestEveryFlippedByte for star-trees.
+// TestEveryFlippedByteOfStarTrees runs the corruption checks of TestEveryFlippedByte on a segment
+// with star-trees.
 func TestEveryFlippedByteOfStarTrees(t *testing.T) {
 	fs, s := treeFile(t, 40)
 	file, err := vfs.ReadFile(fs, "seg")

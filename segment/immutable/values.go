@@ -125,7 +125,8 @@ func (x *fixedValues[T]) gather(docs []uint32, dst *column.Vector) error {
 
 func (x *fixedValues[T]) match(from uint32, n int, r segment.ValueRange, dst column.Bitmap) bool {
 	lo, hi, empty := x.bounds(r)
-	if empty { // an inverted range that no value of T lies in
+	// Represent an empty range by bounds with the lower one above the upper one.
+	if empty {
 		lo, hi = 1, 0
 	}
 	x.f.Match(from, n, lo, hi, dst)

@@ -122,7 +122,7 @@ func (x *intervals) gather(docs []uint32, dst *column.Vector) error {
 	return nil
 }
 
-// listValues reads lists: where each begins, and the elements as a column.
+// listValues reads a list column, which is stored as start offsets and a child column of elements.
 type listValues struct {
 	noMatch
 	starts *encoding.FOR[int64]
@@ -153,7 +153,7 @@ func (c *Column) openList() error {
 	return nil
 }
 
-// startsBound reports whether n starts begin at 0, do not descend and end at limit.
+// startsBound reports whether the n list offsets in f start at 0, never decrease and end at limit.
 func startsBound(f *encoding.FOR[int64], n int, limit int64) bool {
 	buf := intPool.Get().(*[idStep]int64)
 	defer intPool.Put(buf)

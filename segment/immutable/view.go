@@ -23,7 +23,7 @@ type View struct {
 	open   map[uint32]*viewColumn
 	pins   []*blockcache.Pin
 	pinned map[*blockcache.Piece]pinRef
-	bytes  int64 // total size of pinned
+	bytes  int64 // total size of the pinned pieces
 }
 
 // pinRef locates a piece within a pin.
@@ -39,13 +39,14 @@ var (
 	_ segment.StarTreeIndexed = (*View)(nil)
 )
 
-// View returns the segment for the reads of a session. It must be released.
+// View returns a handle that reads the segment through the block cache session s. The caller must
+// release the view.
 func (r *Remote) View(s *blockcache.Session) *View { return &View{Remote: r, session: s} }
 
 // Identity implements segment.Identified.
 func (v *View) Identity() *segment.Identity { return v.identity }
 
-// Retain implements segment.Segment, and fails: a view has one owner.
+// Retain implements segment.Segment. It always fails, because a view has a single owner.
 func (v *View) Retain() bool { return false }
 
 // Release implements segment.Segment.
@@ -112,8 +113,8 @@ func (v *View) Load() error {
 	return nil
 }
 
-// pin pins pieces until Unload. It returns the pin of the newly pinned pieces, or nil if there are
-// none.
+// pin keeps the given pieces in the block cache until Unload. It returns a handle for the pieces
+// that were not pinned yet, or nil if all were.
 func (v *View) pin(all []*blockcache.Piece) *blockcache.Pin {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -203,7 +204,7 @@ func openPiece[T any](v *View, p *blockcache.Piece, open func(*Segment) (T, erro
 	if err != nil {
 		return x, err
 	}
-	x, _ = value.(T) // it may be a nil interface
+	x, _ = value.(T) // the assertion fails if open returned a nil interface
 	return x, nil
 }
 

@@ -20,11 +20,13 @@ import (
 type viewColumn struct {
 	view   *View
 	pieces *columnPieces
-	// These flags follow from segment.Needs. late hides the dictionary and defers opening the
-	// column until a value is read. searched exposes the indexes, and zoned the zone map.
+	// These flags are derived from the query's segment.Needs. If late is true, the dictionary is
+	// hidden and the column is not opened until a value is read. searched makes the indexes
+	// available, and zoned makes the zone map available.
 	late, searched, zoned bool
 
-	// col is the open column. A late column uses lateCol instead, from its first read until Unload.
+	// col is the open column. If late is true, lateCol is used instead, from the first read until
+	// Unload.
 	col     *Column
 	lateCol atomic.Pointer[Column]
 
@@ -277,8 +279,8 @@ func openIndex[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column)
 	})
 }
 
-// openSearchIndex is openIndex for accessors without an error result. It returns the zero value
-// unless the column is searched.
+// openSearchIndex wraps openIndex for accessors that cannot return an error. It returns the zero
+// value unless the query listed the column in Needs.Searched.
 func openSearchIndex[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) T) (x T) {
 	if !c.searched {
 		return x

@@ -61,8 +61,8 @@ func (p *columnPieces) openStripe(i int, head, raw []byte) (c *Column, err error
 	return c, c.openValuesOf(raw)
 }
 
-// eachRange calls f for each stripe that overlaps the rows [from, from+n), with the first
-// stripe-relative row, the output position and the row count.
+// eachRange calls f for each stripe that overlaps the rows [from, from+n). f receives the overlap's
+// first row within the stripe (first), its position in the output (at) and its length (k).
 func (s striped) eachRange(from uint32, n int, f func(c *Column, first uint32, at, k int)) {
 	p := s.pieces
 	for at, i := 0, p.stripeOf(from); at < n; i++ {
@@ -115,8 +115,8 @@ func (s striped) matches(from uint32, n int, dst column.Bitmap, match func(c *Co
 // stripedIDs reads dictionary ids.
 type stripedIDs struct{ striped }
 
-// ids returns the id reader of a stripe. It is missing only if a derived column has an invalid
-// base.
+// ids returns the dictionary id reader of stripe c. It panics with a corruption error if there is
+// none, which happens only if a derived column names a base column without a dictionary.
 func (s stripedIDs) ids(c *Column) encoding.IDs {
 	if c.ids == nil {
 		s.view.check(s.pieces, segment.Corruptf("the base column of a derived column is not dictionary-encoded"))
@@ -144,7 +144,7 @@ type stripedValues struct{ striped }
 
 var vectorPool = sync.Pool{New: func() any { return new(column.Vector) }}
 
-// fill appends the output of read to dst, which already has at rows.
+// fill appends the output of read to dst. The parameter at is the number of rows already in dst.
 func fill(dst *column.Vector, at int, read func(*column.Vector) error) error {
 	if at == 0 {
 		return read(dst)

@@ -61,7 +61,8 @@ func TestBloomSize(t *testing.T) {
 	f(1<<31, 1e-12, 0, maxBloomBlocks*bloomBlock)
 }
 
-// TestBloomGolden guards the bytes of the format: hash, block and bits.
+// TestBloomGolden detects changes to the stored format: the hash function, the block selection and
+// the bit positions.
 func TestBloomGolden(t *testing.T) {
 	v := column.New(schema.Text, 0)
 	v.AppendString("AT")

@@ -120,7 +120,7 @@ func dictionaryBytes(k schema.Kind, n int) (int, bool) {
 	return 0, false
 }
 
-// offsetsBound reports whether offsets begin at 0, do not descend and end at size.
+// offsetsBound reports whether offsets start at 0, never decrease and end at size.
 func offsetsBound(offsets []uint32, size int) bool {
 	prev := uint32(0)
 	for _, o := range offsets {

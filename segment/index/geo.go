@@ -37,12 +37,11 @@ var (
 
 const (
 	geoParts = 4
-	// maxGeoCells bounds the cells of an index; there is one per document at
-	// most.
+	// maxGeoCells limits the number of cells in an index. Each document adds at most one cell.
 	maxGeoCells = 1 << 31
 )
 
-// OpenGeo returns the index over docs documents in buf.
+// OpenGeo opens the index encoded in buf. docs is the segment's document count.
 func OpenGeo(buf []byte, docs uint32) (*Geo, error) {
 	s, err := openSections(buf, geoParts)
 	if err != nil {
@@ -141,7 +140,7 @@ func (x *Geo) addSpans(spans []geo.Span, docs *roaring.Bitmap) error {
 type GeoBuilder struct {
 	level     int
 	geography bool
-	known     bool // geography has been set from the first point
+	known     bool // true once the first point has set the geography field
 	others    *roaring.Bitmap
 	docs      []cellDoc
 }

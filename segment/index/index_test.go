@@ -140,7 +140,7 @@ func TestInverted(t *testing.T) {
 	}
 }
 
-// checkSetDocs compares the bits that are set for an id with its posting.
+// checkSetDocs checks that SetDocs sets exactly the bits in the posting list of an id.
 func checkSetDocs(t *testing.T, x *Inverted, id uint32, p *roaring.Bitmap, docs int) {
 	t.Helper()
 	bits := column.NewBitmap(docs)

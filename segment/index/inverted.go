@@ -14,18 +14,18 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// Inverted is an inverted index: for each dictionary id the documents that
-// have it. Its buffer is
+// Inverted is an inverted index that maps each dictionary id to a posting list of documents. The
+// layout is
 //
-//	size of the offsets table in bytes (uint64), zeros to 64 bytes
-//	n+1 offsets of the postings, in frame of reference (encoding.FOR of int64)
-//	the postings, one after the other
+//	size of the offset table in bytes (uint64), zero-padded to 64 bytes
+//	n+1 posting list offsets, frame-of-reference encoded (encoding.FOR of int64)
+//	the concatenated posting lists
 //
-// A posting is the number of documents as uvarint, then for at most shortMax
-// documents their uvarint differences (the first as it is), for more a bitmap
-// in the portable roaring format. NULL documents are in no posting.
+// A posting list starts with its length as a uvarint. Up to shortMax documents are stored as
+// delta-encoded uvarints, and longer lists as a bitmap in the portable Roaring format. NULL
+// documents are not indexed.
 //
-// Postings are checked when they are first read. It is safe for concurrent use.
+// Each posting list is validated on first use. Inverted is safe for concurrent use.
 type Inverted struct {
 	offsets *encoding.FOR[int64]
 	body    []byte
@@ -47,7 +47,8 @@ const (
 	shortMax = 32
 )
 
-// OpenInverted returns the index over ids values and docs documents in buf.
+// OpenInverted opens the index encoded in buf. ids is the dictionary size and docs is the document
+// count.
 func OpenInverted(buf []byte, ids int, docs uint32) (*Inverted, error) {
 	if len(buf) < invertedHead {
 		return nil, segment.Corruptf("invalid inverted index size of %d bytes", len(buf))
@@ -64,7 +65,7 @@ func OpenInverted(buf []byte, ids int, docs uint32) (*Inverted, error) {
 	return &Inverted{offsets: offsets, body: buf[table:], ids: ids, docs: docs}, nil
 }
 
-// posting returns the document count of an id and the rest of its bytes.
+// posting returns the length of an id's posting list and the encoded documents.
 func (x *Inverted) posting(id uint32) (count uint32, body []byte, err error) {
 	if int64(id) >= int64(x.ids) {
 		return 0, nil, segment.Corruptf("posting list %d is out of range (%d lists)", id, x.ids)

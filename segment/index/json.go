@@ -43,13 +43,13 @@ type JSON struct {
 
 var _ segment.JSONIndex = (*JSON)(nil)
 
-// keyPosition is appended to the key of an array element to record the path of its index. No member
-// key starts with this byte.
+// keyPosition is appended to the path key of an array element to form the synthetic path under
+// which the element's array position is indexed. No object member key starts with this byte.
 const keyPosition = 0x03
 
 const jsonParts = 8
 
-// OpenJSON returns the index over docs documents in buf.
+// OpenJSON opens the index encoded in buf. docs is the segment's document count.
 func OpenJSON(buf []byte, docs uint32) (*JSON, error) {
 	s, err := openSections(buf, jsonParts)
 	if err != nil {

@@ -54,7 +54,7 @@ type JSONBuilder struct {
 	terms   int
 	starts  []int64 // first record of each document
 	postTo  []uint32
-	records []uint32 // record of each term in postTo; ascending
+	records []uint32 // records[i] contains the term postTo[i]; ascending
 }
 
 // jsonNode is a JSON path and the distinct scalar values seen at that path.
@@ -191,8 +191,8 @@ func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
 	return many
 }
 
-// eachLastMember calls f for the members of an object, keys without quotes; of
-// equal keys only the last counts.
+// eachLastMember calls f for each member of a JSON object, passing the unquoted key. If a key is
+// duplicated, only its last occurrence is visited.
 func eachLastMember(value []byte, f func(key, v []byte)) {
 	type member struct{ key, v []byte }
 	var list []member

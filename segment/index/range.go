@@ -168,8 +168,8 @@ func (x *Range) Blocks() int { return x.blocks }
 // Bounds returns the smallest and largest key of a bucket.
 func (x *Range) Bounds(bucket int) (low, high int64) { return x.low[bucket], x.high[bucket] }
 
-// AppendRange appends the index of a column whose documents have these keys;
-// documents for which null reports true are left out. Not all may be NULL.
+// AppendRange appends a range index, given the key of each document. It skips documents for which
+// null returns true. At least one document must be non-NULL.
 func AppendRange(dst []byte, keys []int64, null func(doc uint32) bool) []byte {
 	low, high, buckets := assignBuckets(keys, null)
 	n := len(low)

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// find returns the documents of a range as a query does.
+// find looks up the documents in a value range the same way that a query would.
 func find(t *testing.T, x *Range, keys []int64, r segment.ValueRange, lo, hi int64) []uint32 {
 	t.Helper()
 	s := x.Span(r)

@@ -37,7 +37,7 @@ var _ segment.TextIndex = (*Text)(nil)
 
 const textParts = 4
 
-// OpenText returns the index over docs documents in buf.
+// OpenText opens the index encoded in buf. docs is the segment's document count.
 func OpenText(buf []byte, docs uint32) (x *Text, err error) {
 	s, err := openSections(buf, textParts)
 	if err != nil {
@@ -131,8 +131,8 @@ func (x *Text) eachWord(prefix string, f func(word []byte, id uint64) error) err
 	return err
 }
 
-// prefixEnd returns the first key after all that begin with a prefix, nil for
-// the end.
+// prefixEnd returns the exclusive upper bound of the keys with the given prefix, or nil if there is
+// no such bound.
 func prefixEnd(prefix []byte) []byte {
 	end := slices.Clone(prefix)
 	for len(end) > 0 {
@@ -184,7 +184,7 @@ func (x *Text) Terms(q *fulltext.Query) int {
 	return n
 }
 
-// firstWord returns the number of the first word that is not below key.
+// firstWord returns the ordinal of the first word that is greater than or equal to key.
 func (x *Text) firstWord(key []byte) int {
 	n := x.words
 	err := guardFST(func() error {
@@ -300,7 +300,7 @@ func union(a, b *roaring.Bitmap) *roaring.Bitmap {
 type TextBuilder struct {
 	words  map[string]uint32
 	postTo []uint32
-	docs   []uint32 // document of each word in postTo; ascending
+	docs   []uint32 // docs[i] contains the word postTo[i]; ascending
 	valid  *roaring.Bitmap
 }
 

@@ -13,7 +13,8 @@ import (
 
 func zoneCount(docs int) int { return (docs + segment.BlockRows - 1) / segment.BlockRows }
 
-// OpenZones returns the zone map over docs documents in buf, used in place.
+// OpenZones opens the zone map encoded in buf without copying it. docs is the segment's document
+// count.
 func OpenZones(buf []byte, docs int, float bool) (*segment.Zones, error) {
 	n := zoneCount(docs)
 	if len(buf) != 16*n {

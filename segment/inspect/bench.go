@@ -19,8 +19,8 @@ import (
 type BenchOptions struct {
 	// Columns limits the measurement to these names; empty means all.
 	Columns []string
-	// Time is how long each rate is measured at least; 0 means 50 ms. Every
-	// measurement goes over the column at least once.
+	// Time is the minimum duration of each measurement; 0 means 50 ms. Every measurement reads the
+	// whole column at least once.
 	Time time.Duration
 }
 

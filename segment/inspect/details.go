@@ -28,7 +28,7 @@ func indexDetails(c segment.Column) []string {
 		}
 	}
 	if x, ok := c.(segment.VectorIndexed); ok {
-		v, _ := x.Vectors() // Verify reports the error
+		v, _ := x.Vectors() // ignore a corrupt index here; Verify reports it
 		if g, ok := v.(*hnsw.Graph); ok {
 			s := g.Summary()
 			out = append(out, fmt.Sprintf("vector index: %d dimensions, %v, %d layers, %d links, %d documents not indexed",

@@ -46,7 +46,8 @@ type Report struct {
 	StarTrees []StarTree `json:"starTrees,omitempty"`
 }
 
-// Stream is where a streamed segment comes from. Offsets are hexadecimal.
+// Stream describes the source of a segment that was ingested from a stream. Offsets are
+// hexadecimal.
 type Stream struct {
 	Partition   uint32 `json:"partition"`
 	FirstSeq    uint64 `json:"firstSeq"`
@@ -194,7 +195,7 @@ func addSamples(d *Column, s *immutable.Segment, id uint32, n int) {
 	values := dict.Values()
 	n = min(n, values.N)
 	for i := range n {
-		// Spread over the dictionary, first and last included.
+		// Space the samples evenly over the dictionary, including its first and last value.
 		at := i
 		if n > 1 {
 			at = int(int64(i) * int64(values.N-1) / int64(n-1))

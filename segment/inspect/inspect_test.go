@@ -89,8 +89,8 @@ func golden(t *testing.T, name string, got []byte) {
 	}
 }
 
-// TestDumpGolden also guards the bytes of the format: the checksums of all
-// buffers are in the golden files.
+// TestDumpGolden compares dumps with golden files. The dumps include the checksum of every buffer,
+// so the test also detects changes to the file format.
 func TestDumpGolden(t *testing.T) {
 	fs, _ := events(t)
 	r, err := Describe(fs, "seg", Options{})

@@ -32,7 +32,7 @@ type TreeDimension struct {
 // TreeMetric is an aggregation of a star-tree.
 type TreeMetric struct {
 	Key       string   `json:"key"`
-	Encodings []string `json:"encodings"` // of its state columns
+	Encodings []string `json:"encodings"` // one per aggregation state column
 	Bytes     uint64   `json:"bytes"`
 }
 

@@ -42,7 +42,8 @@ func treeFile(t *testing.T) vfs.FS {
 	return mem
 }
 
-// TestStarTreeGolden also guards the bytes of star-trees.
+// TestStarTreeGolden compares a star-tree dump with a golden file, which also detects changes to
+// the stored format.
 func TestStarTreeGolden(t *testing.T) {
 	r, err := Describe(treeFile(t), "seg", Options{})
 	if err != nil {

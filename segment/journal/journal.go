@@ -59,8 +59,8 @@ type Journal struct {
 	closed bool
 	blocks int // number of block files written
 	rows   rowsFile
-	// unsynced lists the files not yet fsynced. old lists the superseded rows files, which recovery
-	// may need until then.
+	// unsynced lists the files that have not been fsynced yet. old lists the superseded rows files,
+	// which recovery may need until the unsynced files are durable.
 	unsynced, old []string
 	checkpoints   int
 }
@@ -136,7 +136,9 @@ func (j *Journal) writeBlocks(v *mutable.View, s *scratch) (map[int]*mutable.Blo
 			return out, err
 		}
 		if _, copies := j.fs.(vfs.SparseFS); copies {
-			continue // the mapping would be a full copy in untracked memory
+			// Keep the heap copy. An encrypting file system would map the file by copying all of it
+			// into memory that is not accounted for.
+			continue
 		}
 		b, err := j.openBlock(j.blocks, true)
 		if err != nil {
@@ -240,7 +242,7 @@ func (j *Journal) sync() error {
 		return err
 	}
 	for _, name := range j.old {
-		j.fs.Remove(j.path(name)) // on error, it is removed later with the directory
+		j.fs.Remove(j.path(name)) // if this fails, the file is deleted later with its directory
 	}
 	j.unsynced, j.old = nil, nil
 	return nil
@@ -249,7 +251,7 @@ func (j *Journal) sync() error {
 func (j *Journal) syncFile(name string) error {
 	f, err := j.fs.OpenReadWrite(j.path(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // removed after a write error
+		return nil // the file was removed after a write error
 	}
 	if err != nil {
 		return err
@@ -294,8 +296,9 @@ func (j *Journal) rewind(v *mutable.View) bool {
 	return true
 }
 
-// Shutdown is End for a graceful stop. It also sets the read watermark to exactly shown rows and
-// fsyncs everything, so that a restart re-reads nothing.
+// Shutdown writes the final checkpoint, like End, when the server stops gracefully. It also sets
+// the read watermark (the number of rows that queries may have seen) to exactly shown and fsyncs
+// all files, so that a restart re-reads nothing from the stream.
 func (j *Journal) Shutdown(v *mutable.View, note string, shown uint32) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -24,7 +24,7 @@ func config() mutable.Config {
 
 func offset(rows int) string { return fmt.Sprintf("%010d", rows) }
 
-// fill appends and commits n rows, which continue those before them.
+// fill appends and commits the next n rows of the test sequence.
 func fill(t testing.TB, s *mutable.Segment, n int) {
 	t.Helper()
 	from := int(s.Rows())
@@ -116,7 +116,7 @@ func TestCheckpointsAreRestored(t *testing.T) {
 			checkpoint(t, j, s)
 		}
 		checkRows(t, s.Snapshot())
-		fill(t, s, 9) // never written
+		fill(t, s, 9) // these rows are not checkpointed, so recovery omits them
 		j.Close()
 		if _, again, _ := open(t, fs, ""); again.Rows() != before+210_009 {
 			t.Fatalf("%d rows after %d", again.Rows(), before)

@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// putPosition encodes at, including only the marks and errors added since before.
+// putPosition encodes the position at. To keep frames small, it omits the sequence marks and row
+// errors that the earlier position, before, already had.
 func putPosition(w *frame.Writer, at, before *mutable.Position) {
 	w.Uint(uint64(at.Rows))
 	w.Text(at.NextOffset)

@@ -35,9 +35,10 @@ type Restored struct {
 	Fault error
 }
 
-// Open recovers a consuming segment from dir and returns it with its journal. If end is not empty,
-// checkpoints past that offset are ignored. Open fails only if mutable.New rejects cfg or the
-// encryption key is unavailable (vfs.ErrLocked); other errors are reported in Restored.Fault.
+// Open recovers a consuming segment after a crash or restart by replaying the journal in dir. It
+// returns the segment with its journal. If end is not empty, checkpoints past that offset are
+// ignored. Open fails only if mutable.New rejects cfg or the encryption key is unavailable
+// (vfs.ErrLocked); other errors are reported in Restored.Fault.
 func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *mutable.Segment, Restored, error) {
 	j := &Journal{fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), watermark: watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}}
 	o := recovery{j: j, end: end}
@@ -81,14 +82,15 @@ func (o *recovery) open() (*mutable.Segment, error) {
 		if err := o.restore(seg, name, block); errors.Is(err, errPastEnd) {
 			continue
 		} else if errors.Is(err, vfs.ErrLocked) {
-			return nil, err // do not delete any files
+			return nil, err // the encryption key is unavailable, so keep all files
 		} else if err != nil {
 			o.err = errors.Join(o.err, fmt.Errorf("%s: %w", name, err))
 			continue
 		}
 		o.j.blocks, o.j.rows.number, o.j.old = block, number, []string{name}
 		for k := range block {
-			o.j.unsynced = append(o.j.unsynced, blockName(k)) // the last sync may have failed
+			// Fsync the block again, in case it was not synced before the restart.
+			o.j.unsynced = append(o.j.unsynced, blockName(k))
 		}
 		o.clear(names, name)
 		return seg, nil

@@ -38,7 +38,7 @@ func (s *watermarkFile) write(rows uint32) error {
 	binary.LittleEndian.PutUint32(b[:], rows)
 	binary.LittleEndian.PutUint32(b[4:], crc32c.Sum(b[:4]))
 	if _, err := s.file.Write(b[:]); err != nil {
-		s.close() // open truncates the partial entry
+		s.close() // reopening the file truncates any partially written entry
 		return err
 	}
 	s.rows.Store(rows)
@@ -94,9 +94,10 @@ func (s *watermarkFile) close() {
 // watermarkStep is the number of extra rows reserved by each watermark write.
 const watermarkStep = 1 << 18
 
-// AdvanceWatermark must be called by the ingesting goroutine before it publishes the first rows
-// rows. It writes about once per watermarkStep rows. A failed write is not retried until the next
-// step, so after a crash, rows that queries had seen may be briefly missing.
+// AdvanceWatermark records that queries may see up to the given number of rows. The ingesting
+// goroutine must call it before publishing those rows. It writes to disk about once per
+// watermarkStep rows. A failed write is not retried until the next step, so after a crash, rows
+// that queries had seen may be briefly missing.
 func (j *Journal) AdvanceWatermark(rows uint32) error {
 	s := &j.watermark
 	if rows <= s.rows.Load() {
@@ -119,8 +120,9 @@ func ReadWatermark(fsys vfs.FS, dir string) uint32 {
 // replica, so IsFile excludes it from copies of the journal.
 const unknownWatermarkName = "shown.unknown"
 
-// SetWatermarkUnknown records whether queries may have seen any number of rows, as after a disk
-// loss. Only setting the flag is fsynced, because a stale flag merely delays queries.
+// SetWatermarkUnknown sets or clears a flag that means the server no longer knows how many rows
+// queries have seen, for example after a disk loss. Clearing the flag is not fsynced, because a
+// stale flag merely delays queries.
 func (j *Journal) SetWatermarkUnknown(unknown bool) error {
 	path := j.path(unknownWatermarkName)
 	if !unknown {

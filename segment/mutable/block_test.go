@@ -47,8 +47,8 @@ func onlyColumn(t testing.TB, v segment.Segment) segment.Column {
 	return c
 }
 
-// TestBlocksWithRisingIDs covers rebased IDs, which result from increasing, repeated values such as
-// timestamps.
+// TestBlocksWithRisingIDs covers blocks that store dictionary IDs relative to a nonzero base. Such
+// blocks result from increasing, repeated values such as timestamps.
 func TestBlocksWithRisingIDs(t *testing.T) {
 	f := func(typ schema.Type, value func(i int) column.Value) {
 		t.Helper()
@@ -67,7 +67,8 @@ func TestBlocksWithRisingIDs(t *testing.T) {
 	f(schema.Text, func(i int) column.Value { return column.TextValue(fmt.Sprintf("t%07d", i/55)) })
 }
 
-// TestViewDoesNotSeeLaterValues checks that a dictionary ends where its view does.
+// TestViewDoesNotSeeLaterValues checks that a view's dictionary excludes values appended after the
+// view was taken.
 func TestViewDoesNotSeeLaterValues(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Text}, schema.IndexingConfig{Dictionary: []string{"c"}})
 	text := func(i int) column.Value { return column.TextValue(fmt.Sprint("v", i)) }
@@ -113,7 +114,8 @@ func TestNullsBeyondTheView(t *testing.T) {
 func TestDictionaryOfOneBigBlock(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Int64}, schema.IndexingConfig{})
 	const distinct = 32_000
-	// The second block adds a few, so that all together exceed half a block.
+	// Each later block adds a few new values, so that the dictionary grows beyond half a block's
+	// row count.
 	fill(t, s, schema.Int64, 3*segment.BlockRows, func(i int) column.Value {
 		return column.IntValue(schema.Int64, int64(i%distinct+i/segment.BlockRows*1000))
 	})
@@ -191,7 +193,8 @@ func TestConcurrentDictionaryLookup(t *testing.T) {
 	wg.Wait()
 }
 
-// probeAll looks up the values of a view and those that are just being added.
+// probeAll takes a view and checks that dictionary lookups find its latest values, but not the
+// values that the writer is adding concurrently.
 func probeAll(t *testing.T, s *Segment) {
 	v := s.Snapshot()
 	defer v.Release()

@@ -71,8 +71,8 @@ func (c *chains) addBlock() {
 	c.links.Store(&links)
 }
 
-// appendRows appends the rows below end with an id, the newest first. It gives
-// up after limit rows and returns false.
+// appendRows appends the rows before end that have the given ID, newest first. It gives up and
+// returns false after limit rows.
 func (c *chains) appendRows(id, end uint32, limit int, dst []uint32) ([]uint32, bool) {
 	head, before := uint32(0), len(dst)
 	if heads := *c.heads.Load(); int(id) < len(heads) {
@@ -93,7 +93,7 @@ func (c *chains) appendRows(id, end uint32, limit int, dst []uint32) ([]uint32, 
 	return dst, true
 }
 
-// countRows counts the rows below end with an id, and gives up after limit.
+// countRows counts the rows before end that have the given ID. It gives up after limit rows.
 func (c *chains) countRows(id, end uint32, limit int) (int, bool) {
 	head, n := uint32(0), 0
 	if heads := *c.heads.Load(); int(id) < len(heads) {

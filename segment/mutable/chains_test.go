@@ -16,7 +16,8 @@ import (
 
 func inverting() schema.IndexingConfig { return schema.IndexingConfig{Inverted: []string{"c"}} }
 
-// TestChains covers posting lists followed by chains, NULLs, and a chain that exceeds walkLimit.
+// TestChains covers an inverted index that switches from posting lists to per-ID linked lists
+// (chains), including NULLs and a chain longer than walkLimit.
 func TestChains(t *testing.T) {
 	testutil.Slow(t)
 	f := func(name string, value func(i int) column.Value) {

@@ -97,8 +97,8 @@ const gatherRows = 512
 // gatherPool holds row buffers, which would otherwise escape to the heap through interface calls.
 var gatherPool = sync.Pool{New: func() any { return new([gatherRows]uint32) }}
 
-// gather calls f for runs of documents within one block, given as rows of the
-// block; at is the index of the first in docs.
+// gather splits docs by block and calls f for each batch, passing block-relative row numbers. The
+// argument at is the batch's start index in docs.
 func (c *Column) gather(docs []uint32, f func(p *part, rows []uint32, at int)) {
 	rows := gatherPool.Get().(*[gatherRows]uint32)
 	defer gatherPool.Put(rows)
@@ -291,7 +291,8 @@ func (c *Column) Zones() *segment.Zones {
 	return c.zones
 }
 
-// collectZones gathers the bounds of the blocks, nil if one has none.
+// collectZones builds a zone map from the min and max of each block. It returns nil if any block
+// lacks them.
 func (c *Column) collectZones() *segment.Zones {
 	z := &segment.Zones{}
 	floats := c.st.typ.Kind() == schema.KindFloat32 || c.st.typ.Kind() == schema.KindFloat64

@@ -26,8 +26,8 @@ type columnWriter struct {
 	ids16 []uint16 // IDs of the open block; only one of ids16 and ids32 is in use
 	ids32 []uint32
 
-	// chains index the rows of blocks that have too many ids for postings, nil
-	// until there is such a block.
+	// chains is the inverted index for blocks with too many distinct IDs for posting lists. It is
+	// nil until the column has such a block.
 	chains *chains
 
 	known []uint32  // maps input IDs to dictionary ID + 1; see translate
@@ -63,7 +63,7 @@ type columnState struct {
 	pure   bool
 	nulls  uint32
 	zone   *zone   // min and max of the open block, if it holds raw numbers
-	chains *chains // nil while all closed blocks have postings
+	chains *chains // nil as long as all closed blocks have posting lists
 }
 
 // newColumnWriter rejects the same configurations as the segment builder, so that consumed rows can
@@ -113,9 +113,9 @@ func (w *columnWriter) wantsDictionary() bool {
 	return w.typ.ID != schema.TypeJSON && w.typ.ID != schema.TypeJSONB && w.typ.ID != schema.TypeBytea
 }
 
-// newDict returns a dictionary for a type, nil for kinds that are always kept
-// raw: floats and decimals, whose equal values need not be the same bits, and
-// lists and intervals.
+// newDict returns an empty dictionary for a type, or nil if the type is never dictionary-encoded.
+// That applies to lists and intervals, and to floats and decimals because equal values can have
+// different bit patterns.
 func newDict(t schema.Type) dictWriter {
 	switch t.Kind() {
 	case schema.KindBool:
@@ -376,9 +376,10 @@ func idBounds(ids []uint32) (lo, hi uint32) {
 // maxDictBytes is the dictionary size beyond which a column switches to raw encoding.
 const maxDictBytes = 256 << 20
 
-// warmUpBlocks is the number of blocks over which storage.warmsUp lowers the allowed share of new
-// values from all to half. In the first blocks, most values of a column such as a user ID are new even
-// though they repeat later. Unique values still lose their dictionary after one block.
+// warmUpBlocks is the length of the warm-up period that storage.warmsUp enables. A column stops
+// using its dictionary when too many values in a block are new, and during warm-up that threshold
+// falls from 100% to 50%. This helps columns such as user IDs, whose values are mostly new at first
+// but repeat later. A column of unique values still loses its dictionary after one block.
 const warmUpBlocks = 16
 
 // chooseEncoding switches to raw encoding if more than half of the last block's values were new, or
@@ -434,7 +435,7 @@ func (w *columnWriter) state() columnState {
 // partBytes is the approximate overhead of a closed part.
 const partBytes = 256
 
-// heldBytes is the memory of the column.
+// heldBytes returns the column's memory usage.
 func (w *columnWriter) heldBytes() int64 {
 	n := w.closedBytes + int64(len(w.closed))*partBytes + int64(cap(w.ids16))*2 + int64(cap(w.ids32))*4
 	n += int64(cap(w.nulls))*8 + int64(cap(w.closed))*8 + w.chains.bytes()

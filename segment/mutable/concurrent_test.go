@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// digest reads all of a view and folds it into one number.
+// digest returns a hash of all data in a view.
 func digest(t *testing.T, v segment.Segment) uint64 {
 	h := fnv.New64a()
 	var vec column.Vector

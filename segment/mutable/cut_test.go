@@ -16,8 +16,8 @@ import (
 
 var seeds = flag.Uint64("seeds", 2, "random tables that are cut and restored")
 
-// A cut segment must seal to the same bytes as the original did at that position, and again after
-// the remaining rows are appended.
+// A segment truncated by Cut must produce the same sealed file as the original segment did at that
+// position. The files must also match after the remaining rows are appended to both.
 func TestCutEqualsEarlier(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 1, *seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

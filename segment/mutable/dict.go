@@ -58,7 +58,8 @@ func (d *dictView) Sorted() bool { return false }
 // Values implements segment.Dictionary.
 func (d *dictView) Values() *segment.Values { return d.all }
 
-// LowerBound implements segment.Dictionary; it has no meaning here.
+// LowerBound implements segment.Dictionary. The result is meaningless because this dictionary is
+// unsorted.
 func (d *dictView) LowerBound(column.Value) uint32 { return uint32(d.values.N) }
 
 // Lookup implements segment.Dictionary.

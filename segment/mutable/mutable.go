@@ -56,7 +56,7 @@ type Config struct {
 	Partition   uint32
 	FirstSeq    uint64
 	StartOffset string
-	// CreatedMicros is chosen by the proposer of the segment.
+	// CreatedMicros is the creation time, as chosen by the node that proposed creating the segment.
 	CreatedMicros int64
 	// TimeColumn is the id of the table's time column. Zero means the one that
 	// the table's config names, if any.
@@ -70,8 +70,8 @@ type Config struct {
 type Commit struct {
 	// NextOffset is the stream offset after the last consumed record.
 	NextOffset string
-	// Mark fingerprints the last record, to detect replacement of a stream that has no identity. ""
-	// keeps the previous mark.
+	// Mark is a fingerprint of the last record. It is used to detect that the stream was recreated
+	// if the stream has no unique ID. An empty string keeps the previous mark.
 	Mark string
 	// Records counts consumed stream records, and Rejected counts rejected ones.
 	Records, Rejected uint64
@@ -79,8 +79,8 @@ type Commit struct {
 	Errors []segment.RowError
 	// Marks maps stream positions to rows; see MarkDue.
 	Marks []segment.SeqMark
-	// MaxEventMicros and MaxArrivalMicros are the latest event time and stream
-	// timestamp in the commit, 0 if unknown; they give the freshness.
+	// MaxEventMicros and MaxArrivalMicros are the latest event time and stream timestamp in the
+	// commit, or 0 if unknown. They are used to measure data freshness.
 	MaxEventMicros, MaxArrivalMicros int64
 }
 
@@ -96,8 +96,8 @@ type Stats struct {
 	Sealed             bool
 }
 
-// Segment is a consuming segment. Append, Commit and Seal belong to one
-// goroutine; all other methods are safe for concurrent use.
+// Segment is a consuming segment. Append, Commit and Seal must be called from a single goroutine.
+// All other methods are safe for concurrent use.
 type Segment struct {
 	cfg     Config
 	growth  *segment.Identity
@@ -249,13 +249,14 @@ func (s *Segment) appendParallel(cols []column.Encoded, from, n, at int) {
 	}
 	g.Run(func() error { work(s.scratch); return nil })
 	if err := g.Wait(); err != nil {
-		// The columns now differ in length. An error would let the caller append again.
+		// The columns now differ in length, so the segment is unusable. Panic, because a caller
+		// that received an error might append again.
 		panic(err)
 	}
 }
 
-// growScratch sizes scratch for n rows, or for a full block if they close one, which keeps small
-// segments small.
+// growScratch sizes the scratch buffer for appending n rows. To save memory in small segments, it
+// allocates a full block's worth only if the rows complete a block.
 func (s *Segment) growScratch(n int) {
 	if uint64(s.rows%segment.BlockRows)+uint64(n) >= segment.BlockRows {
 		n = segment.BlockRows
@@ -306,9 +307,10 @@ func (s *Segment) Commit(c Commit) error {
 	return nil
 }
 
-// MarkDue returns the first block boundary after seq in a segment that starts at first. The next
-// record from there on gets a SeqMark. Marks thus do not depend on batch sizes, and consuming the
-// same records again yields the same segment.
+// MarkDue returns the sequence number at which the next SeqMark (a mapping from a stream position
+// to a row) is due. That is the first block boundary after seq, in a segment whose first sequence
+// number is first. The first record at or after the boundary gets the mark. Marks thus do not
+// depend on batch sizes, and consuming the same records again yields the same segment.
 func MarkDue(first, seq uint64) uint64 {
 	return seq + segment.BlockRows - (seq-first)%segment.BlockRows
 }
@@ -316,7 +318,7 @@ func MarkDue(first, seq uint64) uint64 {
 // LastMark returns the latest mark.
 func (s *Segment) LastMark() segment.SeqMark { return s.marks[len(s.marks)-1] }
 
-// publish builds the successor of prev.
+// publish returns the state that results from applying commit c to prev.
 func (s *Segment) publish(prev *state, c Commit) *state {
 	st := &state{
 		seg:        s,
@@ -353,8 +355,8 @@ func (s *Segment) Seal() {
 // Rows returns the number of published rows.
 func (s *Segment) Rows() uint32 { return s.state.Load().rows }
 
-// Oldest returns the time of the oldest published row, as segment.Metadata.MinTime has
-// it; ok is false when no row has one.
+// Oldest returns the time of the oldest published row, in the units of segment.Metadata.MinTime. ok
+// is false if no row has a time.
 func (s *Segment) Oldest() (at int64, ok bool) {
 	st := s.state.Load()
 	fields := s.cfg.Table.Schema.Fields

@@ -141,7 +141,8 @@ func demoTable() *schema.Table {
 	}
 }
 
-// demoBatch returns rows first, first+1, …, whose values follow from their number.
+// demoBatch returns consecutive rows starting at row number first. Each row's values are derived
+// from its number.
 func demoBatch(first, n int) *column.Batch {
 	b := &column.Batch{N: n}
 	for _, f := range demoTable().Schema.Fields {
@@ -355,7 +356,7 @@ func TestEncodingFollowsCardinality(t *testing.T) {
 	f(3, true, false)
 	f(4, false, false) // unique times
 	f(5, false, false) // floats are always raw
-	f(6, false, false) // lists too
+	f(6, false, false) // lists are always raw
 }
 
 func TestTimeRangeOfInfiniteDates(t *testing.T) {

@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// naive keeps rows as plain vectors: the reference for a segment.
+// naive is the reference implementation that tests compare a segment with. It stores rows as plain
+// vectors.
 type naive struct{ cols []*column.Vector }
 
 func newNaive(s *schema.Schema) *naive {
@@ -30,7 +31,7 @@ func (n *naive) append(b *column.Batch) {
 	}
 }
 
-// generator makes values of one column.
+// generator generates the values of one column.
 type generator struct {
 	typ      schema.Type
 	distinct int // number of different values, 0 for nearly all different

@@ -41,8 +41,8 @@ type values interface {
 	read(from, n int, dst *column.Vector)
 	// gather appends the values of rows docs[i]-base to dst.
 	gather(docs []uint32, base uint32, dst *column.Vector)
-	// match sets bit i of dst (i < n) when the value of row from+i lies in r
-	// and clears it otherwise; false means that the kind has no ranges.
+	// match sets bit i of dst, for each i < n, to whether the value of row from+i is in r. It
+	// returns false if the type does not support range matching.
 	match(from uint32, n int, r segment.ValueRange, dst column.Bitmap) bool
 }
 
@@ -56,8 +56,8 @@ func (p *part) isNull(row int) bool {
 	return p.nulls != nil && p.nullWord(row>>6)>>(uint(row)&63)&1 != 0
 }
 
-// setNulls marks the NULLs among rows [from, from+n) of the block in dst,
-// whose row at is the first of them.
+// setNulls copies the NULL flags of the block's rows [from, from+n) to dst, starting at row index
+// at.
 func (p *part) setNulls(from, n int, dst *column.Vector, at int) {
 	if p.nulls == nil {
 		return
@@ -133,7 +133,7 @@ func (ids openIDs32) Match(from uint32, n int, set segment.IDSet, dst column.Bit
 	matchOpen(ids[from:][:n], set, dst)
 }
 
-// matchOpen tests ids word by word.
+// matchOpen matches the unpacked IDs of an open block, producing one bitmap word at a time.
 func matchOpen[T uint16 | uint32](ids []T, set segment.IDSet, dst column.Bitmap) {
 	w := 0
 	if set.Bits == nil {
@@ -227,7 +227,8 @@ func (p packedIDs) rebase(ids []uint32) {
 	}
 }
 
-// Match implements encoding.IDs. It rebases the set instead of each ID.
+// Match implements encoding.IDs. It shifts the ID set by the block's base once, instead of adding
+// the base to every stored ID.
 func (p packedIDs) Match(from uint32, n int, set segment.IDSet, dst column.Bitmap) {
 	switch {
 	case p.base == 0:

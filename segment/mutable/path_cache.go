@@ -23,7 +23,8 @@ const (
 	missing = segment.NumJSONTypes
 )
 
-// A path has one writer per JSON type other than object, followed by these.
+// Indexes into cachedPath.writers. The first writers correspond to the JSON types other than
+// object. Two more store each number as a float and a decimal scale.
 const (
 	floatsWriter = segment.JSONObject + iota
 	scalesWriter
@@ -50,7 +51,8 @@ type cachedPath struct {
 	counts  [missing + 1]uint32
 	writers [numWriters]*columnWriter // nil until the type occurs
 	held    int64
-	// numberRows is the length of the floats and scales. They stop growing when inexact is set.
+	// numberRows is the row count of the float and scale sub-columns. They stop growing once
+	// inexact is set, which happens if a number cannot be stored exactly in that form.
 	numberRows int
 	inexact    bool
 	// broken is true after an eviction, an incomplete append, or a value that cannot be stored.
@@ -161,14 +163,15 @@ func (v viewPaths) Stats(ctx context.Context, seg segment.Segment, limit int) ([
 	return shred.TextStats(ctx, seg, v.st.cols[v.i].id, limit)
 }
 
-// snapshot returns a reader of the first rows of w, of which present are not NULL.
+// snapshot returns a reader for a prefix of the sub-column w. rows is the length of the prefix, and
+// present is its number of non-NULL values.
 func (p *cachedPath) snapshot(w *columnWriter, rows, present uint32) *Column {
 	st := w.state()
 	if int(rows) == len(p.types) {
 		return newColumn(&st, rows)
 	}
-	// A newer view has advanced the cache. As in a masked segment, the dictionary and the bounds
-	// then cover values that no visible row has.
+	// A query on a newer view has already extracted more rows. The dictionary and the min/max
+	// bounds may therefore include values that this view cannot see.
 	st.nulls = rows - present
 	if int(rows) < len(st.closed)*segment.BlockRows { // posting lists would include invisible rows
 		info := *st.columnInfo
@@ -181,7 +184,7 @@ func (p *cachedPath) snapshot(w *columnWriter, rows, present uint32) *Column {
 
 // catchUp extracts the path from the rows of docs that are not cached yet.
 func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache) error {
-	defer runtime.KeepAlive(docs) // closed blocks may be mapped
+	defer runtime.KeepAlive(docs) // keep memory-mapped blocks from being unmapped
 	var batch column.Vector
 	var values [segment.JSONObject]column.Vector
 	for from := len(p.types); from < int(docs.rows) && !p.broken; from = len(p.types) {
@@ -191,7 +194,7 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 		if err := docs.Read(uint32(from), min(extractRows-from%extractRows, int(docs.rows)-from), &batch); err != nil {
 			return err
 		}
-		p.broken = true // stays set after a panic
+		p.broken = true // reset below, unless the extraction panics
 		ok := p.extract(docs.st.typ, &batch, &values)
 		for t := range segment.JSONObject {
 			ok = ok && (p.counts[t] == 0 || p.append(t, &values[t], from, len(p.types)) == nil)
@@ -239,8 +242,9 @@ func (p *cachedPath) extract(typ schema.Type, docs *column.Vector, values *[segm
 	return true
 }
 
-// appendNumbers extends the floats and scales to all extracted rows, and reports whether it could.
-// It reads the sub-columns, because any number of integers may precede the first fraction.
+// appendNumbers extends the float and scale sub-columns to cover all extracted rows, and reports
+// whether it succeeded. Those sub-columns start only when the first non-integer appears, so the
+// earlier integers have to be read back from their own sub-column.
 func (p *cachedPath) appendNumbers(scratch *[segment.JSONObject]column.Vector) bool {
 	for from := p.numberRows; from < len(p.types); from = p.numberRows {
 		to := min(from+extractRows-from%extractRows, len(p.types))
@@ -277,14 +281,17 @@ func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from, to 
 	scratch := scratches.Get().(*[segment.BlockRows]uint32)
 	defer scratches.Put(scratch)
 	if p.writers[t] == nil {
-		// Integers and floats get a range index, which only sealed segments have.
+		// Numeric paths get no inverted index. They use a range index, which exists only in sealed
+		// segments.
 		st := storage{dictionary: true, inverted: p.indexed && !values.Type.IsNumeric()}
 		w, err := newColumnWriter(&schema.Field{ID: p.firstID + uint32(t), Type: values.Type}, st)
 		if err != nil {
 			return err
 		}
 		w.storage.dictionary = false                // every type starts with a dictionary, but may abandon it
-		w.storage.warmsUp = t == segment.JSONString // a large dictionary here does not slow down ingestion
+		// Let strings keep their dictionary longer. Queries build this column, so a large
+		// dictionary does not slow down ingestion.
+		w.storage.warmsUp = t == segment.JSONString
 		nulls := column.New(w.typ, 0)
 		extendWithNulls(nulls, min(from, extractRows))
 		for at := 0; at < from; at += extractRows {

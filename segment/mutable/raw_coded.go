@@ -50,10 +50,10 @@ func appendBools(dst []byte, v []bool) []byte {
 	return dst
 }
 
-// pack returns the bytes of values.
+// pack serializes values.
 func (c *fixedCodec[T]) pack(v []T) []byte { return c.append(make([]byte, 0, len(v)*c.size), v) }
 
-// unpack returns the values of bytes.
+// unpack decodes the output of pack.
 func (c *fixedCodec[T]) unpack(buf []byte) []T {
 	out := make([]T, len(buf)/c.size)
 	for i := range out {

@@ -114,7 +114,7 @@ func (w *listWriter) append(v *column.Vector, from, n int) {
 	}
 	appendLists(vec, v, from, n)
 	w.bytes += vec.MemoryBytes()
-	// Views hold the old slice: it is copied, not overwritten.
+	// Copy the slice instead of overwriting it, because existing views still read it.
 	w.runs = append(append(make([]listRun, 0, keep+1), w.runs[:keep]...), listRun{first: first, vec: vec})
 	w.rows += n
 }

@@ -95,7 +95,7 @@ func (p *pagedValues) match(uint32, int, segment.ValueRange, column.Bitmap) bool
 func (p *pagedValues) put(w *frame.Writer) {
 	if !slices.ContainsFunc(p.full, func(page []byte) bool { return len(page) < pageBytes }) {
 		w.Uint(uint64(len(p.offsets) - 1))
-		w.Array(nil) // the part stores the null bitmap
+		w.Array(nil) // empty null bitmap; the enclosing part stores the real one
 		w.Array(encoding.Bytes(p.offsets))
 		w.Array(append(slices.Clip(p.full), p.last)...)
 		return
@@ -132,7 +132,8 @@ func readPages(r *frame.Reader, rows int, fresh bool) (*pagedValues, error) {
 	return p, r.Err()
 }
 
-// putDocuments is putVector for rows of a column that is kept in compressed pages.
+// putDocuments adds a vector to a frame like putVector does, for a column that is stored in
+// compressed pages.
 func putDocuments(w *frame.Writer, v *column.Vector) {
 	if len(v.Data) < pageBytes {
 		putVector(w, v)

@@ -35,7 +35,7 @@ func TestPages(t *testing.T) {
 			}
 			w.append(all, len(sizes), all.N-len(sizes))
 			closed, _ := w.close()
-			w.append(all, 1, 1) // the next block
+			w.append(all, 1, 1) // starting the next block must not affect existing readers
 			image := imageOf(closed)
 			stored, err := readImage(image)
 			if err != nil {

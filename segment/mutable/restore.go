@@ -28,8 +28,9 @@ func (v *View) Position() Position {
 	}
 }
 
-// Restore loads a new segment from the closed blocks, open-block rows and position of another. It
-// then behaves exactly like the original. After an error the segment is unusable.
+// Restore initializes a new segment from the saved state of another segment: its closed blocks, the
+// rows of its open block, and its stream position. The restored segment behaves exactly like the
+// original. After an error the segment is unusable.
 func (s *Segment) Restore(blocks []*Block, open []*column.Batch, at Position) error {
 	s.growScratch(segment.BlockRows)
 	for _, b := range blocks {

@@ -77,12 +77,12 @@ func (x *growingVectors) Nearest(s *segment.VectorSearch) (segment.VectorMatches
 
 // extend inserts the rows of a column that the index lacks, until the segment is sealed.
 func (x *growingVectors) extend(c *Column) error {
-	defer runtime.KeepAlive(c) // its blocks may be mapped
+	defer runtime.KeepAlive(c) // keep memory-mapped blocks from being unmapped
 	var rows column.Vector
 	for from := x.docs.Load(); from < c.rows && !x.seg.sealed.Load(); from = x.docs.Load() {
 		n := vectorStep
 		if from == 0 {
-			n = vectorStart // searches do not use the index yet
+			n = vectorStart // a large first batch is fine, because no search uses the index yet
 		}
 		if err := c.Read(from, min(n, int(c.rows-from)), &rows); err != nil {
 			return err

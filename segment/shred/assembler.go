@@ -10,8 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// assembler prints the values at one path of a directory. For each batch of rows it reads the shapes,
-// then the values that the shapes refer to, and then prints the rows. Shapes are untrusted.
+// assembler reconstructs the JSON text at one path of a shredded column. For each batch of rows, it
+// reads the shapes (the per-row lists of members), then the sub-column values that the shapes refer
+// to, and then prints the rows. Shapes come from the file and may be corrupt.
 type assembler struct {
 	dir  *Directory
 	seg  segment.Segment
@@ -23,7 +24,7 @@ type assembly struct {
 	docs   []uint32
 	shapes cursor
 	spans  [][]byte  // per row, the part of its shape that describes the root path
-	inputs []*cursor // by operation; opRare has the remainder
+	inputs []*cursor // indexed by shape operation; inputs[opRare] reads the remainder column
 	used   []uint16  // the operations whose inputs have rows
 
 	floats, scales cursor // for loadNumbers
@@ -35,7 +36,7 @@ var assemblies = sync.Pool{New: func() any { return new(assembly) }}
 type cursor struct {
 	docs    []uint32
 	values  column.Vector
-	isRange bool // values has all rows from the first to the last of docs
+	isRange bool // true if values also holds the rows between the listed docs
 	at      int
 }
 
@@ -195,7 +196,7 @@ func (w *assembly) request(op uint16, doc uint32) {
 // print appends the text of one row.
 func (a *assembler) print(w *assembly, dst, span []byte) (_ []byte, ok bool) {
 	var rare []byte
-	first := true // the next member starts an object
+	first := true // the next member is the first of its object, so it needs no comma
 	for i := 0; i < len(span); i += 2 {
 		op := binary.LittleEndian.Uint16(span[i:])
 		if op == opEnd {

@@ -24,8 +24,9 @@ func Supports(t schema.Type) bool { return t == schema.JSON || t == schema.JSONB
 type Directory struct {
 	// Shapes and Remainder are column ids. Remainder is 0 if every member has a path in Paths.
 	Shapes, Remainder uint32
-	// Verbatim is the id of the column if it has the type json, and otherwise 0. Such a column keeps
-	// its text, so it has no shapes, no remainder and no sub-columns for the root.
+	// Verbatim is the column's own id if its type is json rather than jsonb, and 0 otherwise. A
+	// json column stores its original text, so it needs no shapes, no remainder and no sub-columns
+	// for the root.
 	Verbatim uint32
 	// Paths is a tree in preorder, with the root first.
 	Paths []Path
@@ -33,11 +34,12 @@ type Directory struct {
 
 var _ segment.JSONPaths = (*Directory)(nil)
 
-// Path is a node of a Directory. No value of the path is in the remainder.
+// Path is a JSON path that has its own sub-columns. Its values are never stored in the remainder
+// column.
 type Path struct {
 	segment.JSONPath
 	end   int    // the index after the last descendant
-	label []byte // `"key": `
+	label []byte // the text printed before the value: `"key": `
 }
 
 // Add appends a path of depth keys below the latest path of depth-1 keys. It returns nil if there is
@@ -81,7 +83,7 @@ func (d *Directory) descend(keys []string) (at int, rest []string) {
 	return at, keys
 }
 
-// hasRemainder reports whether a path may have members that are not listed.
+// hasRemainder reports whether objects at the given path may have members that are not in d.Paths.
 func (d *Directory) hasRemainder(at int) bool {
 	return (d.Remainder != 0 || d.Verbatim != 0) && d.Paths[at].Counts[segment.JSONObject] > 0
 }
@@ -173,7 +175,8 @@ func splitOp(op uint16) (path int, t segment.JSONType) {
 	return int(op>>3) - 1, segment.JSONType(op & 7)
 }
 
-// rareMember is an entry of the remainder.
+// rareMember is an object member whose path has no sub-column. It is stored in the remainder
+// column.
 type rareMember struct {
 	parent     uint64 // index of the path of the enclosing object
 	continues  bool   // the member belongs to the same run as the previous entry

@@ -11,7 +11,8 @@ import (
 // batchRows is the number of rows that are processed at a time.
 const batchRows = 2048
 
-// OpenText is segment.JSONPaths.Open for column id, which stores whole documents.
+// OpenText returns a reader for a JSON path in column id, which stores whole documents instead of
+// sub-columns. See segment.JSONPaths.Open.
 func OpenText(seg segment.Segment, id uint32, keys []string) segment.JSONReader {
 	find := Find
 	if seg.Metadata().Column(id).Type == schema.JSON {

@@ -50,7 +50,8 @@ func mergeNumbers(integers, others *SubColumn) (floats, scales *SubColumn) {
 	return &SubColumn{Rows: rows, Values: f}, &SubColumn{Rows: rows, Values: s}
 }
 
-// isRepetitive reports whether numbers repeat enough for their text to be a cheap dictionary.
+// isRepetitive reports whether numbers repeat so often that their text is cheap to store with
+// dictionary encoding.
 func isRepetitive(numbers []float64) bool {
 	const minRepeats = 8
 	limit, seen := len(numbers)/minRepeats, map[float64]struct{}{}
@@ -63,7 +64,8 @@ func isRepetitive(numbers []float64) bool {
 // OmitsText reports whether the JSONNumber values of p are stored only as floats and scales.
 func (p *Path) OmitsText() bool { return p.Floats != 0 && p.Columns[segment.JSONNumber] == 0 }
 
-// loadNumbers is cursor.load for the JSONNumber values of a path that omits their text.
+// loadNumbers fills a cursor with the text of a path's JSONNumber values, for a path that stores
+// them only as floats and scales.
 func (w *assembly) loadNumbers(c *cursor, seg segment.Segment, p *Path, sequential bool) error {
 	w.floats.docs, w.scales.docs = c.docs, c.docs
 	if err := cmp.Or(w.floats.load(seg, p.Floats, sequential), w.scales.load(seg, p.Scales, sequential)); err != nil {

@@ -35,7 +35,8 @@ func TestParseNumber(t *testing.T) {
 	}
 }
 
-// The first fraction follows a block of integers, and the last number has no exact float.
+// TestFloatsAndScales checks the float and scale sub-columns when the first non-integer arrives
+// after a full block of integers, and when a number has no exact float representation.
 func TestFloatsAndScales(t *testing.T) {
 	docs, keys := make([]string, segment.BlockRows+3000), []string{"a"}
 	for i := range docs {

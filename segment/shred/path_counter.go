@@ -53,7 +53,7 @@ func (c *pathCounter) child(n *pathNode, key []byte) *pathNode {
 	return child
 }
 
-// path is child for a whole path.
+// path finds or adds the node for the given key path. It returns nil if a limit is reached.
 func (c *pathCounter) path(keys []string) *pathNode {
 	n := c.nodes[0]
 	for i := 0; i < len(keys) && n != nil; i++ {
@@ -140,7 +140,8 @@ func (d *Directory) Stats(ctx context.Context, seg segment.Segment, limit int) (
 	return c.stats(), err
 }
 
-// TextStats is segment.JSONPaths.Stats for column id, which stores whole documents.
+// TextStats computes path statistics for column id, which stores whole documents instead of
+// sub-columns. See segment.JSONPaths.Stats.
 func TextStats(ctx context.Context, seg segment.Segment, id uint32, limit int) ([]segment.JSONPath, error) {
 	c, t := newPathCounter(limit), seg.Metadata().Column(id).Type
 	err := eachRow(ctx, seg, id, func(doc []byte) error {

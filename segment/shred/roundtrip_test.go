@@ -135,7 +135,7 @@ func valuesAt(docs, keys []string) []string {
 	for i := range out {
 		for _, key := range keys {
 			var members map[string]json.RawMessage
-			_ = json.Unmarshal([]byte(out[i]), &members) // other values have no members
+			_ = json.Unmarshal([]byte(out[i]), &members) // fails for non-objects, which have no members
 			out[i] = string(members[key])
 		}
 	}
@@ -308,7 +308,8 @@ func TestSeveralBlocks(t *testing.T) {
 func TestConsumingPathIndex(t *testing.T) {
 	indexed := *table
 	indexed.Config = &schema.TableConfig{Indexing: schema.IndexingConfig{JSONPaths: map[string][]string{"doc": {"$.a"}}}}
-	for _, distinct := range []int{3, 500, 40_000} { // bitmaps, row lists and chains
+	// These cardinalities make the inverted index use bitmaps, row arrays and linked lists.
+	for _, distinct := range []int{3, 500, 40_000} {
 		const first = 2000
 		docs := make([]string, 2*segment.BlockRows+100)
 		for i := range docs[first:] {
@@ -412,7 +413,8 @@ func TestCorruptShapesDoNotPanic(t *testing.T) {
 	}
 }
 
-// The refresh task would rewrite a segment forever if a new file had bounds.
+// A jsonb column in the shredded format must have no min/max bounds. Bounds identify a file in an
+// older format, so the refresh task would otherwise rewrite the segment forever.
 func TestOnlyOlderFormatsHaveBounds(t *testing.T) {
 	for _, n := range []int{1, 5, 100} {
 		for _, format := range []uint32{segment.FormatShredded - 1, segment.FormatShredded} {

@@ -229,7 +229,9 @@ func (s *splitter) finish(firstID uint32, yield func()) (columns []*SubColumn) {
 		if floats, scales := mergeNumbers(n.columns[segment.JSONInt], n.columns[segment.JSONNumber]); floats != nil {
 			floats.Path, floats.Name, scales.Name = p, prefix+"float", prefix+"scale"
 			p.Floats, p.Scales = add(floats), add(scales)
-			// A json column cannot assemble the text, and an index needs it for @> and ->>.
+			// Drop the text of the numbers if the floats and scales can replace it. The text stays
+			// for json columns, which do not reassemble values, and for indexed (forced) paths,
+			// whose index needs it for @> and ->>.
 			forced := slices.ContainsFunc(s.forced, func(keys []string) bool { return slices.Equal(keys, p.Keys) })
 			if s.dir.Verbatim == 0 && !forced && !isRepetitive(floats.Values.Float64s) {
 				p.Counts[segment.JSONNumber] = uint32(len(n.columns[segment.JSONNumber].Rows))

@@ -13,7 +13,8 @@ import (
 // are copies of frequent values. This file finds them with package jsontext, as the SQL operators do,
 // so that both agree on every input.
 
-// FindVerbatim is Find for the text of a json column. The last duplicate of a key wins.
+// FindVerbatim returns the text of the value at a path, like Find, but accepts the non-canonical
+// text of a json column. If a key is duplicated, the last occurrence wins.
 func FindVerbatim(doc []byte, keys []string) []byte {
 	doc = bytes.TrimSpace(doc)
 	for _, key := range keys {
@@ -66,8 +67,8 @@ func (w *verbatimWalker) value(n *pathNode, text []byte) {
 	w.stack = w.stack[:start]
 }
 
-// Copy is Split for json column id, which keeps its text. It returns a nil Directory if no path is
-// frequent.
+// Copy copies the values at frequent paths of json column id into sub-columns. Unlike with Split,
+// the column keeps its original text. Copy returns a nil Directory if no path is frequent.
 func Copy(docs *column.Vector, nulls column.Bitmap, id, firstID uint32, yield func()) (*Directory, []*SubColumn) {
 	s := splitter{dir: &Directory{Verbatim: id}}
 	if s.addPaths(selectPaths(schema.JSON, docs, nulls, nil)); len(s.nodes) == 1 {

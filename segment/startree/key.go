@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// maxKeyBits is the most bits that the ids of all dimensions may take together.
+// maxKeyBits is the maximum combined width of the dictionary ids of all dimensions.
 const maxKeyBits = 128
 
 // key packs a record's dimension IDs with the first dimension in the highest bits, so that keys
@@ -28,7 +28,7 @@ type field struct{ shift, width uint }
 // layout places dimensions in keys.
 type layout struct {
 	fields []field
-	bits   uint // of all fields
+	bits   uint // total width of all fields
 }
 
 // newLayout returns false when the dimensions do not fit.
@@ -53,7 +53,7 @@ func (f field) get(k key) uint32 {
 	return uint32(x & (1<<f.width - 1))
 }
 
-// put adds the id of a dimension whose bits are zero.
+// put stores a dimension's id in a key. The dimension's bits in the key must be zero.
 func (f field) put(k *key, id uint32) {
 	x := uint64(id)
 	if f.shift >= 64 {

@@ -27,8 +27,8 @@ type Dimension struct {
 	NoStar bool
 }
 
-// values returns the number of ids, NULL included if it occurs: its id is
-// Cardinality.
+// values returns the number of distinct ids. If the dimension has NULLs, they count as one more id,
+// equal to Cardinality.
 func (d *Dimension) values() int {
 	if d.Nulls != nil {
 		return d.Cardinality + 1
@@ -49,7 +49,8 @@ type Shape struct {
 	RowRecord []uint32
 	// Steps describe how to compute the aggregated records from earlier records.
 	Steps []Step
-	// Base is the number of base records, which are the first.
+	// Base is the number of base records: the distinct dimension tuples, which precede the
+	// aggregated records.
 	Base int
 
 	dims   []Dimension
@@ -72,9 +73,9 @@ func (s *Shape) Records() int { return len(s.keys) }
 // Nodes returns the number of nodes.
 func (s *Shape) Nodes() int { return len(s.nodes) }
 
-// IDs returns the id of each record in dimension d: 0 for NULL and where the
-// record is aggregated over it. nulls are the records that are NULL, nil if
-// there is none.
+// IDs returns each record's dictionary id in dimension d. The id is 0 if the value is NULL or the
+// record aggregates over that dimension. nulls marks the NULL records, and is nil if there are
+// none.
 func (s *Shape) IDs(d int) (ids []uint32, nulls column.Bitmap) {
 	ids = make([]uint32, len(s.keys))
 	null := uint32(s.dims[d].Cardinality)
@@ -160,7 +161,8 @@ func (b *builder) split(n, depth int) {
 	for c := first; c <= last; c++ {
 		b.split(c, depth+1)
 	}
-	// A star child aggregates the same rows, and so does an only child.
+	// A star child or an only child covers the same rows as this node, so reuse its aggregate
+	// record.
 	if starred || kids == 1 {
 		b.nodes[n].total = b.nodes[last].total
 		return

@@ -121,7 +121,8 @@ func randomSelection(rng *rand.Rand, dims []Dimension) segment.StarTreeSelection
 	return sel
 }
 
-// want counts the passing rows per combination of the needed dimensions.
+// want computes the expected result from the input rows: the number of rows that pass the filters,
+// grouped by the Needed dimensions.
 func want(dims []Dimension, rows int, sel *segment.StarTreeSelection) map[string]int {
 	out := map[string]int{}
 	for i := range rows {
@@ -170,7 +171,7 @@ func TestSelectMatchesRows(t *testing.T) {
 		dims := randomDims(rng, rows)
 		s := New(dims, rows, []int{1, 3, 50, 10_000}[rng.IntN(4)])
 		if s == nil {
-			continue // more than 128 bits
+			continue // the dimensions do not fit in a 128-bit key
 		}
 		nodes, n := openShape(t, s), counts(s)
 		for range 20 {

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// asOf resolves all keys at one instant of valid time.
+// asOf finds the event in effect for every key at one instant of valid time.
 func (r *resolver) asOf(at int64) (*result, error) {
 	a := &result{of: make([]sourceResult, len(r.sources))}
 	won, err := r.winners(At(at))

@@ -110,7 +110,7 @@ type joinMatches struct {
 }
 
 const (
-	probeBytes = 24 + 16 + 8 // including the gap and the key ID
+	probeBytes = 24 + 16 + 8 // memory per probe row: the probe, its gap span and its key ID
 	// The comparison budget is testsAtLeast plus testsPerRow for each event.
 	testsPerRow, testsAtLeast = 16, 1 << 24
 )
@@ -277,7 +277,9 @@ const probeBatchRows = 4096
 // read processes n events of one block, starting at document first. It decodes only events whose
 // key has an unresolved probe in a nearby time bucket.
 func (l *lookup) read(s *source, first uint32, n int) error {
-	near := uint64(math.MaxUint64) // gaps also depend on events in other buckets
+	// Use the time buckets to skip events only if the query needs no intervals. An event in any
+	// bucket can shorten a match's visible interval.
+	near := uint64(math.MaxUint64)
 	if l.gaps == nil {
 		z := s.times[first/segment.BlockRows].around(int(first%segment.BlockRows), n)
 		near = l.bits(z.first, z.end)

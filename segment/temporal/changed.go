@@ -62,7 +62,7 @@ func combined(a, b []Rows, keep func(inA, inB bool) bool) (out []Rows) {
 	return out
 }
 
-// reads returns the union of Seen and Except.
+// reads returns the rows that the query has to read: the union of q.Seen and q.Except.
 func (q *Query) reads() []Rows {
 	if q.Except == nil {
 		return q.Seen

@@ -22,7 +22,7 @@ type clipper struct {
 	// list holds the winners, newest source first. of maps a key to 1 + its index in list.
 	list []winner
 	of   []uint32
-	left []winner // buffer of beyond
+	left []winner // reusable result buffer for the beyond method
 	// known runs from the earliest end to the latest start of any event. Clipping cannot occur
 	// outside it.
 	known Span
@@ -31,8 +31,9 @@ type clipper struct {
 	starts, ends, seqs []int64
 }
 
-// clip shortens the intervals of the winners at an instant where newer events overlap them. It
-// moves the shortened events from won to the fragments of a.
+// clip computes the visible interval of each winner, the event in effect for a key at the given
+// instant. Where newer events overlap a winner, clip shortens its interval and moves it from won to
+// the fragments of the result a.
 //
 // Most visible intervals are short, so clip scans exponentially growing windows around the instant.
 // When few winners extend beyond the window, it finishes them with index lookups.
@@ -43,7 +44,7 @@ func (r *resolver) clip(at int64, won []column.Bitmap, a *result) error {
 	}
 	for reach := c.reach(); ; reach *= 8 {
 		span := Always
-		if at-reach < at && at+reach > at { // no overflow
+		if at-reach < at && at+reach > at { // the window bounds do not overflow
 			span = Span{at - reach, at + reach}
 		}
 		if err := c.within(span); err != nil {
@@ -134,7 +135,8 @@ func (c *clipper) reach() int64 {
 	return 1
 }
 
-// within clips the winners against the events in span.
+// within shortens the visible intervals of the winning events where newer events in span overlap
+// them.
 func (c *clipper) within(span Span) error {
 	// An event can clip only winners in its own source or an older one.
 	unions, at := make([]Span, len(c.r.sources)), len(c.list)
@@ -186,7 +188,8 @@ func (c *clipper) block(i, b int, w *window) error {
 	return c.end(i)
 }
 
-// end clips older winners against c.docs, which belong to source i.
+// end applies the events in c.docs, which belong to source i. Each shortens the visible interval of
+// its key's winning event if it is newer than that event and overlaps it.
 func (c *clipper) end(i int) error {
 	s := c.r.sources[i]
 	if err := c.read(s); err != nil {

@@ -35,7 +35,7 @@ func (c *cover) take(s Span, dst []Span) []Span {
 }
 
 func (c *cover) takeMore(s Span, dst []Span) []Span {
-	// Spans lo to hi touch s.
+	// Find the spans c.more[lo:hi] that overlap or are adjacent to s.
 	lo := c.find(s.From)
 	hi, at, whole := lo, s.From, s
 	for ; hi < len(c.more) && c.more[hi].From <= s.To; hi++ {

@@ -37,7 +37,8 @@ func (c *coverSet) spans(l spanList) []Span {
 	return c.chunks[l.place>>32][uint32(l.place):][: l.n : 1<<l.class]
 }
 
-// take is cover.take for the cover of a key.
+// take adds a span to a key's covered intervals and returns the parts that were not covered before.
+// See cover.take.
 func (c *coverSet) take(key uint32, s Span, dst []Span) []Span {
 	at := &c.keys[key]
 	if at.From <= at.To {

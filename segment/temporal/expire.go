@@ -38,7 +38,7 @@ func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []Reta
 		return nil, err
 	}
 	f := collector{r: r, kept: kept, expired: make([]*roaring.Bitmap, len(r.sources)), keys: make([]column.Bitmap, len(kept))}
-	at := make([]int, len(r.sources)) // the segment of each source
+	at := make([]int, len(r.sources)) // index in segs of each source
 	for i, s := range r.sources {
 		f.expired[i] = roaring.New()
 		at[i] = slices.IndexFunc(segs, func(seg segment.Segment) bool { return bare(seg) == s.seg })
@@ -95,7 +95,9 @@ type collector struct {
 	keys    []column.Bitmap   // per retained range; nil for all keys
 	expired []*roaring.Bitmap // by source
 
-	stays, firm []bool // per event of the current key: stays if retained, firm if dropDeletes must keep it
+	// These flags are indexed by the events of the current key. stays marks the retained events,
+	// and firm marks the events that dropDeletes must not expire.
+	stays, firm []bool
 	parts       []Span
 }
 
@@ -150,7 +152,8 @@ func (f *collector) span(e *event) Span {
 	return Span{e.from, e.to}
 }
 
-// decide retains each event that is the newest in state for some instant of k.Valid.
+// decide retains the events that are in effect at some instant of k.Valid when only the rows in
+// state are visible.
 func (f *collector) decide(events []event, state []Rows, k *RetainedRange) {
 	var c cover
 	for i, e := range slices.Backward(events) {

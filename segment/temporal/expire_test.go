@@ -18,7 +18,7 @@ import (
 type retention struct {
 	*history
 	horizon uint64
-	since   int64 // valid time
+	since   int64 // earliest retained valid time
 	pins    []uint64
 	// held is a key under legal hold for commits from through to, or -1.
 	held     int

@@ -126,8 +126,9 @@ func (f *fold) assign(from, to int64, owner int, commit uint64) {
 	f.cells = slices.Replace(f.cells, lo, hi, f.buf...)
 }
 
-// extendBack returns the start of the cell of an event that ends at from, or from if there is none.
-// In a FORWARD table, deleting an observation extends the previous one.
+// extendBack looks for a timeline cell that belongs to event and ends at the time from. It returns
+// the cell's start, or from if there is no such cell. It is needed in FORWARD tables, where
+// deleting an observation extends the previous one.
 func (f *fold) extendBack(from int64, event int) int64 {
 	i := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to >= from })
 	if i < len(f.cells) && f.cells[i].to == from && f.cells[i].event == event {
@@ -153,7 +154,8 @@ func (f *fold) rollBack(to *fold, commit uint64) {
 	}
 }
 
-// keepIfUnchanged ends a cell at a commit unless its event has the same interval afterwards.
+// keepIfUnchanged handles a timeline cell c from before a rollback. If the new timeline has the
+// same event and interval, that cell keeps c's system-time start. Otherwise c ends at commit.
 func (f *fold) keepIfUnchanged(c cell, commit uint64) {
 	i := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].from >= c.from })
 	if i < len(f.cells) && f.cells[i] == (cell{c.from, c.to, c.event, commit}) {

@@ -106,7 +106,8 @@ func (r *resolver) begunBefore(all *result, at int64) ([]column.Bitmap, error) {
 	return out, nil
 }
 
-// deciding returns the effective Puts and Closes of each source.
+// deciding returns two bitmaps per source: the Put events and the Close events that have not been
+// superseded.
 func (r *resolver) deciding(all *result) [][2]column.Bitmap {
 	out := make([][2]column.Bitmap, len(r.sources))
 	for i, s := range r.sources {
@@ -141,7 +142,8 @@ func undecided(best []latest, dst []uint32, last int64) []uint32 {
 	return dst
 }
 
-// begin updates best with the sorted docs that start later than their key's current candidate.
+// begin updates best, which holds the latest-starting event of each key, with the events in docs.
+// docs must be sorted.
 func (r *resolver) begin(best []latest, source int, docs []uint32, closed column.Bitmap) error {
 	s, starts := r.sources[source], make([]int64, len(docs))
 	if err := s.from.gather(docs, starts); err != nil {

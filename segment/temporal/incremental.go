@@ -9,8 +9,9 @@ import (
 // A cached result is updated incrementally if at most 1/advanceShare of its input rows changed.
 const advanceShare = 32
 
-// findBase returns the most recently used cached result for all valid time whose input is nearly
-// the same as of, or nil. The result may be for an earlier or a later commit.
+// findBase returns a cached result that can be updated incrementally for the given sources, or nil.
+// It picks the most recently used result that covers all valid time and has nearly the same input
+// rows. That result may be for an earlier or a later commit.
 func (t *Table) findBase(of []sourceKey) *cacheEntry {
 	if of == nil {
 		return nil

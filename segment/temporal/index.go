@@ -31,7 +31,8 @@ type index struct {
 	// orders holds the memory of the zone maps' permutations, and spare is its unused part.
 	orders []offheap.Allocation
 	spare  []uint16
-	// encoder is valid for the segment identified by of.
+	// encoder maps rows to key IDs. It is valid only for the segment whose identity is in the next
+	// field.
 	encoder *keydict.Encoder
 	of      *segment.Identity
 	// overhead is the heap memory of times and encoder, in bytes.
@@ -164,7 +165,8 @@ func (x *index) updateOverhead() {
 	x.overhead.Store(n)
 }
 
-// orderChunkRows limits the permutations that are allocated ahead of their use.
+// orderChunkRows is the maximum number of rows for which zone map permutations (zoneMap.order) are
+// preallocated.
 const orderChunkRows = 1 << 20
 
 // newOrder returns memory for the permutation of n documents. left, which is at least n, is the

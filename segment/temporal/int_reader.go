@@ -154,7 +154,7 @@ func numberAt(v *column.Vector, i int) int64 {
 	return v.Int64s[i]
 }
 
-// ids returns the ids of a dictionary whose values are between lo and hi.
+// ids returns the set of dictionary ids whose values are in [lo, hi].
 func (x *intReader) ids(d segment.Dictionary, lo, hi int64) segment.IDSet {
 	if d.Len() == 0 {
 		return segment.IDSet{Lo: 1}
@@ -181,8 +181,8 @@ func (x *intReader) ids(d segment.Dictionary, lo, hi int64) segment.IDSet {
 	return segment.IDSet{Lo: first, Hi: end - 1}
 }
 
-// lowerBound returns the first id of a sorted dictionary whose value is at least x, which
-// need not be a number of the dictionary's type.
+// lowerBound returns the first id in a sorted dictionary whose value is at least x. x may be
+// outside the range of the dictionary's type.
 func lowerBound(d segment.Dictionary, x int64) uint32 {
 	v := d.Values()
 	lo, hi := 0, d.Len()

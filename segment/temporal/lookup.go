@@ -12,7 +12,8 @@ import (
 // lookUpCost is the cost of fetching a row through the index, relative to scanning one.
 const lookUpCost = 4
 
-// worthLookingUp reports whether looking up keys keys is cheaper than scanning rows rows.
+// worthLookingUp reports whether index lookups for the given number of keys are cheaper than
+// scanning the given number of rows.
 func (r *resolver) worthLookingUp(keys, rows int) bool {
 	// Each key is probed in every source, whether or not it has rows there.
 	return keys*max(r.rows()/max(r.keys, 1)+1, len(r.sources))*lookUpCost < rows
@@ -45,7 +46,8 @@ func (s *source) near(b int, w *window) (rows int) {
 	return rows
 }
 
-// lookUpNewest adds to won the newest events in a span of the keys that are not in seen.
+// lookUpNewest uses the key index to resolve the keys that are not in seen. For each, it adds the
+// newest event that overlaps the span to won.
 func (r *resolver) lookUpNewest(span Span, seen column.Bitmap, won []column.Bitmap) error {
 	unmet := column.NewBitmap(r.keys)
 	unmet.SetAll(r.keys)

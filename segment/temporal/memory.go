@@ -45,7 +45,9 @@ func (r *resolver) releaseTo(bytes int64) {
 // close releases the workspace. It must be deferred, because segment reads can panic.
 func (r *resolver) close() {
 	for _, s := range r.sources {
-		s.keys, s.times, s.ix = nil, nil, nil // output columns keep the source
+		// Output columns still reference the source, so clear its pointers into the index, which
+		// may be freed once it is unpinned.
+		s.keys, s.times, s.ix = nil, nil, nil
 		unload(s.seg)
 	}
 	r.t.unpin(r.work.pinned)

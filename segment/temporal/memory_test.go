@@ -140,7 +140,7 @@ func TestMappedTableFreesIndexes(t *testing.T) {
 	}
 	index(segs[0], 0)
 	mapped, heap := table.MappedBytes(), table.Bytes()
-	index(segs[0], 0) // as after a rewrite by expiry
+	index(segs[0], 0) // same rows under a new identity, as if expiry had rewritten the segment
 	index(small[0], rows)
 	if table.Shrink(); table.MappedBytes() != mapped || table.Bytes() != heap {
 		t.Errorf("%d mapped and %d heap bytes, want %d and %d", table.MappedBytes(), table.Bytes(), mapped, heap)

@@ -91,7 +91,8 @@ func (r *resolver) extended(s *source) (*view, error) {
 	return v, nil
 }
 
-// commits returns a column of the commits of rows.
+// commits returns a column with the commit that wrote each row, as a number or a timestamp
+// depending on x.Type.
 func (r *resolver) commits(s *source, x Extra, docs []uint32) segment.Column {
 	of := r.q.Commits
 	value := of.CommitOf

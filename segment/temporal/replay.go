@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
-// The number of events that are replayed at once, and the memory of one.
+// batchEvents is the number of events that are replayed at once. eventBytes is the memory per
+// event.
 const (
 	batchEvents = 1 << 20
 	eventBytes  = 64
@@ -124,7 +125,9 @@ func (p *replay) history(events []event) {
 					p.before.apply(i)
 				}
 			}
-			p.before.cells = coalesce(p.before.cells) // earlier splits may come from expired events
+			// Merge adjacent intervals of the same event, because the events that split them may
+			// have expired.
+			p.before.cells = coalesce(p.before.cells)
 			p.now.rollBack(&p.before, epoch.Commit)
 		}
 		for i := range events {
@@ -142,7 +145,8 @@ func within(rows []Rows, seq uint64) bool {
 	return slices.ContainsFunc(rows, func(r Rows) bool { return r.From <= seq && seq < r.To })
 }
 
-// emit outputs a cell that commit until superseded, or that is current if until is 0.
+// emit outputs a timeline cell. until is the commit that superseded the cell, or 0 if it is still
+// current.
 func (p *replay) emit(c cell, until uint64) {
 	q, e := p.r.q, &p.now.events[c.event]
 	if !q.Valid.overlaps(c.from, c.to) {
@@ -154,7 +158,10 @@ func (p *replay) emit(c cell, until uint64) {
 		case until <= sys.From:
 			return
 		case until <= c.since && !(sys.Shadowed && (!p.now.forward || c.from == e.from)):
-			return // in a FORWARD table, a later observation does not shadow an earlier one
+			// The cell was superseded within its own commit, so it is output only if the query
+			// requests shadowed events. In a FORWARD table, a part cut off by a later observation
+			// does not count as shadowed.
+			return
 		}
 		if sys.Changes && c.since <= sys.From {
 			if c.since = 0; until == 0 {
@@ -285,7 +292,9 @@ func bySeq(a, b event) int { return cmp.Compare(a.seq, b.seq) }
 func (r *resolver) eventsOf(keys []uint32, parts [][]Span) (events []event, err error) {
 	var list []uint32
 	var wanted func(key uint32, from, to int64) bool
-	if parts != nil && !r.t.cols.Forward() { // zone maps prune scattered corrections poorly
+	if parts != nil && !r.t.cols.Forward() {
+		// Filter individual events too, because zone maps are poor at pruning corrections that are
+		// scattered over time.
 		places := newKeySpans(keys, 0)
 		wanted = func(key uint32, from, to int64) bool { return anyOverlaps(parts[places.indexOf(key)], from, to) }
 	}

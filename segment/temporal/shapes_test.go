@@ -156,7 +156,7 @@ func newPrices() *Table {
 	return NewTable(Columns{Key: []uint32{1}, From: 2, To: 3, Time: schema.Date})
 }
 
-// counting counts the values of valid time that are read.
+// counting wraps a segment and counts the values read from its valid-time columns.
 type counting struct {
 	segment.Segment
 	values *int

@@ -25,8 +25,9 @@ type source struct {
 	mask   *segment.Identity
 	// seen lists the visible sequence ranges. Nil means all of docs.
 	seen []Rows
-	// lazyVisibility is true if live does not reflect seen, because reading every sequence number
-	// would dominate a key or instant query. Readers must then check each row with hidden.
+	// lazyVisibility is true if the live bitmap has not been filtered by the ranges in seen.
+	// Filtering reads every sequence number, which would dominate the cost of a key lookup or a
+	// point-in-time query. Readers must then call the hidden method for each row.
 	lazyVisibility bool
 	keys           []uint32
 	// times holds the zone map of each block. It may cover more than docs documents.

@@ -68,7 +68,7 @@ func (w *walk) open(s *source, known *sourceResult) {
 	}
 }
 
-// putBits sets the bits of dst that are in b, as far as dst reaches.
+// putBits ORs b into dst, ignoring bits beyond the length of dst.
 func putBits(dst column.Bitmap, b *roaring.Bitmap) {
 	if b == nil {
 		return
@@ -88,7 +88,8 @@ func resultOf(walks []walk) *result {
 	return a
 }
 
-// merge sorts cuts and merges them with the sorted known.
+// merge combines two lists of fragments in document order. known must already be sorted, and cuts
+// is sorted in place.
 func merge(known, cuts []fragment) []fragment {
 	slices.SortFunc(cuts, byDoc)
 	if len(known) == 0 {
@@ -269,7 +270,7 @@ func (r *resolver) within(all *result) (*result, error) {
 	return a, nil
 }
 
-// inSpan returns the documents in of whose intervals overlap Query.Valid.
+// inSpan filters the given documents to those whose intervals overlap Query.Valid.
 func (r *resolver) inSpan(s *source, of *roaring.Bitmap) (column.Bitmap, error) {
 	out := column.NewBitmap(int(s.seg.NumDocs()))
 	of.WriteDenseTo(out)

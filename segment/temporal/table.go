@@ -19,9 +19,9 @@ type Table struct {
 	cols  Columns
 	keys  *keydict.Keys
 	alloc *offheap.Allocator
-	batch int // keyBatchEvents; overridden in tests
-	share int // advanceShare; overridden in tests
-	few   int // fewLeft; overridden in tests
+	batch int // defaults to keyBatchEvents; overridden in tests
+	share int // defaults to advanceShare; overridden in tests
+	few   int // defaults to fewLeft; overridden in tests
 
 	mu      sync.Mutex
 	indexes map[indexKey]*indexed
@@ -191,7 +191,8 @@ func (r *resolver) run() (*result, error) {
 	return a, err
 }
 
-// resolve computes an all-keys result after a cache miss. of is nil if the input is not cacheable.
+// resolve computes the result for all keys after a cache miss. The parameter named of is the cache
+// key, or nil if the input is not cacheable.
 func (r *resolver) resolve(of []sourceKey) (*result, error) {
 	forward := r.t.cols.Forward()
 	switch {

@@ -65,7 +65,7 @@ func ColumnsOf(def *schema.Table) Columns {
 // Forward reports whether the table is a FORWARD table.
 func (c *Columns) Forward() bool { return c.To == 0 }
 
-// open opens the columns of valid time in a segment; the second is nil in FORWARD tables.
+// open opens a segment's valid-time start and end columns. The end column is nil in FORWARD tables.
 func (c *Columns) open(seg segment.Segment) (from, to *intReader, err error) {
 	if c.From == implicitFromID {
 		return constantDate(c.From, math.MinInt32), constantDate(c.To, math.MaxInt32), nil

@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// benchPeriods is how many periods of each of 50,000 instruments the benchmarks have.
+// benchPeriods is the number of periods that the benchmarks generate for each of 50,000
+// instruments.
 var benchPeriods = flag.Int("periods", 70, "periods of each instrument in benchmarks")
 
 const benchKeys = 50_000

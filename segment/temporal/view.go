@@ -86,7 +86,9 @@ func (v *view) Column(id uint32) (segment.Column, error) {
 	if c != nil {
 		return newGatherColumn(c, v.docs), nil
 	}
-	if id == segment.SeqColumnID { // sequence numbers are no longer consecutive
+	if id == segment.SeqColumnID {
+		// The view omits or repeats documents, so _seq can no longer be derived from the document
+		// id.
 		return newRowNumbers(v.of.Metadata().FirstSeq, v.docs), nil
 	}
 	return nil, nil

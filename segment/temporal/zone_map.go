@@ -173,7 +173,9 @@ func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 		whole := last || end == first+segment.BlockRows
 		var known *zoneMap
 		switch {
-		case whole || from > first && list[b].order != nil: // a clustered last block can grow when its segment is merged
+		case whole || from > first && list[b].order != nil:
+			// Rebuild the block's zone map from its first row. That is also needed if an already
+			// clustered last block has grown, which happens when its segment is merged.
 			from = first
 		case from > first:
 			known = list[b]
@@ -192,7 +194,9 @@ func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 		if whole && t.scattered(begin, until) {
 			left := int(n - from)
 			if grows {
-				left = int(n) // a consuming segment is indexed one block at a time
+				// A consuming segment is indexed one block at a time, so preallocate for future
+				// blocks in proportion to its current size.
+				left = int(n)
 			}
 			order, err := x.newOrder(len(begin), left)
 			if err != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// The sequence numbers of most buckets do not fit in a slot of the key map.
+// TestIndexOfLastBucket uses the table bucket with the highest sequence numbers. They exceed the 48
+// bits of a key map slot, so the index must store them relative to the bucket's first row.
 func TestIndexOfLastBucket(t *testing.T) {
 	must := func(err error) {
 		t.Helper()

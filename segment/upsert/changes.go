@@ -84,11 +84,12 @@ func (c *changeBatch) admitTruncate(row int) bool {
 	return c.SolePartition
 }
 
-// keyChangeSource returns the row that has the omitted values of a row whose key has no stored
-// row. If there is none, it rejects the row.
+// keyChangeSource handles a change event that omits unchanged values although its key has no stored
+// row. It returns the row to copy those values from, or rejects the event if there is none.
 //
-// After a primary key change the values are in the row that was just deleted. With several
-// partitions that delete may be in another one, and the delete before the insert may be unrelated.
+// The source sends a primary key change as a delete followed by an insert, so the values are in the
+// row that was just deleted. That is reliable only with a single partition. Otherwise the matching
+// delete may be in another partition, and the preceding delete may be unrelated.
 func (m *Merger) keyChangeSource(row int, justDeleted priorRow) priorRow {
 	c := &m.changes
 	o := c.Omissions[row]
@@ -103,8 +104,9 @@ func (m *Merger) keyChangeSource(row int, justDeleted priorRow) priorRow {
 // precedes reports whether d was caused by the row immediately before the given one.
 func (d undoEntry) precedes(row uint64) bool { return d.cause > 0 && d.cause+1 == row }
 
-// justDeleted returns the row that the last row of the index deleted, if any. A segment can end
-// between the two halves of a primary key change, so checkpoints and merges must preserve it.
+// justDeleted returns the row that the most recently indexed event deleted, if any. A segment can
+// end between the delete and the insert of a primary key change, so checkpoints and merges must
+// preserve this row.
 func (x *Index) justDeleted() priorRow {
 	if d := x.lastDelete; d.precedes(x.next) && d.row >= x.begin {
 		return priorRow{kind: inSegment, row: d.row}
@@ -112,8 +114,9 @@ func (x *Index) justDeleted() priorRow {
 	return priorRow{}
 }
 
-// readDeletedValues reads the exact comparison values of the stored rows that deletes inherit from.
-// Index.compare may have substituted a bound of their block.
+// readDeletedValues reads the exact comparison values of the stored rows that the batch deletes,
+// because a delete event that omits its comparison value inherits it. Index.compare may have filled
+// in only the minimum or maximum of the row's block.
 func (m *Merger) readDeletedValues(x *Index, b *batch, rows *column.Batch) error {
 	var open []valueRead
 	for i := range m.changes.Omissions {

@@ -129,7 +129,7 @@ func TestMergeChanges(t *testing.T) {
 	f(true, "1c", 1, "c 1 9 a 0", "c 2 9 b 0", "t - - - 1", "c 1 1 c 0", "u 2 9 ? 0")
 	f(true, "", 0, "t - - - 1", "c 1 9 a 0", "t - - - 1")
 	f(false, "1a", 1, "c 1 9 a 0", "t - - - 1")
-	// Keys expire by the values of the rows that are stored, and by no others.
+	// Only stored rows advance the TTL watermark that expires keys. Rejected events must not.
 	ttl = 10
 	repeat := func(n int, event string) []string { return slices.Repeat([]string{event}, n) }
 	insert, rejected, update := repeat(1, "c 1 1 a 0"), repeat(3, "u 3 99 ? 0"), repeat(1, "u 1 2 ? 0")

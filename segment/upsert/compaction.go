@@ -68,7 +68,8 @@ func Purged(rule Rule, segs []segment.Segment, late, gone []*roaring.Bitmap) err
 		return err
 	}
 	defer x.Close()
-	keys, truncated := map[hash]bool{}, uint64(0) // the rows before a TRUNCATE marker go with the marker
+	// Purging a TRUNCATE marker also purges all rows before it, which would otherwise reappear.
+	keys, truncated := map[hash]bool{}, uint64(0)
 	for i, s := range segs {
 		if gone[i].IsEmpty() {
 			continue

@@ -14,9 +14,9 @@ import (
 type comparisonCache struct {
 	highest int64 // maximum comparison value of all rows
 	any     bool
-	blocks  []bounds // by row / segment.BlockRows, from base on
+	blocks  []bounds // indexed by row/segment.BlockRows - base
 	base    uint64
-	latest  []int64 // values of the latest rows, from first on
+	latest  []int64 // latest[i] is the value of row first+i
 	first   uint64
 	swept   int // number of leading blocks already evicted
 }
@@ -47,7 +47,7 @@ func (v *comparisonCache) note(row uint64, x int64) {
 	if gap := row - v.first - uint64(len(v.latest)); gap > latestRows {
 		v.latest, v.first = v.latest[:0], row
 	} else {
-		for range gap { // removed rows
+		for range gap { // placeholders for rows that no longer exist
 			v.latest = append(v.latest, 0)
 		}
 	}

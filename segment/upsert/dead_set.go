@@ -70,7 +70,7 @@ func (d *deadSet) has(row uint64) bool {
 func (d *deadSet) kill(row, cause uint64, now time.Time) {
 	k := row / segment.BlockRows
 	if k < d.base {
-		return // the row was deleted
+		return // the row precedes the start of the partition
 	}
 	for uint64(len(d.blocks)) <= k-d.base {
 		d.blocks = append(d.blocks, nil)

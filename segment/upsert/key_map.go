@@ -15,8 +15,9 @@ type keyMap struct {
 	depth      uint
 	n          int
 	splitSlots int // slot count at which a shard splits
-	// base is the first sequence number of the partition's bucket. Shards store row numbers relative
-	// to it, because a slot has no room for the bucket.
+	// base is the first sequence number of the partition's bucket. Shards store row numbers
+	// relative to base, because a 48-bit slot field cannot hold the high bits that identify the
+	// bucket.
 	base uint64
 	// touched keeps the compiler from eliminating the loads in prefetch.
 	touched uint64
@@ -148,7 +149,7 @@ func (m *keyMap) replace(i int, drop func(row uint64) bool, slots int) error {
 	}
 }
 
-// deleteFunc removes the keys for whose rows match returns true.
+// deleteFunc removes each key for which match, called with the key's current row, returns true.
 func (m *keyMap) deleteFunc(match func(row uint64) bool) error {
 	drop := func(stored uint64) bool { return match(m.base + stored) }
 	for i := 0; i < len(m.dir); i += 1 << (m.depth - m.dir[i].depth) {

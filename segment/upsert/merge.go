@@ -80,8 +80,9 @@ func NewMerger(t *schema.Table) *Merger {
 	return m
 }
 
-// Erased excludes stored rows from merging if their value in field satisfies is. Erased data thus
-// cannot propagate to new rows, and replicas agree whether or not they have applied the purge.
+// Erased registers a predicate that identifies erased rows by their value in field. New rows never
+// inherit values from such rows. Erased data thus cannot propagate, and replicas agree whether or
+// not they have already purged the rows.
 func (m *Merger) Erased(field int, is func(column.Value) bool) {
 	m.erased = append(m.erased, erasureFilter{field, is})
 }
@@ -319,7 +320,8 @@ func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, e
 	return out, nil
 }
 
-// gather reads rows up to the first one that a segment does not have.
+// gather reads field f of the given rows from seg into dst. It stops at the first row that seg does
+// not contain, and returns the number of rows read.
 func gather(seg segment.Segment, rows []uint64, f schema.Field, dst *column.Vector) (n int, err error) {
 	r, err := newReader(seg, &Rule{})
 	if err != nil {

@@ -31,7 +31,9 @@ type event struct {
 	key     string
 	value   int64 // comparison value; nullValue for NULL
 	deleted bool
-	cause   uint64 // the superseding row; the row itself if never visible; never if still visible
+	// cause is the row that superseded this row. It is the row's own number if the row was never
+	// visible, and the constant never if the row is still visible.
+	cause   uint64
 }
 
 const never = math.MaxUint64
@@ -280,7 +282,9 @@ func (p *partition) lateIn(s segment.Segment) *roaring.Bitmap {
 
 // deleteOldest deletes the first segment, as retention does, and records the rows that lost to it.
 func (p *partition) deleteOldest(x *Index) {
-	if len(p.files) == 0 || x.rule.expires() { // the model's watermark includes deleted rows
+	// Skip tables with a TTL, because the model's TTL watermark would still include the deleted
+	// rows.
+	if len(p.files) == 0 || x.rule.expires() {
 		return
 	}
 	p.files = p.files[1:]

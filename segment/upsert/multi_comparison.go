@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// findSeveral is Merger.find for multiple comparison columns, where each producer sets its own
-// column and inherits the others.
+// findSeveral locates each row's previous version, like Merger.find, in a table with multiple
+// comparison columns. Each producer sets its own comparison column and inherits the others.
 func (m *Merger) findSeveral(x *Index, rows *column.Batch) ([]uint64, error) {
 	old, err := m.prepareFetch(x, m.priors(x, rows))
 	if err != nil {

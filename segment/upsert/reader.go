@@ -123,7 +123,7 @@ func (r *reader) read(from uint64, b *batch) error {
 	return r.readTombstones(doc, n, b)
 }
 
-// column reads a piece of a column into the batch's vector.
+// column reads n values of c into b.vec, starting at doc.
 func (r *reader) column(c segment.Column, doc uint32, n int, b *batch) error {
 	b.vec.Reset(c.Meta().Type)
 	if err := c.Read(doc, n, &b.vec); err != nil {

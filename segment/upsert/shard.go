@@ -32,7 +32,8 @@ const (
 	maxSlots = 1 << 18
 	// offHeapBytes is the minimum size of an off-heap shard.
 	offHeapBytes = 64 << 10
-	// maxRow bounds row numbers relative to keyMap.base: 48 bits are years of a million rows a second.
+	// maxRow is the highest row number, relative to keyMap.base, that fits in a slot. At a million
+	// rows per second, 48 bits last for years.
 	maxRow = 1<<48 - 2
 )
 

@@ -24,7 +24,9 @@ func (x *Index) isTruncate(key hash) bool { return x.rule.Truncates && key == x.
 // truncate applies the TRUNCATE marker with the given row number.
 func (x *Index) truncate(marker uint64, now time.Time) error {
 	from := max(x.begin, x.truncated)
-	if marker-from > maxUndoEntries { // too many to log: earlier snapshots become too old
+	if marker-from > maxUndoEntries {
+		// The undo log cannot hold this many rows, so earlier snapshots fail with
+		// ErrSnapshotTooOld.
 		now = time.Time{}
 	}
 	for row := from; row < marker; row++ {

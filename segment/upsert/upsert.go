@@ -131,9 +131,9 @@ func (x *Index) IndexRows(seg segment.Segment, now time.Time) error {
 	return x.IndexRowsExcept(seg, now, nil)
 }
 
-// IndexRowsExcept is IndexRows for a segment with rows that are known to be late (see Late). These rows are
-// never visible and replace no other row. rejected has their numbers relative to the segment's first
-// row, and may be nil.
+// IndexRowsExcept is like IndexRows, but skips rows that are known to have lost to an earlier row
+// of their key (see Late). Those rows are never visible and replace no other row. rejected holds
+// their numbers relative to the segment's first row, and may be nil.
 func (x *Index) IndexRowsExcept(seg segment.Segment, now time.Time, rejected *roaring.Bitmap) error {
 	r, err := newReader(seg, &x.rule)
 	if err != nil {

@@ -54,7 +54,7 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 	switch {
 	case grows:
 		return segment.Mask(seg, m.docs, nil), nil
-	case m.to == nil || m.to.Segment != seg: // its file was replaced
+	case m.to == nil || m.to.Segment != seg: // first use, or the segment's file was replaced
 		m.to = segment.Mask(seg, m.docs, new(segment.Identity))
 	}
 	return m.to, nil
@@ -109,7 +109,8 @@ func (x *Index) CountSuperseded(seg segment.Segment, previous SupersededCount) (
 	return count, nil
 }
 
-// PruneMasks evicts the cached masks of segments for which there returns false.
+// PruneMasks evicts the cached visibility masks of segments that no longer exist, as reported by
+// the callback.
 func (x *Index) PruneMasks(there func(name string) bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

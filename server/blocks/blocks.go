@@ -73,9 +73,9 @@ type Store struct {
 
 type block struct {
 	in        *file
-	at, size  int64 // of the data
+	at, size  int64 // file offset and length of the block's data
 	crc       uint32
-	staged    int64 // µs
+	staged    int64 // staging time in Unix microseconds
 	committed bool
 }
 
@@ -85,7 +85,8 @@ type file struct {
 	size int64
 	live int  // number of live blocks; guarded by Store.mu
 	open bool // accepts appends; guarded by Store.mu
-	// stale is true if the file contains bytes of no live block. It is guarded by Store.mu.
+	// stale is true if the file contains bytes that belong to no live block. It is guarded by
+	// Store.mu.
 	stale   bool
 	closing sync.Once
 }

@@ -41,7 +41,8 @@ type appender struct {
 	records  uint64
 	rejected uint64
 	full     bool // the segment could not hold the last batch
-	// proposals are the proposed end offsets, any of which may have won.
+	// proposals are the end offsets that this replica has proposed. The controller may have
+	// accepted any of them.
 	proposals []proposal
 
 	// The rows and the errors of the latest batch.
@@ -158,7 +159,7 @@ func (a *appender) meterBatch(b *ingest.RawBatch, took time.Duration) {
 	a.env.Meter.Add(a.table, &pb.UsageCounts{IngestedRows: uint64(a.out.Rows.N), IngestedBytes: uint64(bytes), IngestSeconds: took.Seconds()})
 }
 
-// truncate returns the rows up to the agreed end.
+// truncate returns the segment's rows up to the end offset that the replicas agreed on.
 func (a *appender) truncate(end *pb.Segment) (*mutable.View, error) {
 	all := a.live.Snapshot()
 	at := all.Position()

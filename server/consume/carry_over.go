@@ -21,7 +21,8 @@ type carryOver struct {
 type handoff struct {
 	carried *carryOver // may be nil
 	cold    bool       // the partition is not yet near the end of the stream
-	// refilling is true if the previous segment ended before the replica had refilled.
+	// refilling is true if the previous segment ended while this replica was still catching up on
+	// rows that it lacked (see refill.go).
 	refilling bool
 	// saved is true if the latest journal write of the previous segment succeeded. A new replica
 	// reports itself as serving only once its rows are on disk. Short segments can end before their
@@ -49,8 +50,9 @@ func (c *Consumer) carryOver(end mutable.Position, next *pb.Segment) *carryOver 
 	return &carryOver{view: view, end: end, marks: marks, note: c.note()}
 }
 
-// marksFrom returns the sequence marks after end, which are known only if this replica proposed
-// that end. Another replica's end is usually too close to need any.
+// marksFrom returns the sequence marks (mappings from stream offsets to rows) for a segment that
+// starts at end. They are known only if this replica proposed that end. If another replica did,
+// there are usually too few rows after it to need any marks.
 func (a *appender) marksFrom(end mutable.Position) (marks []segment.SeqMark, known bool) {
 	for _, p := range a.proposals {
 		if string(p.end) == end.NextOffset {
@@ -78,8 +80,9 @@ func (l *carryOver) moveTo(live *mutable.Segment) error {
 	})
 }
 
-// markProposals records a decoded, unpublished batch's sequence marks for each segment that may
-// start at a proposed end.
+// markProposals computes the sequence marks of b, which is decoded but not yet published, once for
+// each proposed end offset. Marks depend on where a segment starts, and the next segment may start
+// at any of those offsets.
 func (a *appender) markProposals(b *ingest.RawBatch) {
 	for i := range a.proposals {
 		p := &a.proposals[i]

@@ -29,9 +29,10 @@ func (c *Consumer) completeIfEnded() bool {
 	return end != nil && c.applyEnd(end, "observed")
 }
 
-// observedDurable is completeIfEnded for a segment that the view already shows in the deep store, which
-// reconcile may not have passed on yet. The state drops the write blocks of such a segment, so a
-// view that catches up after a controller restart can skip them. Their rows are not lost.
+// observedDurable completes the segment if the cluster view shows that it is already in the deep
+// store, even if the reconcile loop has not notified the consumer yet. The cluster state drops the
+// write blocks of such a segment, so a view that catches up after a controller restart may never
+// see them. The missing blocks must not be mistaken for lost rows.
 func (c *Consumer) observedDurable() bool {
 	seg := c.env.View.State().Segment(c.seg.TableId, c.seg.Name)
 	if seg.GetStatus() != pb.SegmentStatus_SEGMENT_DURABLE {
@@ -96,7 +97,9 @@ func (c *Consumer) abandon(end *pb.Segment, why error) {
 // rollOver starts the next segment and wakes the queries that wait for it.
 func (c *Consumer) rollOver(next *pb.Segment, carried *carryOver) {
 	c.startNext(next, carried)
-	c.h.Behind.Store(false) // the next segment has inherited any watermark
+	// If rows that queries have seen are still missing, the next segment now blocks queries instead
+	// of this one.
+	c.h.Behind.Store(false)
 	c.svc.segments.Notify()
 	c.env.RequestReconcile()
 }

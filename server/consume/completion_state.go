@@ -11,8 +11,9 @@ import (
 // file instead.
 const catchUpTime = 5 * time.Second
 
-// yieldTime is how long a lagging replica lets the others end a segment. Its own end offset would
-// force them to truncate.
+// yieldTime is how long a lagging replica waits for another replica to propose a segment's end. If
+// the lagging replica's earlier offset won, the other replicas would have to truncate their
+// segments.
 const yieldTime = 10 * time.Second
 
 // proposalInterval is the minimum time between end proposals while a segment may still grow.
@@ -23,7 +24,7 @@ const proposalInterval = 500 * time.Millisecond
 type completion struct {
 	catchUpTime time.Duration
 
-	dueSince     time.Time // when the replica began yielding to the others
+	dueSince     time.Time // when this replica began waiting for another replica to propose the end
 	pending      *endCall  // the latest proposal, until its response is handled
 	lastProposal time.Time
 

@@ -83,5 +83,5 @@ func TestCompletionYields(t *testing.T) {
 	f(yieldTime-1, true, true)
 	f(yieldTime, true, false)
 	f(yieldTime, false, false)
-	f(yieldTime, true, true) // catching up restarted the wait
+	f(yieldTime, true, true) // the previous, non-lagging call reset the timer
 }

@@ -166,7 +166,8 @@ func (s *Service) tryDeregister(left *schema.StreamConfig) error {
 	var others []*schema.StreamConfig
 	for _, t := range st.Tables {
 		if t.Def == nil {
-			return nil // the unreadable table may use the registration
+			// This table's definition is unreadable, so it may still need the registration.
+			return nil
 		}
 		if t.Def.Config.Stream != nil {
 			others = append(others, t.Def.Config.Stream)

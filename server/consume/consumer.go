@@ -371,7 +371,8 @@ func (c *Consumer) fetchFailed(ctx context.Context, err error) (done bool, _ err
 		return c.handleOutOfRange(ctx, out)
 	case errors.As(err, &other):
 		return c.switchStream(ctx, other)
-	case c.h.Refilling.Load() && c.copyJournalFromPeer(ctx): // a replica may have the rows but not the block
+	case c.h.Refilling.Load() && c.copyJournalFromPeer(ctx):
+		// The block could not be fetched, but another replica had the rows in its journal.
 		return true, nil
 	}
 	return false, err
@@ -381,7 +382,8 @@ func (c *Consumer) fetchFailed(ctx context.Context, err error) (done bool, _ err
 // the flush deadline passes.
 func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	wait := time.Second
-	if schema.IsWritePartition(c.seg.Partition) { // a commit ends the wait
+	if schema.IsWritePartition(c.seg.Partition) {
+		// A commit wakes the reader immediately, so a longer timeout adds no latency.
 		wait *= instance.PollMultiplier(c.env.View.State())
 	}
 	if c.wasIdle {
@@ -419,7 +421,9 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		return nil, nil
 	}
 	if c.outdated() {
-		c.reader.Unread(b) // Needed if another replica ends the segment after these records.
+		// Keep the batch. This segment still needs it if another replica picks an end offset after
+		// these records.
+		c.reader.Unread(b)
 		return nil, nil
 	}
 	return b, nil
@@ -441,9 +445,10 @@ func (c *Consumer) waitIfOutdated(ctx context.Context) bool {
 	return true
 }
 
-// endReachedInState returns the segment of a write partition if the log has ended it at the
-// consumer's position, and nil otherwise. The reader watches the state itself, so it can return a
-// block of the next segment before reconcile reports the end. That block may have other columns.
+// endReachedInState returns the consumer's segment if it belongs to a write partition, has ended in
+// the cluster state, and has been read to its end. Otherwise it returns nil. The reader watches the
+// cluster state directly, so it can return a block of the next segment, possibly with different
+// columns, before the reconcile loop reports the end.
 func (c *Consumer) endReachedInState() *pb.Segment {
 	if !schema.IsWritePartition(c.seg.Partition) {
 		return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// endResponseWait is how long a consumer blocks on an end proposal before it continues reading, so
-// that a stalled controller does not delay new rows.
+// endResponseWait is how long a consumer waits for the controller's response to EndSegment before
+// it continues reading, so that a stalled controller does not delay new rows.
 const endResponseWait = 100 * time.Millisecond
 
 // end proposes to end the segment at the current offset and waits for the response. It returns true
@@ -63,8 +63,8 @@ func (c *Consumer) sendEnd(ctx context.Context, reason string, partitionDone boo
 	})
 }
 
-// awaitEndResponse handles the response to the pending proposal if it arrives in time. Its result
-// has the same meaning as that of end.
+// awaitEndResponse handles the response to the pending EndSegment request if it arrives in time. It
+// returns true if the segment is complete.
 func (c *Consumer) awaitEndResponse(ctx context.Context, timeout time.Duration) bool {
 	a, limit := c.completion.pending, time.NewTimer(timeout)
 	defer limit.Stop()
@@ -117,8 +117,8 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 	}
 }
 
-// defersToReplicas reports whether this replica lags and should leave a time or schema threshold to
-// the others for now.
+// defersToReplicas reports whether this replica is lagging and should, for now, let another replica
+// end a segment that is due because of its age or a schema change.
 func (c *Consumer) defersToReplicas() bool {
 	return c.completion.yields(len(c.seg.Replicas) > 1 && (c.backlogged || c.h.Cold.Load()), time.Now())
 }

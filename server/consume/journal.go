@@ -34,8 +34,8 @@ type journalNote struct {
 	Offset string `json:"offset"`
 }
 
-// openJournal restores a mutable segment from its journal, up to the segment's end offset if it has
-// one.
+// openJournal replays a segment's journal to recover its rows after a crash or restart. If the
+// segment has ended, it recovers rows only up to the end offset.
 func (s *Service) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
 	start, dir := time.Now(), s.env.JournalDir(seg.TableId, seg.Name)
 	if err := s.env.FS.MkdirAll(dir); err != nil {
@@ -141,7 +141,8 @@ func (c *Consumer) closeJournal() {
 	}
 }
 
-// FlushJournals journals the new rows of all consumers and reports the outcome in the health.
+// FlushJournals writes the new rows of all consumers to their journals and records the outcome in
+// the server's health status.
 func (s *Service) FlushJournals() {
 	failed := false
 	for _, c := range s.All() {

@@ -102,7 +102,8 @@ func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResum
 		}
 		return l, nil
 	case "smallest":
-		l.newGeneration, l.stream = truncated, c.seg.Stream // rereading offsets needs a new generation
+		// Restarting a truncated stream repeats offsets, so start a new offset generation.
+		l.newGeneration, l.stream = truncated, c.seg.Stream
 		return l, nil
 	}
 	start, err := streams.ParseStart(&schema.StreamConfig{Start: request.From})
@@ -133,7 +134,7 @@ func (c *Consumer) stop(ctx context.Context, def *schema.Table, why error) {
 		c.env.Log.Error("partition stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", why)
 	}
 	c.stopped = true
-	c.clearWatermark() // the loss is reported, so serve the remaining rows
+	c.clearWatermark() // the loss is being reported, so stop hiding the remaining rows
 	c.endRefill()
 	c.markCaughtUp()
 	c.setState(streams.ConsumerStoppedGap, why)

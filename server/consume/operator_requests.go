@@ -18,15 +18,18 @@ import (
 // pausedPollInterval is how often a paused consumer checks for operator requests.
 const pausedPollInterval = time.Second
 
-// paused reports whether consumption is paused. A pause does not apply to rows that queries have
-// already seen, or to committed rows that a new replica lacks. An unknown watermark does not
-// override a pause, because reaching it means reading the whole stream.
+// paused reports whether consumption is paused. Despite a pause, the consumer keeps reading until
+// it has all rows that queries have already seen and, on a new replica, all committed rows. If it
+// is unknown how many rows queries have seen, the pause does apply, because the consumer would have
+// to read the whole stream.
 func (c *Consumer) paused() bool {
 	t := c.env.View.State().Tables[c.table.ID]
 	switch {
 	case t == nil || c.watermark != nil && c.watermark.seq != unknownWatermark || c.h.Refilling.Load():
 		return false
-	case schema.IsWritePartition(c.seg.Partition) && c.table.Source().HasStream(): // a pause applies only to the stream
+	case schema.IsWritePartition(c.seg.Partition) && c.table.Source().HasStream():
+		// Pausing stops the feeder that reads the stream. Committed writes are still consumed
+		// unless the table is disabled.
 		return t.Disabled() != nil
 	}
 	return t.Pause() != nil

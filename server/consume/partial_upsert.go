@@ -65,7 +65,8 @@ func (a *appender) mergeRows() error {
 	if x.Next() != next {
 		return fmt.Errorf("%w: indexed up to row %d of %d", pkindex.ErrBehind, x.Next(), next)
 	}
-	if a.out.Runs != nil { // rows of a block
+	if a.out.Runs != nil {
+		// Rows from a write block are encoded, and the merger needs flat vectors.
 		a.out.Rows.Cols = make([]*column.Vector, len(a.out.Runs))
 		for i := range a.out.Runs {
 			a.out.Rows.Cols[i] = a.out.Runs[i].Flatten(0, a.out.Rows.N)

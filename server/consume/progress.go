@@ -31,7 +31,8 @@ func (s *Service) Freshness(segs []segment.Segment) int64 {
 	return oldest
 }
 
-// watchMoveTime is how long the watch may be down while it moves to another controller.
+// watchMoveTime is how long the cluster state watch may be disconnected while it fails over to
+// another controller.
 const watchMoveTime = 2 * time.Second
 
 // ExpectsWrites reports whether a query should keep waiting for the committed rows of a table up to

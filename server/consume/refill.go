@@ -35,8 +35,9 @@ import (
 // stream.
 const unknownWatermark = math.MaxUint64
 
-// beginRefill decides whether a consumer that is about to start has rows to refill. It is not
-// called for the successor of a segment that was complete on this server.
+// beginRefill decides whether a consumer that is about to start must first refill, that is, catch
+// up on rows that it lacks because the replica is new or has lost its disk. It is not called if the
+// partition's previous segment was complete on this server.
 func (c *Consumer) beginRefill(t *clusterview.Table, restored journal.Restored) {
 	s := c.svc
 	if schema.IsWritePartition(c.seg.Partition) {
@@ -97,7 +98,8 @@ func (c *Consumer) confirmGap(ctx context.Context) error {
 
 func (c *Consumer) refilled() bool { return c.nextSeq() >= c.refillTo }
 
-// endRefill lets the replica count as ready.
+// endRefill records that this new or restored replica has caught up on the segment's rows, so that
+// it counts as ready.
 func (c *Consumer) endRefill() {
 	if c.h.Refilling.Swap(false) {
 		c.env.RequestReconcile()
@@ -120,7 +122,8 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 	dir := s.env.JournalDir(c.seg.TableId, c.seg.Name)
 	tmp := dir + ".peer"
 	err := s.peers.FetchJournal(ctx, c.seg, tmp)
-	if err != nil && !errors.Is(err, peer.ErrNoPeer) && retry.Sleep(ctx, peer.ReplicaLag) { // a journal file can be replaced during the transfer
+	// Retry once, because the peer may have rotated a journal file during the transfer.
+	if err != nil && !errors.Is(err, peer.ErrNoPeer) && retry.Sleep(ctx, peer.ReplicaLag) {
 		err = s.peers.FetchJournal(ctx, c.seg, tmp)
 	}
 	if err == nil {

@@ -78,7 +78,8 @@ func (s *Service) replay(ctx context.Context, rt *tableRuntime, t *clusterview.T
 	}
 	if seg.Rereads == "" && uint64(live.Rows()) != seg.Rows {
 		err := fmt.Errorf("the stream produced %d rows for segment %s, expected %d", live.Rows(), seg.Name, seg.Rows)
-		return nil, nil, errors.Join(err, j.Remove()) // the retry then uses only the stream
+		// Remove the journal, so that the retry reads everything from the stream.
+		return nil, nil, errors.Join(err, j.Remove())
 	}
 	live.Seal()
 	return live, j, nil

@@ -58,9 +58,10 @@ func (c *Consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 // maximum backoff.
 const errorWindow = 6 * time.Second
 
-// idle records a fetch that returned no records. heard must be read before the fetch, because a
-// later response may carry unprocessed records. The consumer returns to CONSUMING if it was
-// catching up, or was retrying and has had no recent error.
+// idle records a fetch that returned no records. heard is when the stream last responded. The
+// caller must obtain it before the fetch, because a later response may carry unprocessed records.
+// The consumer returns to CONSUMING if it was catching up, or was retrying and has had no recent
+// error.
 func (c *Consumer) idle(heard time.Time, tracked bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

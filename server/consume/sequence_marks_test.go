@@ -52,7 +52,7 @@ func TestMarksDependOnRecords(t *testing.T) {
 	for _, batch := range []int{50, 65_536, 30_000, 150_000} {
 		f(batch, one, segment.SeqMark{Offset: "65536", Seq: 65_636}, segment.SeqMark{Offset: "131072", Seq: 131_172})
 	}
-	// Records 0, 3, 6 … give two rows, the others none.
+	// Records 0, 3, 6, … decode to two rows each. All other records decode to no rows.
 	third := func(i int) int { return max(0, 2-2*(i%3)) }
 	for _, batch := range []int{50, 75_000} {
 		f(batch, third, segment.SeqMark{Offset: "98302", Seq: 65_636})

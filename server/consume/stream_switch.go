@@ -14,7 +14,8 @@ type offsetSkip struct {
 	from, to ingest.Offset
 	missing  int64 // number of records, or -1 if unknown
 	reason   string
-	// newGeneration is true if offsets restart, in the stream with the identity below.
+	// newGeneration is true if the next segment starts a new sequence of offsets. stream is then
+	// the identity of the stream that those offsets belong to.
 	newGeneration bool
 	stream        string
 }

@@ -40,7 +40,7 @@ type tableRuntime struct {
 
 	mu      sync.Mutex // guards the fields below
 	stream  *tableStream
-	stopped bool // the table was deleted or the server closes
+	stopped bool // the table was dropped or the server is closing
 
 	healthMu      sync.Mutex // guards the fields below
 	healthRemoved bool       // stop has removed the health entry
@@ -210,7 +210,8 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 	defer cancel()
 	offsets := rt.stalledOffsets()
 	if def := rt.Def(); len(offsets) > 0 && def.Source() != schema.SourceStream {
-		// The consumers of such a table read committed writes. Its feeder has closed the stream.
+		// This table's consumers read committed writes, so src is not the external stream. The
+		// feeder has closed its connection to that stream, so open a new one.
 		stream, _, err := rt.OpenStream(ctx, def, nil)
 		if err != nil {
 			return

@@ -12,7 +12,7 @@ import (
 // hybrid table. Queries read that range from the OFFLINE table, so they do not see such rows.
 type boundaryCheck struct {
 	offlineID     uint32 // 0 if the table is not hybrid
-	tablesVersion uint64 // of the cluster state in which offlineID was looked up
+	tablesVersion uint64 // version of the cluster's tables when offlineID was looked up
 	logged        bool
 }
 

@@ -57,7 +57,9 @@ func (c *Consumer) initWatermark(rows journal.Restored) {
 	c.watermark = c.rt.watermarks.take(c.seg.Partition)
 	shown := uint64(rows.Shown)
 	if shown == 0 {
-		shown = c.seg.ShownRows // reported by a server that has since been lost
+		// The journal has no watermark. Use the count in the cluster state, which a server reported
+		// before it was lost.
+		shown = c.seg.ShownRows
 	}
 	c.raiseWatermark(c.seg.FirstSeq + shown)
 	c.restoreUnknownWatermark(c.seg)

@@ -54,7 +54,9 @@ func (s *Service) openSender(ctx context.Context, to plan.Receiver, port int) (e
 	if err == nil {
 		err = stream.Send(&pb.ExchangeChunk{ProtocolVersion: api.ProtocolVersion, Stage: to.Stage, Port: uint32(port), From: me})
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, the first batch gets the real status
+	// Send returns io.EOF if the receiver has ended the stream. Sending the first batch then
+	// reports the actual status.
+	if err != nil && !errors.Is(err, io.EOF) {
 		stop()
 		return nil, o.connectionError(err)
 	}

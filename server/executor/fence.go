@@ -24,7 +24,8 @@ func (s *Service) fence(ctx context.Context, f *plan.Fragment) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, s.env.WaitForSegments)
 	defer cancel()
-	// A view that has reached the broker's index without the definition has seen a later change.
+	// Also stop waiting once the view reaches the broker's log index. If the definition is still
+	// missing then, a later change has removed it.
 	st, err := s.env.View.WaitFor(wait, func(st *clusterview.State) bool {
 		return st.Index >= f.Fence.Index || hasDefinition(st, f) && st.Index >= f.Fence.Dead
 	})

@@ -34,7 +34,7 @@ type Config struct {
 	Spill   *resource.Spill // nil disables spilling
 }
 
-// Consumers reports how far ingestion has come. Package consume implements it.
+// Consumers reports ingestion progress. Package consume implements it.
 type Consumers interface {
 	// Freshness returns the Unix ms up to which all consuming segments in segs have rows, or 0.
 	Freshness(segs []segment.Segment) int64

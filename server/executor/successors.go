@@ -28,7 +28,9 @@ func (s *Service) acquireWithSuccessors(ctx context.Context, f *plan.Fragment) (
 		if more == nil {
 			return segs, nil
 		}
-		segstore.ReleaseAll(segs) // a consuming snapshot may overlap its successors
+		// Reacquire all segments together. A snapshot taken while a segment was still consuming may
+		// contain rows that have since moved to its successor.
+		segstore.ReleaseAll(segs)
 		names, open = append(slices.Clip(names), more...), append(slices.Clip(open), more...)
 	}
 }

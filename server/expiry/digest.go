@@ -20,9 +20,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Digests computes digests of the remaining and the removed rows of the commits that lose, or have
-// lost, rows. gone holds the documents to remove, per segment. segs must contain all existing rows
-// of one bucket with sequence numbers below end, and end must belong to that bucket.
+// Digests computes two kinds of digests, one over the remaining rows and one over the removed rows,
+// for the commits affected by this removal or an earlier one. gone holds the documents to remove,
+// per segment. segs must contain all existing rows of one bucket with sequence numbers below end,
+// and end must belong to that bucket.
 func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segment.Segment, gone []*roaring.Bitmap) (out clusterstate.Removed, err error) {
 	d := digests{}
 	out.End = end

@@ -47,8 +47,8 @@ type RowVerifier struct {
 	Bucket schema.Bucket
 	// OnBlock, if set, receives each complete block that matches its digest.
 	OnBlock func(commit, firstSeq uint64, digest []byte, rows *column.Batch) error
-	// Verify counts the rows that match a digest, that recorded removals account for, and that no
-	// digest covers.
+	// Verify sets these row counts. Verified rows match a digest, Removed rows were deleted by a
+	// recorded removal, and Uncovered rows have no digest to check against.
 	Verified, Removed, Uncovered uint64
 
 	rows       digests
@@ -169,7 +169,8 @@ func (v *RowVerifier) useSchema(version uint32) (err error) {
 	return err
 }
 
-// checkBlocks checks the complete blocks of a commit, and leaves the others to checkRemainders.
+// checkBlocks verifies the digests of the commit's blocks that still have all their rows.
+// checkRemainders handles the commits with missing rows.
 func (v *RowVerifier) checkBlocks(r rowRange, end uint64) error {
 	if to := min(r.EndSeq, end); v.rows.count(r.FirstSeq, to) != to-r.FirstSeq {
 		v.incomplete = append(v.incomplete, r)
@@ -252,7 +253,8 @@ func (v *RowVerifier) checkAddedColumns(r rowRange) error {
 	return nil
 }
 
-// checkRemainders compares the incomplete commits with the latest removal, which may be nil.
+// checkRemainders verifies the commits with missing rows against the digests that the latest
+// removal recorded for their remaining rows. removal may be nil.
 func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, end uint64) error {
 	const unrecorded, changed = "are incomplete, and no recorded removal accounts for that", "do not match the digest that their last removal recorded"
 	var rest []byte

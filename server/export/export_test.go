@@ -105,7 +105,7 @@ func segmentOf(t *testing.T, tab *schema.Table, batches ...*column.Batch) *immut
 	return seg
 }
 
-// TestRoundTrip checks that the rows of a written file are those of the segment.
+// TestRoundTrip checks that reading an exported file returns the same rows as the segment.
 func TestRoundTrip(t *testing.T) {
 	f := func(format Format, name string) {
 		t.Helper()

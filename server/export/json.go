@@ -15,7 +15,7 @@ import (
 // jsonWriter writes one object per line.
 type jsonWriter struct {
 	w         *bufio.Writer
-	keys      [][]byte // each as a JSON string and a colon
+	keys      [][]byte // column names, preformatted as `"name":`
 	line, buf []byte
 }
 

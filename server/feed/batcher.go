@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// batcher groups the readers' parts into micro-batches, which close after a time or a row count. If
-// the stream has commit markers, each partition has its own micro-batches, which close at a marker.
+// batcher groups the decoded rows from partition readers (feedParts) into micro-batches, which
+// close after a time or a row count. If the stream has commit markers, each partition has its own
+// micro-batches, which close at a marker.
 type batcher struct {
 	f      *feeder
 	limits schema.StreamCommits
@@ -88,7 +89,7 @@ func (b *batcher) timeLeft(c *microBatch) time.Duration {
 	switch {
 	case interval == 0:
 		return time.Hour
-	case len(c.stopped) > 0: // another server waits for a partition
+	case len(c.stopped) > 0: // commit soon, because another server is waiting to take over a partition
 		interval = min(interval, schema.DefaultCommitTime)
 	case c.rows == 0 && !c.truncates():
 		interval = max(interval, emptyBatchDelay)
@@ -126,8 +127,10 @@ func (b *batcher) add(p *feedPart) error {
 	full := c.bytes >= b.f.svc.MaxBufferedBytes/int64(len(b.open))
 	switch {
 	case p.ends, b.limits.Rows > 0 && c.rows >= b.limits.Rows,
-		p.to.Done,                     // the partition's children wait for this commit
-		full && b.f.capturesChanges(): // rows with omitted values cannot be spilled
+		p.to.Done,                     // the partition has ended, and its child partitions wait for this commit
+		// Commit change events instead of spilling them. They may omit unchanged values, which are
+		// filled in only at commit time, so the rows cannot be staged early.
+		full && b.f.capturesChanges():
 		c.message, c.periodic = p.message, false
 		b.close(key)
 	case full:

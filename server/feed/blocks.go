@@ -42,8 +42,8 @@ func newFeedID() string {
 	return "feed-" + hex.EncodeToString(id[:])
 }
 
-// bucketRows holds the rows of a part that belong to one bucket. Few rows stay unencoded, to be
-// coalesced with those of other parts.
+// bucketRows holds the rows of a feedPart that belong to one bucket. If there are only a few, they
+// stay unencoded so that they can share a block with rows from other parts.
 type bucketRows struct {
 	rows   rowblock.Runs
 	blocks []*encodedBlock

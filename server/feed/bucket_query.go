@@ -88,7 +88,8 @@ func (s *Service) ReadBucket(ctx context.Context, leaf *plan.Leaf, id schema.Buc
 	}
 	t := st.Tables[leaf.Table.ID]
 	bucket := t.Bucket(id)
-	if !slices.Contains(bucket.Segment().GetReplicas(), s.env.Instance.Id) { // the view then lacks segments
+	// If this server is not a replica, its view does not list all segments of the bucket.
+	if !slices.Contains(bucket.Segment().GetReplicas(), s.env.Instance.Id) {
 		return fmt.Errorf("server %s is not a replica of bucket %d", s.env.Instance.Id, id)
 	}
 	fragment := &plan.Fragment{

@@ -13,7 +13,8 @@ import (
 // With change data capture into a temporal table, an insert or update event becomes a PUT, a delete
 // event a DELETE, and a TRUNCATE event a rollback to the empty table. Each event has one row at most.
 
-// changeEvents is what a feedPart adds for change events. Such a part always holds unencoded rows.
+// changeEvents holds the additional state of a feedPart whose records are change data capture
+// events. Such a part always holds unencoded rows.
 type changeEvents struct {
 	startsCommit bool       // the rows must not share a commit with earlier rows
 	truncates    bool       // a TRUNCATE precedes the rows; implies startsCommit
@@ -24,7 +25,8 @@ type changeEvents struct {
 type omission struct {
 	row     int
 	columns []int
-	// keyChange is true for the insert that follows the delete of the row's previous key.
+	// keyChange is true if the event is the second half of a primary key change, which arrives as a
+	// delete of the old key followed by an insert.
 	keyChange bool
 	rejection segment.RowError // reported if the previous version is unknown
 }
@@ -36,14 +38,16 @@ func (f *feeder) capturesChanges() bool {
 // maxTrackedKeys bounds the memory of a versionTracker.
 const maxTrackedKeys = 1 << 16
 
-// versionTracker decides where commits must end. A version that is replaced within its own commit is
-// visible at no system time, so the history would lack it.
+// versionTracker decides where to split a stream of change events into commits. If a row version
+// were replaced within the commit that created it, it would never be visible and would be missing
+// from the history.
 type versionTracker struct {
 	validFrom map[string]int64 // latest event of each key since the last forced commit
 }
 
-// add records an event, and reports whether it must start a commit. A later valid time preserves
-// the previous version by itself. A delete starts a commit regardless, because restoreOmitted looks
+// add records an event and reports whether it must start a new commit. A second event for a key can
+// share the commit if its valid time is later, because the earlier version then stays visible for
+// its own period. A delete of such a key always starts a new commit, because restoreOmitted looks
 // up the deleted row as of the previous commit.
 func (t *versionTracker) add(key string, validFrom int64, deletes bool) (startsCommit bool) {
 	previous, seen := t.validFrom[key]

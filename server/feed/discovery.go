@@ -70,7 +70,8 @@ func (f *feeder) listPartitions() (map[uint32]ingest.Partition, error) {
 		return nil, fmt.Errorf("could not list stream partitions: %w", err)
 	}
 	before := f.partitionEvents()
-	if err = f.register(parts); errors.Is(err, api.ErrConflict) { // another feeder was faster
+	// Another feeder may have registered the partitions first.
+	if err = f.register(parts); errors.Is(err, api.ErrConflict) {
 		f.feed.awaitState(f.ctx, func() bool { return f.partitionEvents() != before })
 		err = f.register(parts)
 	}
@@ -108,7 +109,7 @@ func fullyCommitted(p ingest.Partition, at *pb.FedPartition) bool {
 // fedPartitions returns the committed stream positions of t, which may be nil.
 func fedPartitions(t *clusterview.Table) []*pb.FedPartition { return t.Bucket(0).Partition().GetFed() }
 
-// committedPositions is fedPartitions by partition ID.
+// committedPositions returns the table's committed stream positions, keyed by partition ID.
 func committedPositions(t *clusterview.Table) map[uint32]*pb.FedPartition {
 	out := map[uint32]*pb.FedPartition{}
 	for _, at := range fedPartitions(t) {

@@ -17,7 +17,7 @@ import (
 // time. For other tables, only the decoder validates.
 type eventRules struct {
 	table  *schema.Table
-	schema *schema.Schema // as the decoder sees it
+	schema *schema.Schema // the table's schema, adjusted for decoding
 	opt    decode.Options
 	from   int   // column index of the valid-time start, or -1
 	to, op int   // column indexes of the valid-time end and the operation, or -1
@@ -45,7 +45,9 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 		f := &own.Fields[i]
 		switch {
 		case f.ID == schema.OpColumnID && t.Config.ReadsChanges():
-			f.Path = noField // the envelope has the operation, and a source column may be named op
+			// Take the operation from the change event's envelope, not from a source column that
+			// happens to be named "op".
+			f.Path = noField
 		case f.ID == schema.OpColumnID:
 			f.Path = t.Config.Stream.Commits.Op
 			if f.Path == "" {
@@ -55,7 +57,9 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 			f.NotNull = true
 		case t.Config.ReadsChanges() && i == r.to:
 			f.Path, f.NotNull = noField, false // a version lasts until the next event
-		case t.Config.ReadsChanges(): // the pipeline exempts deletes and omitted values
+		case t.Config.ReadsChanges():
+			// NOT NULL can stay, because the transform pipeline does not enforce it for deletes or
+			// omitted values.
 			f.NotNull = f.NotNull || f.Name == t.Config.TimeColumn
 		case f.NotNull || f.Name == t.Config.TimeColumn:
 			f.NotNull = false
@@ -176,7 +180,8 @@ func (d *eventValidator) Decode(records []ingest.Record, out *ingest.Decoded) {
 			}
 		}
 	}
-	if len(rejected) == len(out.Rejected) { // the NULLs were all in retractions
+	if len(rejected) == len(out.Rejected) {
+		// Validation rejected nothing new. Any NULLs were in delete events, which allow them.
 		return
 	}
 	good := slices.Clone(records)

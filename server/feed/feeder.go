@@ -42,7 +42,8 @@ func (fd *Feed) Run() {
 	safego.Daemon(&fd.env.WG, fd.runStatusLoop)
 	var wait retry.Backoff
 	for fd.Ctx.Err() == nil {
-		fd.awaitState(fd.Ctx, func() bool { return len(fd.bucketHolders()) > 0 }) // a new table is placed in milliseconds
+		// Wait briefly for replicas to be assigned, which takes milliseconds for a new table.
+		fd.awaitState(fd.Ctx, func() bool { return len(fd.bucketHolders()) > 0 })
 		def := fd.Def()
 		feeds, paused := fd.isFeeder()
 		if !feeds || paused {

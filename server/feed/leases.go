@@ -31,7 +31,7 @@ type leaseTable struct {
 	own        *pb.FeederStatus // immutable; replaced by update
 	releasedAt time.Time        // when own.ReleasedIndex was set
 	peers      map[string]*peerFeeder
-	orphaned   map[uint32]time.Time // since when nobody has wanted or held a partition
+	orphaned   map[uint32]time.Time // when each partition was first seen with no feeder wanting or holding it
 	// The inputs of the assignment that own.Wanted comes from.
 	members    []string
 	partitions []uint32
@@ -74,7 +74,7 @@ func (l *leaseTable) notify() {
 	}
 }
 
-// observe records the status of a peer, unless a newer one has overtaken it.
+// observe records the status of a peer, unless a newer status has already arrived.
 func (l *leaseTable) observe(s *pb.FeederStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -180,9 +180,10 @@ func (l *leaseTable) want(partitions []uint32, health pb.FeederHealth) {
 	})
 }
 
-// decide returns the partitions that this server now holds in addition, and those that it should
-// release. index is the log index of the view that readers will start from. behind is true if that
-// view lacks the last commit of a previous holder, so that an acquisition has to wait.
+// decide returns the partitions that this server has just acquired and the partitions that it
+// should release. index is the log index of the cluster view that new readers will start from.
+// behind is true if acquisition has to wait because that view lacks a previous holder's last
+// commit.
 func (l *leaseTable) decide(index uint64) (acquired, surplus []uint32, behind bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -238,7 +239,7 @@ func (l *leaseTable) release(partition uint32, index uint64) {
 	})
 }
 
-// resign is release for all partitions, at the end of a session.
+// resign releases all partitions at the end of a session.
 func (l *leaseTable) resign(index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -248,8 +249,10 @@ func (l *leaseTable) resign(index uint64) {
 	})
 }
 
-// refresh records whether this server's consumers are backlogged. It also expires ReleasedIndex, so
-// that a feeder whose view is stuck does not wait forever. Its commits then fail, and it yields.
+// refresh records whether this server's consumers are backlogged. It also expires ReleasedIndex,
+// the log index that a feeder must reach before it takes over released partitions, so that a feeder
+// with a stuck view does not wait forever. That feeder's commits then fail, and it gives up the
+// partitions.
 func (l *leaseTable) refresh(backlogged bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -260,7 +263,8 @@ func (l *leaseTable) refresh(backlogged bool) {
 	})
 }
 
-// allBacklogged reports whether some of servers are alive and all of those are backlogged.
+// allBacklogged reports whether at least one of the given servers is alive and every live one is
+// backlogged.
 func (l *leaseTable) allBacklogged(servers []string) (all bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// Whichever feeders can reach each other, every partition has a holder. Once all can, the leases are
-// exclusive and even.
+// Every stream partition must have a lease holder, even if some feeders cannot reach each other.
+// Once the network heals, the leases must be exclusive and evenly distributed.
 func TestLeasesWithDisagreeingViews(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		r := rand.New(rand.NewPCG(5, 6))

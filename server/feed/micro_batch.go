@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// emptyBatchDelay is how long records without rows wait for rows to be committed with. Rejected
-	// records are persisted only with a block.
+	// emptyBatchDelay is how long a micro-batch whose records produced no rows waits for more
+	// records. Waiting helps because rejected records can be persisted only together with a block
+	// of rows.
 	emptyBatchDelay = 10 * time.Second
 	// maxUnappendedRows is how far commits may run ahead of a server's consuming segments, since
 	// queries wait for those rows.
@@ -36,8 +37,9 @@ type microBatch struct {
 	bytes    int64 // bytes of parts
 	message  string
 	rejected writelog.RejectedRecords
-	// periodic is true if the micro-batch has ended with the commit interval. Only then may the leader
-	// delay it to combine it with others, because the feeder has nothing else to commit meanwhile.
+	// periodic is true if the micro-batch was closed because the commit interval elapsed. Only then
+	// may the leader delay the commit to combine it with other feeders' commits, because this
+	// feeder has nothing else to commit meanwhile.
 	periodic bool
 	stopped  []*partitionReader // readers that have no parts in later micro-batches
 }

@@ -17,7 +17,7 @@ type readerSet struct {
 	f       *feeder
 	listed  map[uint32]ingest.Partition // nil before the first listing
 	readers map[uint32]*partitionReader
-	started time.Time // of the session
+	started time.Time // start time of the session
 	running sync.WaitGroup
 }
 
@@ -68,7 +68,9 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 	s.removeFinished(false)
 	health := pb.FeederHealth_FEEDER_HEALTHY
 	if fd.impaired() {
-		// Releasing the partitions one by one would drop the reports that show the impairment.
+		// End the whole session so that a healthy peer takes over. Releasing the partitions one by
+		// one would discard their status reports, which are the evidence that this feeder is
+		// impaired.
 		if fd.leases.hasHealthyPeer() {
 			return 0, errSessionObsolete
 		}
@@ -89,7 +91,8 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 	for _, id := range surplus {
 		s.readers[id].stop()
 	}
-	positions = committedPositions(f.state()) // announce may have waited for a peer that has failed
+	// Reload the positions, because announce may have blocked for a while on a failed peer.
+	positions = committedPositions(f.state())
 	for _, id := range acquired {
 		if err := s.start(s.listed[id], positions[id]); err != nil {
 			return 0, err

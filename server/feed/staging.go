@@ -87,7 +87,8 @@ func (f *feeder) missingCopies(b *pb.WriteBlock, failed map[string]bool) (out []
 	if seg == nil {
 		return nil
 	}
-	// The copy on a replica that is being moved away does not last.
+	// Add one copy for each replica that the segment is leaving, because such a replica will drop
+	// its copy.
 	need := min(clusterstate.BlockCopies, max(f.table.Config.Replication, 1)) + len(seg.Leaving) - len(b.Servers)
 	var unreachable []string
 	for _, id := range f.svc.localFirst(seg) {
@@ -99,13 +100,16 @@ func (f *feeder) missingCopies(b *pb.WriteBlock, failed map[string]bool) (out []
 			out = append(out, id)
 		}
 	}
-	if len(out)+len(b.Servers) == 0 { // only the first copy is worth a likely timeout
+	// Unreachable replicas will probably time out, so try them only if the block would otherwise
+	// have no copy.
+	if len(out)+len(b.Servers) == 0 {
 		return unreachable
 	}
 	return out
 }
 
-// localFirst is feedOrder with this server first, if it is a replica.
+// localFirst returns a segment's replicas in feeder priority order, but with this server first if
+// it is a replica.
 func (s *Service) localFirst(seg *pb.Segment) []string {
 	order := feedOrder(seg)
 	if i := slices.Index(order, s.env.Instance.Id); i > 0 {
@@ -140,7 +144,8 @@ func sendBlocks(ctx context.Context, client pb.ServerClient, list []*pb.StageBlo
 	if status.Code(err) != codes.Unimplemented {
 		return err
 	}
-	for _, b := range list { // a server of the previous release
+	// Servers of the previous release lack StageBlocks, so send the blocks one at a time.
+	for _, b := range list {
 		if _, err := client.StageBlock(ctx, b); err != nil {
 			return err
 		}

@@ -91,7 +91,8 @@ func (s *feedStatus) retain(fd *Feed, keep func(partition uint32) bool) {
 			delete(s.parts, id)
 		}
 	}
-	if len(s.parts) == 0 { // a feeder without leases has not failed to start
+	if len(s.parts) == 0 {
+		// Reading no partitions is normal without leases, so do not report a startup error.
 		s.lastError = ""
 	}
 }

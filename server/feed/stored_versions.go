@@ -42,7 +42,8 @@ func (f *feeder) storedVersions(commit uint64, keys *column.Batch) (map[string]v
 // maxBucketQueries limits the concurrent queries of storedVersions.
 const maxBucketQueries = 8
 
-// bucketVersions returns the rows of storedVersions for the keys of one bucket.
+// bucketVersions reads the open-ended row versions of the given keys from one bucket, as of a
+// commit.
 func (f *feeder) bucketVersions(bucket schema.Bucket, commit uint64, keys *column.Batch) (found []*column.Batch, err error) {
 	leaf := f.selectAll(f.table.Visible().Schema)
 	leaf.Temporal = &plan.Temporal{System: plan.TimeSpan{AsOf: true, From: int64(commit)}, Valid: plan.Always}
@@ -66,7 +67,8 @@ func (f *feeder) bucketVersions(bucket schema.Bucket, commit uint64, keys *colum
 	}
 	err = f.query(leaf, bucket, commit, func(b *column.Batch) error {
 		keys := rowblock.KeyColumns(f.table, b)
-		// The filter also passes other combinations of the values.
+		// The filter tests each key column separately, so it also matches composite keys that were
+		// not requested. Drop those rows.
 		found = append(found, b.Where(func(row int) bool { return wanted[encodeKey(keys, row)] }))
 		return nil
 	})
@@ -80,7 +82,8 @@ func (f *feeder) lastDeleted(st *clusterview.State) (version, error) {
 	if len(fedPartitions(t)) == 0 {
 		return version{}, errSessionObsolete
 	}
-	bucket := t.Bucket(schema.Bucket(fedPartitions(t)[0].LastRowBucket)) // see needsTotalOrder
+	// The stream has only one partition here; see needsTotalOrder.
+	bucket := t.Bucket(schema.Bucket(fedPartitions(t)[0].LastRowBucket))
 	commit := t.LastCommit(st.Head())
 	for st.Commit(commit) != nil && !st.Commit(commit).Streamed {
 		commit = t.LastCommit(commit - 1)

@@ -173,16 +173,17 @@ func (e *Env) StartTask(name string, f func(context.Context) error) {
 	})
 }
 
-// StartSegmentTask is StartTask for work that is only needed while the segment exists. DROP TABLE,
-// TRUNCATE or a merge can delete the segment at any step of the work, and the resulting error is
-// not a failure. Neither is a rejection because the segment has moved to other servers.
+// StartSegmentTask runs f in the background like StartTask, for work that is needed only while the
+// segment exists. DROP TABLE, TRUNCATE or a merge can delete the segment at any step, and the
+// segment can move to other servers. Errors with those causes do not count as failures.
 func (e *Env) StartSegmentTask(seg *pb.Segment, f func(context.Context) error) {
 	e.StartTask(seg.Name, func(ctx context.Context) error {
 		err := f(ctx)
 		if err == nil || StepOf(err) == metrics.StepDelete {
 			return err
 		}
-		// Success is not backed off, so the view must show the move. Otherwise the task would restart.
+		// Wait until the view shows the move before reporting success. There is no backoff after a
+		// success, so a stale view would make the reconcile loop restart the task immediately.
 		moved := func(now *pb.Segment) bool { return now == nil || !e.Assigned(now) }
 		if errors.Is(err, api.ErrFenced) && e.Assigned(seg) && e.awaitSegment(ctx, seg, moved) {
 			e.Log.Info("segment moved to other servers during an operation", "segment", seg.Name, "step", StepOf(err))

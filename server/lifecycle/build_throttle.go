@@ -20,7 +20,8 @@ const (
 type buildThrottle struct {
 	// shouldYield reports whether queries are running and the build is not urgent.
 	shouldYield func() bool
-	// urgent reports whether the build must not pause between queries either. Nil means always.
+	// urgent reports whether the build must run without pauses even when no query is running. A nil
+	// function counts as returning true.
 	urgent func() bool
 
 	since  time.Time // start of the current unit of work

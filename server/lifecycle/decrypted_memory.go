@@ -74,7 +74,8 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 		if session == nil {
 			session = s.cache.Session(ctx)
 		}
-		if pieces := h.Encrypted.ViaBlockCache(session, file); pieces != nil { // otherwise reading the file reports the error
+		// If the file is unreadable, leave it in segs, so that the query reports the error.
+		if pieces := h.Encrypted.ViaBlockCache(session, file); pieces != nil {
 			segs[i], viewed = pieces.View(session), append(viewed, file)
 			d.misses.Add(1)
 		}

@@ -44,9 +44,10 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	file, err := s.openOrFetch(ctx, t, seg)
 	release()
 	streamed := t.Def.Source().HasStream() && seg.Partition != clusterstate.LoadPartition
-	// A shared file contains another segment's name, so a rebuild cannot reproduce it. The staged
-	// output of a task is not rebuilt either: serving it would let the controller replace intact
-	// segments by one that has no good copy in the deep store. The task is retried instead.
+	// Two kinds of segments cannot be rebuilt. A file shared with another segment (FileOf) contains
+	// that segment's name, so a rebuild would produce different bytes. Serving a rebuilt copy of a
+	// task's staged output would let the controller replace intact segments with one that has no
+	// good copy in the deep store, so the task is retried instead.
 	rebuildable := (streamed || schema.IsWritePartition(seg.Partition)) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
 	if rebuildable && isLost(err) {
 		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
@@ -60,7 +61,7 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	h.Cold.Store(true)
 	s.segments.Add(h)
 	if seg.Staged {
-		s.env.RequestHeartbeat() // the batch load cannot commit until this is reported
+		s.env.RequestHeartbeat() // a batch load cannot commit until a heartbeat reports the segment
 	}
 	s.warm(ctx, seg, h)
 	return nil
@@ -141,8 +142,8 @@ func (s *Service) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
 	return file, nil
 }
 
-// checkIdentity verifies that a footer belongs to seg. For a shared file, it first renames m to
-// seg.
+// checkIdentity verifies that the footer metadata m belongs to seg. If seg shares another segment's
+// file, it first updates m with seg's name.
 func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
 	clusterview.NameShared(m, seg)
 	if m.Name != seg.Name || uint64(m.NumDocs) != seg.Rows {

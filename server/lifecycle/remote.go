@@ -62,7 +62,9 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 	}
 	read := func(ctx context.Context, off int64, p []byte) error {
 		err := s.env.DeepStore.GetRange(ctx, key, off, p)
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // the request's own timeout; query deadlines do not reach here
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			// Query deadlines do not apply to ctx, so the request itself timed out. Record that as
+			// a deep-store failure instead of a cancellation.
 			ctx = context.WithoutCancel(ctx)
 		}
 		s.env.RecordDeepStoreResult(ctx, err)

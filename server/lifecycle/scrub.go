@@ -138,7 +138,7 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
 			}
 			info, err := b.env.FS.Stat(b.env.SegmentPath(seg.TableId, seg.Name))
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				continue // inconclusive
+				continue // this error does not prove that the file is damaged
 			}
 			out = append(out, &scrubTarget{t: t, seg: seg, place: placeFile, size: info.Size, missing: err != nil,
 				version: strconv.FormatInt(info.ModTime.UnixNano(), 36)})

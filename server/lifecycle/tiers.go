@@ -93,7 +93,7 @@ func (s *Service) serveRemote(ctx context.Context, t *clusterview.Table, seg *pb
 	h.SetRemote(r)
 	s.segments.Add(h)
 	if seg.Staged {
-		s.env.RequestHeartbeat() // the batch load cannot commit until this is reported
+		s.env.RequestHeartbeat() // a batch load cannot commit until a heartbeat reports the segment
 	}
 	return nil
 }

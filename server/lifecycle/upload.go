@@ -70,7 +70,7 @@ func (s *Service) shouldUpload(seg *pb.Segment) bool {
 	ids := seg.Replicas
 	at, n := slices.Index(ids, s.env.Instance.Id), max(len(ids), 1)
 	if at < 0 {
-		at = n // assigned replicas go first
+		at = n // this server is not assigned, so its turn comes last
 	} else {
 		at = (at + int(crc32.ChecksumIEEE([]byte(seg.Name))%uint32(n))) % n
 	}
@@ -85,7 +85,7 @@ func (s *Service) Upload(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	}
 	defer release()
 	if now := s.env.View.State().Segment(seg.TableId, seg.Name); now != nil && now.Status == pb.SegmentStatus_SEGMENT_DURABLE {
-		if s.env.Tasks.Failed(seg.Name) { // another replica was faster
+		if s.env.Tasks.Failed(seg.Name) { // another replica has already uploaded it
 			s.env.RecordDeepStoreResult(ctx, nil)
 		}
 		return nil // the task was scheduled from an older state

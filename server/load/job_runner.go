@@ -53,7 +53,9 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 	defer held.Account.Close()
 	return runJob(ctx, table, job, env, func(bytes int64) error {
 		if held.Set(bytes) != nil {
-			cancel(errJobMemory) // Build returns the cause, whereas a reader would blame the file
+			// Cancel the job with a cause instead of returning the memory error, which would be
+			// reported as a problem with the input file.
+			cancel(errJobMemory)
 		}
 		return ctx.Err()
 	})

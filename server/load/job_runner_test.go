@@ -59,7 +59,7 @@ func TestJobsWaitForSlots(t *testing.T) {
 			for range slots + 2 {
 				cancels = append(cancels, start())
 			}
-			cancels[slots]() // a queued job
+			cancels[slots]() // cancel a job that is still queued
 			if err := <-done; !errors.Is(err, context.Canceled) || len(running) != slots {
 				t.Errorf("got %v with %d running jobs, want a cancellation with %d", err, len(running), slots)
 			}

@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
-// ssbTable is the flat table as batch loads have it: sorted by order date,
-// inverted indexes on the dimensions that queries filter by.
+// ssbTable returns the denormalized Star Schema Benchmark table, sorted by order date and with
+// inverted indexes on the filter columns.
 func ssbTable() *schema.Table {
 	cfg := &schema.TableConfig{TimeColumn: "lo_orderdate", Indexing: schema.IndexingConfig{
 		SortedColumn: "lo_orderdate",
@@ -58,8 +58,8 @@ func BenchmarkLoadSSB(b *testing.B) {
 	benchmarkLoad(b, ssbTable(), path)
 }
 
-// BenchmarkLoadHits loads page views from the file that ALLUVIUM_BENCH_HITS names, as
-// "alluvium-bench hits" leaves them in its cache.
+// BenchmarkLoadHits loads page views from the file named by ALLUVIUM_BENCH_HITS. Use a file from
+// the cache of "alluvium-bench hits".
 func BenchmarkLoadHits(b *testing.B) {
 	path := os.Getenv("ALLUVIUM_BENCH_HITS")
 	if path == "" {

@@ -31,7 +31,8 @@ func mustFind(t *testing.T, paths ...string) []file.Input {
 	return inputs
 }
 
-// collect returns an emit function and the segments that it got, by name.
+// collect returns an emit callback and the map, keyed by name, in which the callback stores the
+// segments.
 func collect() (map[string]Built, func(context.Context, Built) error) {
 	got := map[string]Built{}
 	return got, func(_ context.Context, b Built) error {
@@ -40,8 +41,8 @@ func collect() (map[string]Built, func(context.Context, Built) error) {
 	}
 }
 
-// TestParquetSegmentEqualsBatches checks that a segment built column by column
-// from dictionary ids has the bytes of one built from the rows.
+// TestParquetSegmentEqualsBatches checks that the columnar Parquet path and the row-based path
+// build byte-identical segments.
 func TestParquetSegmentEqualsBatches(t *testing.T) {
 	const rows = 20_000
 	inputs := mustFind(t, ssbFile(t, rows))
@@ -73,8 +74,8 @@ func TestParquetSegmentEqualsBatches(t *testing.T) {
 	}
 }
 
-// TestBuildIsDeterministic checks that neither workers nor a repetition change
-// names or bytes, and that segments that are done are skipped.
+// TestBuildIsDeterministic checks that segment names and bytes are the same across runs and worker
+// counts, and that segments finished by an earlier attempt are skipped.
 func TestBuildIsDeterministic(t *testing.T) {
 	testutil.Slow(t)
 	path := ssbFile(t, 130_000) // two row groups, which are divided
@@ -155,8 +156,8 @@ func TestBuildFailures(t *testing.T) {
 	}
 }
 
-// TestUnitsAreBalanced checks that row groups are divided evenly, with no
-// segment above the limit and every row in one.
+// TestUnitsAreBalanced checks that row groups are divided evenly among segments, that no segment
+// exceeds the row limit, and that every row is assigned.
 func TestUnitsAreBalanced(t *testing.T) {
 	f := func(limit int, groups []int64, want int) {
 		t.Helper()

@@ -29,8 +29,9 @@ type loader struct {
 	inputs []file.Input
 	emit   func(context.Context, Built) error
 	plan   *planner
-	// Builds share workers, so that the last segments use the cores of those that have finished. Builds
-	// from rows have their own: their reader holds decode memory, for which a Parquet worker may wait.
+	// Segment builds share a worker pool, so that the last builds can use the cores that finished
+	// builds have freed. Row-based builds have a separate pool to avoid deadlock: their reader
+	// holds decode memory that a Parquet worker may be waiting for.
 	parquetWorkers, rowWorkers build.Workers
 
 	emitting sync.Mutex
@@ -134,7 +135,7 @@ func (l *loader) work(ctx context.Context) error {
 
 func (l *loader) unit(ctx context.Context, i int) error {
 	if ctx.Err() != nil {
-		return nil // work reports the cause
+		return nil // loader.work reports the cause of the cancellation
 	}
 	u := &l.plan.units[i]
 	if len(u.files) > 0 {
@@ -264,7 +265,7 @@ func (p *parquetColumns) open(ctx context.Context) error {
 
 func (p *parquetColumns) close() {
 	for _, f := range p.files {
-		_ = f.Close() // opened for reading
+		_ = f.Close() // read-only, so a close error loses no data
 	}
 }
 
@@ -357,7 +358,7 @@ func (l *loader) newRowLoader(i int, u *unit) *rowLoader {
 
 func (t *rowLoader) file(ctx context.Context, in file.Input) error {
 	open := transform.OpenFile
-	if len(t.l.plan.units) < t.l.opt.Workers { // a core is idle
+	if len(t.l.plan.units) < t.l.opt.Workers { // a spare core can decode ahead
 		open = openReadAhead
 	}
 	r, err := open(ctx, in, t.l.opt.Table, t.options(in))

@@ -15,7 +15,7 @@ import (
 // Rejected counts rows that do not match the table's schema.
 type Rejected struct {
 	Rows int64
-	// First has the errors of the first few.
+	// First holds the errors of the first few rejected rows.
 	First []*file.Error
 }
 

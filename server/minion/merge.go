@@ -66,8 +66,8 @@ func merge(ctx context.Context, w *Work) error {
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }
 
-// rollUp merges pieces and aggregates their rows. It fails if a metric was renamed after planning,
-// because that metric would silently default to SUM.
+// rollUp merges the input segments and aggregates their rows. It fails if a metric was renamed
+// after planning, because that metric would silently default to SUM.
 func (w *Work) rollUp(ctx context.Context, path string, pieces []build.MergeInput, cfg build.Config, sums map[string]string, round map[string]int64) (build.Result, error) {
 	def, err := clusterstate.DecodeTable(w.Unit.Table)
 	if err != nil {
@@ -83,7 +83,8 @@ func (w *Work) rollUp(ctx context.Context, path string, pieces []build.MergeInpu
 	return build.MergeRolledUp(ctx, w.m.fs, path, pieces, cfg, how)
 }
 
-// pieces opens segments. The caller must release the result, even after an error.
+// pieces opens segments as inputs for a merge. The caller must release the result, even after an
+// error.
 func (w *Work) pieces(ctx context.Context, segs []*pb.Segment) (out []build.MergeInput, err error) {
 	for i, seg := range segs {
 		w.Progress(uint64(i), uint64(len(segs)), "reading "+seg.Name)
@@ -97,7 +98,7 @@ func (w *Work) pieces(ctx context.Context, segs []*pb.Segment) (out []build.Merg
 	return out, nil
 }
 
-// piece opens a segment without its dead rows.
+// piece opens a segment as an input for a merge, excluding its deleted rows.
 func (w *Work) piece(ctx context.Context, seg *pb.Segment) (p build.MergeInput, err error) {
 	file, err := w.Open(ctx, seg)
 	if err != nil || len(seg.Dead) == 0 {
@@ -160,7 +161,7 @@ func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
 	return late, nil
 }
 
-// dropped returns how many rows of a piece are left out.
+// dropped returns the number of rows that the merge omits from an input segment.
 func dropped(p build.MergeInput) uint64 {
 	if p.Drop == nil {
 		return 0

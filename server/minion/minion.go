@@ -96,7 +96,7 @@ func New(cfg Config) (*Minion, error) {
 		metrics: newMetrics(cfg.Registerer), ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1),
 		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.WriteOnce), working: map[uint64]*Work{}, contact: errors.New("not yet connected"),
 	}
-	m.view.WantOwn() // users and tables, but not the segments of servers
+	m.view.WantOwn() // watch users and tables, but not the segments assigned to servers
 	m.gate = auth.NewGate(m.view, cfg.Secret, func() bool { return cfg.Demo && m.view.NoUsers() })
 	return m, nil
 }

@@ -164,7 +164,7 @@ func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece buil
 	made.MergeLevel = seg.MergeLevel
 	made.Purged += dropped(piece)
 	if purging {
-		meta.Errors = nil // they contain raw record data
+		meta.Errors = nil // the error samples contain raw record data
 	}
 	cfg, err := w.Config(version, meta)
 	if err != nil {

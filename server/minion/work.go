@@ -53,7 +53,7 @@ type Work struct {
 	m   *Minion
 	dir string
 	tmp int
-	// erasure is set for the purge of an erasure; see mustDiscardRejected.
+	// erasure is true if this subtask purges rows for an erasure request; see mustDiscardRejected.
 	erasure bool
 
 	mu          sync.Mutex // guards the fields below

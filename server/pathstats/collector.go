@@ -185,15 +185,19 @@ func (c *segmentCounts) catchUp(ctx context.Context, seg segment.Segment, id uin
 		var err error
 		n := seg.NumDocs() - c.rows
 		switch dir, shredded := m.JSON.(*shred.Directory); {
-		case shredded && costly: // the directory is in memory
+		case shredded && costly:
+			// Use only the counts in the path directory, which is already in memory.
 			c.pathCounts = pathCounts{}
 			for _, p := range dir.Paths {
 				paths = append(paths, p.JSONPath)
 			}
 		case costly:
-			return nil // a rewrite may add sub-columns and keep the cache key
+			// Leave the rows uncounted, so that they are counted if a rewrite later adds
+			// sub-columns under the same cache key.
+			return nil
 		case shredded:
-			c.pathCounts = pathCounts{} // the file may have replaced one that was partly counted
+			// Start over, because this file may have replaced a segment that was partly counted.
+			c.pathCounts = pathCounts{}
 			paths, err = dir.Stats(ctx, seg, maxPerSegment)
 		default:
 			n = min(n, segment.BlockRows)

@@ -102,7 +102,7 @@ func (k *Partition) Covers(seg *pb.Segment) bool {
 	return k.Index().Next() >= end
 }
 
-// find is the upsert.Find of the partition.
+// find returns the local segment that covers a row. It implements upsert.Find.
 func (k *Partition) find(row uint64) segment.Segment {
 	for range 2 {
 		k.mu.Lock()

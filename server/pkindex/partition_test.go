@@ -43,7 +43,8 @@ func TestRowsAreIndexedInOrder(t *testing.T) {
 	check("after a consumer rewound", 0)
 }
 
-// A nil *Partition in Handle.Keys would be a non-nil interface.
+// Handle.Keys must be nil for a table without a primary-key index. Storing a nil *Partition there
+// would make the interface non-nil.
 func TestAppendOnlyTableHasNoIndex(t *testing.T) {
 	env, segments := instancetest.NewEnv(t, "a", instancetest.Table("")), segstore.NewSet()
 	instancetest.Consuming(t, env, segments, "s", 9)

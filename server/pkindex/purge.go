@@ -45,8 +45,8 @@ func indexable(t *clusterview.Table, h *segstore.Handle, m *segment.Metadata) bo
 	return t == nil || !t.Segment(h.Name).GetStaged() && !(h.HasFile() && ReplacedByPurge(t, m))
 }
 
-// ReplacedByPurge reports whether a sealed segment may contain rows that were purged from its
-// replacement.
+// ReplacedByPurge reports whether a purge has replaced a sealed segment, which may therefore still
+// contain purged rows.
 func ReplacedByPurge(t *clusterview.Table, m *segment.Metadata) bool {
 	purged := purgedIndex(t, m.Partition)
 	if purged == 0 {

@@ -57,7 +57,8 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 	if err = split(); err == nil {
 		err = b.flush()
 	}
-	// A decoder keeps the unmatched names that it has seen, which must not reach another request.
+	// Do not reuse a decoder that has seen unknown field names. It remembers them and would leak
+	// them to another request.
 	if err == nil && len(body) <= maxPooledBody && format != "arrow" && b.out.Rows.N > 0 && len(b.out.Unmatched) == 0 {
 		b.decoder.release()
 	}
@@ -65,7 +66,9 @@ func Decode(t *schema.Table, input *schema.Schema, probed []int, format string, 
 }
 
 func parseSQL(text []byte, t schema.Type) (column.Value, error) {
-	if t.IsBits() { // A wrong length must fail the caller's check instead of being padded here.
+	if t.IsBits() {
+		// Do not pad bit strings to the column's length, so that the caller can reject a wrong
+		// length.
 		t.Length = 0
 	}
 	return textio.ParseText(nil, text, t)
@@ -81,10 +84,10 @@ func countLines(b []byte) int32 { return int32(bytes.Count(b, []byte{'\n'})) }
 // lineLength returns the length of the first line, including its terminator.
 func lineLength(b []byte) int { return cmp.Or(bytes.IndexByte(b, '\n')+1, len(b)) }
 
-// csvRecordLength returns the counterpart of lineLength for CSV, where quoted fields can span lines.
-// A malformed record ends with its first line, so that a stray quote does not hide later records.
-// Rescanning the other lines can take quadratic time, so the function returns -1 once malformed
-// records have cost several passes over a body of the given size.
+// csvRecordLength returns a function that finds the length of the first CSV record, in which quoted
+// fields can span lines. A malformed record ends with its first line, so that a stray quote does
+// not hide later records. Rescanning the other lines can take quadratic time, so the function
+// returns -1 once malformed records have cost several passes over a body of the given size.
 func csvRecordLength(size int) func([]byte) int {
 	budget := 8*size + batchBytes
 	tokenizer := csvtext.NewTokenizer(csvtext.Dialect{Syntax: csvtext.Message, Delimiter: ',', Quote: '"'})

@@ -19,10 +19,11 @@ type decoderSpec struct {
 	input  *schema.Schema
 	probed []int
 	format string
-	header string // of CSV
+	header string // CSV header line
 }
 
-// rowDecoder produces the input columns, followed by null probes.
+// rowDecoder decodes records into the input columns, followed by null probes: extra columns that
+// distinguish an explicit null from a missing field.
 type rowDecoder struct {
 	ingest.Decoder
 	decoderSpec
@@ -71,17 +72,21 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 		d.probes = append(d.probes, addProbe(&read, &read.Fields[i]))
 	}
 	if read.UnknownFieldsColumn() >= 0 {
-		// The field of an omitted column is not unknown. Storing it would bypass the column's privacy
-		// rule and privileges, so a probe consumes it.
+		// A record field that matches a table column outside the input must not be stored as an
+		// unknown field, which would bypass that column's privacy rule and privileges. Add a null
+		// probe for each such column, so that the field counts as matched.
 		for _, f := range t.Schema.Fields {
 			if read.Index(f.Name) < 0 {
-				f.Path, _, _ = strings.Cut(f.Path, "[*]") // The probe must not add rows.
+				// Cut the path before any array wildcard, because unnesting the array would add
+				// rows.
+				f.Path, _, _ = strings.Cut(f.Path, "[*]")
 				addProbe(&read, &f)
 			}
 		}
 	}
 	opt := transform.Options(t)
-	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes) // The time column can have a default.
+	// Do not require a time in each record, because the time column can have a default.
+	opt.TimeColumn, opt.MaxRecordBytes = "", cmp.Or(opt.MaxRecordBytes, maxRecordBytes)
 	opt.ParseSQL = parseSQL
 	d.Decoder, err = transform.NewDecoder(&cfg, &read, opt)
 	return d, err

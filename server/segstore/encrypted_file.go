@@ -50,7 +50,9 @@ func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutab
 	if err != nil {
 		return nil
 	}
-	*pieces.Metadata() = *meta // a shared file was renamed when it was opened
+	// If the file is shared with another segment, its footer has that segment's name. Use the
+	// corrected metadata of the open file.
+	*pieces.Metadata() = *meta
 	e.of, e.cached = file, pieces
 	return pieces
 }

@@ -31,7 +31,9 @@ func (h *Handle) NeedsReindex(t *clusterview.Table) bool {
 	if def, err := DesiredLayout(t, m); err == nil && def.Layout() != m.Layout {
 		return true
 	}
-	h.layoutChecked = t.Def // also if the schema version is unknown, which rules out a rebuild
+	// Cache the result even if DesiredLayout failed, because a file with an unknown schema version
+	// cannot be reindexed.
+	h.layoutChecked = t.Def
 	return false
 }
 

@@ -91,7 +91,7 @@ func firstTimestamp(ctx context.Context, src ingest.Source, partition uint32, at
 			return time.Time{}
 		}
 		switch {
-		case len(b.Records) == 0: // a batch of transaction markers
+		case len(b.Records) == 0: // the batch had only transaction markers, so fetch again
 		case b.Records[0].Timestamp <= 0: // the producer set no timestamp
 			return time.Time{}
 		default:

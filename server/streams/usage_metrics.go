@@ -31,8 +31,8 @@ func (m *usageMetrics) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. A stream that is read with several
-// credentials is one series.
+// Collect implements prometheus.Collector. It reports one series per stream, even if the stream is
+// read with several credentials.
 func (m *usageMetrics) Collect(ch chan<- prometheus.Metric) {
 	byName := map[string][]ingest.Usage{}
 	for _, u := range m.read() {

@@ -101,7 +101,8 @@ func (v *value) availability(omitted []*value) availability {
 	return result
 }
 
-// isMarker reports whether a row of the current batch becomes a marker. r may be nil.
+// isMarker reports whether a row of the current batch becomes a delete or TRUNCATE marker. r may be
+// nil.
 func (r *changeRules) isMarker(record uint32) bool {
 	if r == nil || r.deleted < 0 && !r.temporal {
 		return false
@@ -175,15 +176,16 @@ func (r *changeRules) unchangedColumns(p *pipeline, read []int) (columns []int, 
 	return columns, ""
 }
 
-// exemptMarkers keeps the filter from dropping markers because of their dummy values.
+// exemptMarkers keeps the table's filter from dropping delete and TRUNCATE markers, whose non-key
+// values are only placeholders.
 func (r *changeRules) exemptMarkers(p *pipeline) {
 	if p.filter != nil && !r.filtersMarkers {
 		override(p.filter, func(row int) (column.Value, bool) { return column.BoolValue(false), r.isMarker(p.origin[row]) })
 	}
 }
 
-// setCommitTimes gives deletes a time. Debezium sends NULL or 1970, either of which would keep
-// retention from expiring the segment.
+// setCommitTimes sets the time column of delete events to the source's commit time. Debezium sends
+// NULL or 1970 there, either of which would keep retention from expiring the segment.
 func (r *changeRules) setCommitTimes(p *pipeline) {
 	if r.time < 0 {
 		return

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// changeTable is table for a Debezium stream with the key id. upsert is nil for an append-only table.
+// changeTable builds a test table for a Debezium stream whose primary key is the column id. upsert
+// is nil for an append-only table.
 func changeTable(t *testing.T, columns, ingestion string, upsert *schema.UpsertConfig) *schema.Table {
 	tab := table(t, columns, ingestion)
 	tab.Config.Stream.Decoder, tab.Config.Upsert, tab.Schema.PrimaryKey = "debezium", upsert, []string{"id"}

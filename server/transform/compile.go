@@ -166,7 +166,7 @@ func (r *rule) describe() string {
 	return fmt.Sprintf("%s of %q", r.where, r.name)
 }
 
-// field returns the column of a name, nil if there is none.
+// field returns the column with the given name, or nil.
 func (c *compiler) field(name string) *schema.Field {
 	if i := c.schema.Index(name); i >= 0 {
 		return &c.schema.Fields[i]
@@ -252,7 +252,8 @@ func (c *compiler) collectNames() {
 	}
 }
 
-// recordKey returns the key of a column in records; false for one with a longer path.
+// recordKey returns the top-level record key that a column is read from. It returns false if the
+// column has a nested path.
 func recordKey(f *schema.Field) (string, bool) {
 	keys, err := decode.PathKeys(f)
 	if err != nil || len(keys) != 1 || f.FromArrival || f.Path == schema.UnknownFieldsPath {

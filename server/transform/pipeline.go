@@ -175,8 +175,8 @@ func (v *value) repeat(times []uint32) {
 	}
 }
 
-// fail records that a value could not be computed for a row. The error is ignored for a marker,
-// which needs only its key.
+// fail records that a value could not be computed for a row. The error is ignored if the row
+// represents a delete or TRUNCATE event, which needs only its key.
 func (p *pipeline) fail(row int, v *value, reason string) {
 	if !p.changes.isMarker(p.origin[row]) {
 		p.rowErrors = append(p.rowErrors, rowError{row, v.name + ": " + reason})
@@ -261,7 +261,7 @@ func (p *pipeline) drop(filter *column.Vector) {
 
 func (p *pipeline) report(count int, out *ingest.Decoded) {
 	out.Rows, out.RecordRows = column.Batch{N: len(p.origin), Cols: p.cols}, nil
-	if out.Filled = p.filled; p.redactErrors { // a key can be personal data
+	if out.Filled = p.filled; p.redactErrors { // even a field name can be personal data
 		out.Unmatched = nil
 	}
 	p.rowsPer = slices.Grow(p.rowsPer[:0], count)[:count]

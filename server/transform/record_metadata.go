@@ -65,7 +65,7 @@ func (c *compiler) recordPart(f schema.Field, name string) *value {
 	return part.to
 }
 
-// headerOf returns the last header of a name, nil for none.
+// headerOf returns the last record header with the given name, or nil.
 func headerOf(r *ingest.Record, name string) (value []byte) {
 	if r.Meta != nil {
 		for _, h := range r.Meta.Headers {

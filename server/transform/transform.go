@@ -30,7 +30,8 @@ func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) de
 	opt.VerbatimJSON = func(*schema.Field) bool { return true }
 	if cfg.Stream != nil {
 		opt.Format, opt.Avro = cfg.Stream.Format, cfg.Ingestion.Avro
-		if cfg.ReadsChanges() || cfg.Stream.Decoder == "protobuf" { // these have intervals and other SQL types
+		if cfg.ReadsChanges() || cfg.Stream.Decoder == "protobuf" {
+			// These formats can contain intervals and other values that need the SQL text parser.
 			opt.ParseSQL = func(text []byte, t schema.Type) (column.Value, error) { return textio.ParseText(nil, text, t) }
 		}
 	}
@@ -70,7 +71,9 @@ func Check(t *schema.Table) error {
 	if err := checkTreatedColumns(t); err != nil {
 		return err
 	}
-	if streamed && cfg.Stream.Decoder == "csv" { // not in the decoder, so that existing tables keep consuming
+	// This check is here instead of in the decoder, so that existing tables that fail it keep
+	// consuming.
+	if streamed && cfg.Stream.Decoder == "csv" {
 		if err := s.CheckCSV(); err != nil {
 			return err
 		}

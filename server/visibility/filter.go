@@ -51,7 +51,8 @@ func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, tempora
 		rows: chain{deleted, snapshotFilter{}},
 		// The only deleted rows of an upsert table are late rows, which the primary-key index hides.
 		upserts:  chain{&supersededFilter{env, keys}, snapshotFilter{}},
-		events:   deleted, // the requested commits take the place of a snapshot
+		// Temporal queries select rows by commit, so they need no snapshot filter.
+		events:   deleted,
 		temporal: &temporalFilter{env: env, cache: temporalCache},
 		none:     chain{},
 	}
@@ -62,7 +63,9 @@ func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, tempora
 // which an as-of join needs to resolve versions.
 func (f *Filters) For(leaf *plan.Leaf) (early, late Filter) {
 	switch {
-	case leaf.Temporal != nil: // nil if the leaf reads the stored events of a temporal table
+	// leaf.Temporal is nil if the leaf reads the raw events of a temporal table, which is the next
+	// case.
+	case leaf.Temporal != nil:
 		return f.events, f.temporal
 	case leaf.Table.Model() == schema.ModelTemporal:
 		return chain{sequencePruner{}, f.rows}, f.none

@@ -61,7 +61,9 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 			seen, err = k.Index().Visible(seg, end)
 		}
 		switch {
-		case !m.Consuming && pkindex.ReplacedByPurge(s.env.View.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
+		case !m.Consuming && pkindex.ReplacedByPurge(s.env.View.State().Tables[t.Def.ID], m):
+			// After a purge, the index may no longer know which rows of the old segment are
+			// superseded.
 			return nil, &segstore.MissingError{Segments: []string{m.Name}}
 		case errors.Is(err, upsert.ErrSnapshotTooOld):
 			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: row visibility for table %q at that snapshot is no longer available", t.Name)

@@ -142,7 +142,7 @@ type temporalRead struct {
 	Scan
 	st      *clusterview.State
 	cols    temporal.Columns
-	buckets []*bucketRead // those that have events
+	buckets []*bucketRead // only the buckets that have events
 }
 
 // bucketRead is the part of a temporalRead for one bucket. Buckets have no keys in common, so they are

@@ -157,7 +157,8 @@ func (c *TemporalCache) Stats() (stats cache.Stats, spilled int64) {
 	return stats, spilled
 }
 
-// spillError gives a failure to spill key state its SQLSTATE, and returns other errors unchanged.
+// spillError adds a SQLSTATE to an error from spilling a key index to disk. It returns other errors
+// unchanged.
 func spillError(err error) error {
 	if errors.Is(err, offheap.ErrAllocation) {
 		return sqlerr.New(sqlerr.DiskFull, "could not spill the key index of a temporal table to disk: %w", err)

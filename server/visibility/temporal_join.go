@@ -48,8 +48,9 @@ func (r *temporalRead) restrictToProbes() error {
 // splitProbeBytes is the memory for the hash, the bucket and the index of a probe.
 const splitProbeBytes = 8 + 4 + 4
 
-// probeBuckets is eachBucket for n probes with the given keys and valid times. It passes each bucket
-// only its own probes, so that the work does not grow with the number of buckets.
+// probeBuckets divides n probe rows, with the given keys and valid times, among the buckets and
+// processes each bucket. A bucket gets only its own probes, so the total work does not grow with
+// the number of buckets.
 func (r *temporalRead) probeBuckets(n int, keys []*column.Vector, at *column.Vector, f func(*bucketRead, *temporal.Probes) error) error {
 	buckets := r.Leaf.Table.Buckets()
 	if buckets == 1 { // saves a copy
@@ -148,7 +149,9 @@ func (r *temporalRead) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCond
 		if c := r.comparison(leaf, join, e); c.of != temporal.SystemTo {
 			return c
 		}
-		return noTime // without IS NULL, it excludes current rows
+		// Without "OR ... IS NULL", a comparison with the system-time end excludes current rows, so
+		// it is not an as-of condition.
+		return noTime
 	}
 	if len(or.Args) != 2 {
 		return noTime
@@ -164,7 +167,7 @@ func (r *temporalRead) timeCond(leaf *plan.Leaf, join int, e plan.Expr) timeCond
 	return noTime
 }
 
-// comparison is timeCond for a single comparison.
+// comparison converts a single comparison to a timeCond.
 func (r *temporalRead) comparison(leaf *plan.Leaf, join int, e plan.Expr) timeCond {
 	c, ok := e.(*plan.Call)
 	if !ok || len(c.Args) != 2 {
@@ -229,7 +232,7 @@ func (r *temporalRead) resolveAsOfJoin() (*plan.Leaf, error) {
 // errNoLookup stops lookUp when one bucket cannot use it, because all buckets must run the same leaf.
 var errNoLookup = errors.New("the as-of join must resolve all versions")
 
-// lookUp is resolveAsOfJoin for join i.
+// lookUp tries to resolve join i as an as-of join. See resolveAsOfJoin.
 func (r *temporalRead) lookUp(i int, keys []*column.Vector, x asOfJoin) (*plan.Leaf, error) {
 	sys, with := r.Leaf.Temporal.System, r.Leaf.Joins[i].Table.Rows()
 	if err := r.Eval.Memory.Reserve(join.MaxBuildBytes(with.N) + 8*int64(with.N)); err != nil {
@@ -238,7 +241,8 @@ func (r *temporalRead) lookUp(i int, keys []*column.Vector, x asOfJoin) (*plan.L
 	var reads temporal.Query
 	out := joinByRowNumber(r.Leaf, i, x.rest)
 	out.Cols = r.bindColumns(&reads, out.Cols)
-	// Across system time, period bounds depend on all commits, which the lookup does not compute.
+	// If the leaf spans several system times, period bounds depend on all commits in that range.
+	// The lookup does not compute such bounds, so fall back if the query reads them.
 	times := reads.Clip || slices.ContainsFunc(reads.Extra, func(e temporal.Extra) bool { return e.Kind <= temporal.SystemTo })
 	if !sys.AsOf && (times || slices.ContainsFunc(r.Segments, isUncommitted)) {
 		return nil, nil

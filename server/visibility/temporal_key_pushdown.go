@@ -105,7 +105,9 @@ func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *
 	in, set := &column.Batch{N: vals.N, Cols: make([]*column.Vector, len(leaf.Cols))}, column.NewBitmap(vals.N)
 	in.Cols[at] = vals
 	if err := prog.Filter(ctx, in, nil, set); err != nil {
-		return nil, nil // other predicates may exclude the failing rows
+		// Skip the pushdown instead of failing, because other predicates may exclude the values
+		// that caused the error.
+		return nil, nil
 	}
 	return set.Positions(0, []uint32{}), nil
 }

@@ -94,7 +94,9 @@ func (a *archiveReader) read(ctx context.Context, s *Store, b *pb.WriteBlock) ([
 	case <-l.done:
 	case <-ctx.Done():
 		select {
-		case <-l.done: // a server that does not respond may have used up ctx
+		// Prefer a finished lookup, because an unresponsive server may have exhausted ctx before
+		// this call.
+		case <-l.done:
 		default:
 			return nil, ctx.Err()
 		}
@@ -133,9 +135,9 @@ func (s *Store) Archive(ctx context.Context, standalone bool) error {
 		return nil
 	}
 	st := s.env.View.State()
-	// If the controllers do not archive to this deep store, nothing would ever delete the packs. A
-	// standalone or restored cluster always archives to it, so it needs no check, which would fail
-	// until its first state has been archived.
+	// Upload only if the controllers archive their state to this deep store, because otherwise
+	// nothing would ever delete the uploaded blocks. Skip the check for standalone and restored
+	// clusters: they always archive to this store, but may not have done so yet.
 	if !standalone && len(predecessors(st)) == 0 {
 		if archived, err := hasObjects(ctx, s.env.DeepStore, "state/"+st.ClusterID+"/"); err != nil || !archived {
 			return err

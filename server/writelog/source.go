@@ -39,7 +39,7 @@ func (w *writeSource) Partitions(context.Context) ([]ingest.Partition, error) {
 	return out, nil
 }
 
-// Resolve implements ingest.Source: all starts are the first row.
+// Resolve implements ingest.Source. Every start position resolves to the first row.
 func (w *writeSource) Resolve(_ context.Context, partition uint32, _ ingest.Start) (ingest.Offset, error) {
 	return ingest.Offset(clusterstate.WriteOffset(schema.BucketOfPartition(partition).FirstSeq())), nil
 }

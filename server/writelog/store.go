@@ -135,9 +135,9 @@ func (s *Store) HasBlocks(t *clusterview.Table, seg *pb.Segment) bool {
 	return next >= end || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE
 }
 
-// neverCommitted returns a predicate for blocks that can no longer be committed: those staged
-// before their table's fence, and those of dropped tables. Table IDs increase, so an unknown ID
-// below a known one was dropped.
+// neverCommitted returns a predicate that matches blocks that can no longer be committed: blocks
+// staged before their table's cutoff (StagedFromMicros), and blocks of dropped tables. Table IDs
+// only increase, so an unknown ID that is lower than a known ID belongs to a dropped table.
 func neverCommitted(st *clusterview.State) func(id string, staged time.Time) bool {
 	newest := uint32(0)
 	for id := range st.Tables {

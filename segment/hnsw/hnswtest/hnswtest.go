@@ -91,7 +91,7 @@ func Nearest(by schema.Distance, vectors [][]float32, q []float32, k int, among 
 	return docs
 }
 
-// Recall returns the share of want that is in got.
+// Recall returns the fraction of the elements of want that appear in got.
 func Recall(got, want []uint32) float64 {
 	found := 0
 	for _, doc := range want {

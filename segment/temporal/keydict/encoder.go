@@ -56,7 +56,7 @@ func (x *Encoder) Bytes() (n int64) {
 
 // codes appends the codes of a key column in some documents.
 func (x *Encoder) codes(dst []uint32, col segment.Column, i int, c *dictionary, from uint32, n int, buf *column.Vector) ([]uint32, error) {
-	if col == nil { // added to the table later
+	if col == nil { // the segment predates the column, so all values are NULL
 		code, err := c.addNull()
 		for range n {
 			dst = append(dst, code)

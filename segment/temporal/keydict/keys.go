@@ -72,8 +72,8 @@ func (k *Keys) Cardinality(col int) int {
 	return k.cols[col].len()
 }
 
-// Values returns a copy of the values of a key column by their codes, as values of type t.
-// Some may be in no key.
+// Values returns a copy of the distinct values of a key column as type t, indexed by dictionary
+// code. The result may include values that no key uses.
 func (k *Keys) Values(col int, t schema.Type) (*column.Vector, error) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
@@ -98,7 +98,7 @@ func (k *Keys) Select(sets [][]uint32, limit int) []uint32 {
 	for l := range k.pairs {
 		most := math.MaxInt
 		if !slices.ContainsFunc(sets[l+2:], func(s []uint32) bool { return s != nil }) {
-			most = limit // no later column reduces the count
+			most = limit // no later column is filtered, so the count cannot shrink
 		}
 		in = selectPairs(&k.pairs[l], in, codeSet{sets[l+1], k.cols[l+1].len()}, most)
 		if in.len() > most {

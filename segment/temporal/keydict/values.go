@@ -94,7 +94,7 @@ func (d *dictionary) addEach(v *column.Vector, dst []uint32) (err error) {
 // find returns the code of a value, or NoKey.
 func (d *dictionary) find(v *column.Value) uint32 {
 	if v.Null {
-		return d.null - 1 // 0 wraps to NoKey
+		return d.null - 1 // without a NULL entry, d.null is 0 and this wraps to NoKey
 	}
 	if w, ok := wordOf(v); ok {
 		return d.findWord(w)

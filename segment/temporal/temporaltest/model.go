@@ -39,7 +39,7 @@ const (
 
 // Commit is one commit of a Model. The entry at index i has commit number i+1.
 type Commit struct {
-	End int // number of events up to it
+	End int // number of events up to and including this commit
 	// Back is the rollback target, or 0 for an ordinary commit.
 	Back uint64
 }

@@ -34,7 +34,7 @@ type Table struct {
 
 	rng  *rand.Rand
 	tags []point
-	done int // transactions
+	done int // number of transactions so far
 }
 
 // point is the commit and valid time of a tag.
@@ -86,7 +86,9 @@ func (h *Table) Step(t testing.TB) {
 	} else {
 		h.write(t)
 	}
-	// Other tables may have been written since. A transaction that changed nothing has no commit.
+	// Look up the transaction's commit by its token or message, because other tables may have
+	// committed since. A transaction that changed nothing has no commit, so fall back to the latest
+	// one.
 	h.Versions = append(h.Versions, one[int64](t, h, fmt.Sprintf(
 		"SELECT coalesce(max(commit) FILTER (WHERE '%s %d' IN (token, message)), max(commit), 0) FROM system.commits", h.Name, h.done)))
 	if head := uint64(len(h.Commits)); h.rng.IntN(3) == 0 && h.Versions[head] > 0 {
@@ -166,7 +168,8 @@ func one[T any](t testing.TB, h *Table, sql string) T {
 	return collect(t, h, sql, pgx.RowTo[T])[0]
 }
 
-// write commits random events. Blind writes are sometimes resent to test the idempotency token.
+// write commits random events. It sometimes resends a transaction that reads nothing, to test that
+// the idempotency token prevents duplicates.
 func (h *Table) write(t testing.TB) {
 	t.Helper()
 	first := len(h.Events)
@@ -376,8 +379,8 @@ func (h *Table) checkAsOfJoin(t testing.TB) {
 	check("ASOF JOIN")
 }
 
-// backtest checks that a join as of a column returns, for each commit, the rows of a query as of that
-// commit, with the same valid time.
+// backtest checks a join whose AS OF VERSION is a column of the probe side. For each commit, the
+// join must return the same rows and valid times as a plain query as of that commit.
 func (h *Table) backtest(t testing.TB) {
 	t.Helper()
 	var probes []string

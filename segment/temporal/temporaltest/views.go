@@ -95,7 +95,9 @@ func (h *Table) checkSequencedLeftJoin(t testing.TB) {
 	for day := range int64(Days + 1) {
 		var got, want [][2]int
 		for _, p := range pieces {
-			if p.From <= day && day < p.To || p.From >= p.To { // an empty piece is always wrong
+			// Count a row with an empty interval on every day, so that it makes the comparison
+			// fail.
+			if p.From <= day && day < p.To || p.From >= p.To {
 				got = append(got, [2]int{p.Left, p.Right})
 			}
 		}

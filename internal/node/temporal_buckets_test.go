@@ -9,10 +9,10 @@ import (
 func TestTemporalPagesWithBuckets(t *testing.T) {
 	t.Parallel()
 	create := regexp.MustCompile(`(CREATE TABLE [^;]*(SYSTEM VERSIONING|WITHOUT OVERLAPS)[^;]*);`)
-	for _, pages := range [][]string{{"../../docs/querying/bitemporal.md", "testdata/temporal.md"}, {"testdata/sql2011.md"}} {
+	for _, pages := range [][]string{{readBitemporalPages(t), readPage(t, "testdata/temporal.md")}, {readPage(t, "testdata/sql2011.md")}} {
 		n := start(t, testConfig(t))
-		for _, path := range pages {
-			runText(t, connect(t, n), create.ReplaceAllString(readPage(t, path), "$1 WITH (buckets = 3);"))
+		for _, page := range pages {
+			runText(t, connect(t, n), create.ReplaceAllString(page, "$1 WITH (buckets = 3);"))
 		}
 	}
 }

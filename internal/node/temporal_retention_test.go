@@ -67,9 +67,8 @@ func TestTemporalForgets(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	n := start(t, testConfig(t))
-	page := readPage(t, "../../docs/querying/bitemporal.md")
+	page := readBitemporalPages(t)
 	_, page, _ = strings.Cut(page, "\n## History retention")
-	page, _, _ = strings.Cut(page, "\n## Ingest from a stream")
 	runText(t, connect(t, n), page)
 	w := checkWorld(t, n, 5, 24)
 	tagged := len(w.commits) / 3

@@ -39,6 +39,13 @@ func readPage(t *testing.T, path string) string {
 	return string(page)
 }
 
+// readBitemporalPages concatenates the pages whose SQL examples run before testdata/temporal.md.
+func readBitemporalPages(t *testing.T) string {
+	t.Helper()
+	const prefix = "../../docs/querying/bitemporal"
+	return readPage(t, prefix+".md") + readPage(t, prefix+"-restatements.md") + readPage(t, prefix+"-sql2011.md")
+}
+
 func runText(t *testing.T, conn *pgx.Conn, page string) {
 	t.Helper()
 	for _, b := range pages.Blocks(page) {
@@ -316,7 +323,7 @@ func TestTemporal(t *testing.T) {
 	cfg := testConfig(t)
 	cfg.CopyDir = t.TempDir()
 	n := start(t, cfg)
-	runPage(t, connect(t, n), "../../docs/querying/bitemporal.md")
+	runText(t, connect(t, n), readBitemporalPages(t))
 	runPage(t, connect(t, n), "testdata/temporal.md")
 	checkHeldTable(t, n)
 	checkSnapshot(t, n)

@@ -30,7 +30,7 @@ func checkStream(t *testing.T, n *Node) {
 	}
 	defer out.Close()
 	conn := connect(t, n)
-	runStreamed(t, conn, "../../docs/querying/bitemporal.md", kafka, "json", func(line string) error {
+	runStreamed(t, conn, "../../docs/querying/bitemporal-streams.md", kafka, "json", func(line string) error {
 		return out.ProduceSync(context.Background(), kgo.StringRecord(line)).FirstErr()
 	})
 	runStreamed(t, conn, "../../examples/benchmark-indices/README.md", kafka, "sh", func(line string) error {

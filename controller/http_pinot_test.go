@@ -92,7 +92,7 @@ These differences apply to all operations:
 - A response includes ` + "`warnings`" + ` if a parameter or key has no effect.
 - Errors have the form ` + "`{\"code\":…,\"error\":…}`" + `.
 - The cluster reloads segments, updates brokers after tag changes and retries failed uploads
-  automatically. Requests for these actions are accepted and report the progress.
+  automatically. You can still request these actions, and the response reports their progress.
 
 ## Supported operations
 

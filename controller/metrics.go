@@ -28,8 +28,8 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	return &metrics{
-		applies:        counterVec("applies_total", "Total number of commands applied by this controller as leader.", "command", "code"),
-		applySeconds:   histogramVec("apply_seconds", "Time from proposing a command until it is applied, in seconds.", "command"),
+		applies:        counterVec("applies_total", "Total number of Raft commands that this controller applied while it was the leader.", "command", "code"),
+		applySeconds:   histogramVec("apply_seconds", "Time between proposing a Raft command and applying it, in seconds.", "command"),
 		requests:       counterVec("http_requests_total", "Total number of HTTP requests.", "route", "code"),
 		requestSeconds: histogramVec("http_request_seconds", "HTTP request latency in seconds.", "route"),
 		watchers: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "alluvium", Subsystem: "controller",
@@ -55,7 +55,7 @@ func (c *Controller) registerMetrics() {
 	}
 	gauge("is_leader", "Whether this controller is the leader (1) or not (0).",
 		func() float64 { return boolFloat(c.cluster.IsLeader()) })
-	gauge("state_index", "Log index of the cluster state on this controller.",
+	gauge("state_index", "Raft log index that this controller's copy of the cluster state has reached.",
 		func() float64 { return float64(c.State().Index) })
 	gauge("segments_moving", "Number of segments that are being moved, are being replicated or have no replica.",
 		func() float64 { return float64(c.State().NumUnsettled()) })

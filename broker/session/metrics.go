@@ -24,7 +24,7 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer, spill *resource.Spill) *metrics {
 	m := &metrics{
 		queries: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "alluvium_broker_queries_total", Help: "Statements by outcome (ok or the class of the SQLSTATE)."}, []string{"result"}),
+			Name: "alluvium_broker_queries_total", Help: "Number of statements, by result. The result is ok, or the SQLSTATE class of the error."}, []string{"result"}),
 		rows: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "alluvium_broker_rows_returned_total", Help: "Rows sent to clients."}),
 		planHits: prometheus.NewCounter(prometheus.CounterOpts{
@@ -40,7 +40,7 @@ func newMetrics(reg prometheus.Registerer, spill *resource.Spill) *metrics {
 		reg.MustRegister(m.queries, phase, m.rows, m.planHits, m.planMiss)
 		if spill != nil {
 			reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-				Name: "alluvium_broker_spill_bytes", Help: "Temporary files of statements that spilled to disk."},
+				Name: "alluvium_broker_spill_bytes", Help: "Size of the temporary files written by statements that spilled to disk, in bytes."},
 				func() float64 { return float64(spill.Used()) }))
 		}
 	}

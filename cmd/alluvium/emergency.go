@@ -42,7 +42,7 @@ the same operating system user. No restart is required. Every login is recorded 
 	}
 	open.Flags().DurationVar(&life, "for", time.Hour, "how long the password is valid")
 	cmd.AddCommand(open, &cobra.Command{
-		Use: "close", Short: "Revoke the emergency password and terminate its sessions", Args: cobra.NoArgs,
+		Use: "close", Short: "Revoke the emergency password and terminate the sessions that used it", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return os.Remove(path()) },
 	})
 	return cmd

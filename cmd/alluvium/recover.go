@@ -23,8 +23,8 @@ Use this command if a standalone process, or the only controller of a cluster, r
 log is damaged. The old files are moved aside, not deleted. Changes to the cluster state after the
 damaged entry are lost, and the command lists them.
 
-A controller in a cluster with several controllers does not need this command. It copies the log
-from the other controllers when it starts.`,
+You do not need this command if the cluster has several controllers. In that case, the affected
+controller copies the log from the others when it starts.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			log, err := obs.NewLogger("warn", "text")
 			if err != nil {

@@ -23,13 +23,14 @@ func newRecoverQuorum() *cobra.Command {
 		Use: "recover-quorum", Short: "Recover a cluster that has permanently lost a majority of its controllers", Args: cobra.NoArgs,
 		Long: `Recover a cluster that has permanently lost a majority of its controllers.
 
-The command turns --data-dir into the data directory of the cluster's only controller. It uses the newer
-of two states: the Raft log in that directory, if it belongs to a surviving controller, and the copy in the
-deep store. Changes after that recovery point are lost. Servers keep their data directories and their rows.
+The command turns --data-dir into the data directory of the cluster's only controller. It looks for
+the cluster state in two places: the deep store, and the Raft log in --data-dir if that directory
+belongs to a surviving controller. The newer of the two states becomes the recovery point. Changes
+after the recovery point are lost. Servers keep their data directories and their rows.
 
-Stop all controllers first. Afterwards, start this controller, restart every server, broker and minion, and
-add the other controllers with empty data directories. A server that had rows from after the recovery point
-discards them and reports that in /health.
+Stop all controllers first. Afterwards, start this controller, restart every server, broker and
+minion, and add the other controllers with empty data directories. If a server has rows that were
+written after the recovery point, it discards them and reports the loss in /health.
 
 If the servers' disks are lost too, use "alluvium restore" instead.`,
 		Example: `  # Show the recovery point of a surviving controller without changing it
@@ -53,10 +54,10 @@ If the servers' disks are lost too, use "alluvium restore" instead.`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&cfg.DataDir, "data-dir", "data", "data directory of a stopped surviving controller, or an empty directory")
-	fs.StringVar(&cfg.DeepStore, "deep-store", "", "the cluster's deep store, as file:///dir or s3://bucket/prefix; omit it only if it is unavailable")
+	fs.StringVar(&cfg.DataDir, "data-dir", "data", "data directory of a surviving controller (stop it first), or an empty directory")
+	fs.StringVar(&cfg.DeepStore, "deep-store", "", "the cluster's deep store, as file:///dir or s3://bucket/prefix; omit this flag only if the deep store is unavailable")
 	fs.StringVar(&cfg.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible object store")
-	fs.StringVar(&cluster, "cluster", "", "ID of the cluster to recover, if no controller survived and the deep store holds several")
+	fs.StringVar(&cluster, "cluster", "", "ID of the cluster to recover; needed if no controller survived and the deep store holds several clusters")
 	fs.BoolVar(&dryRun, "dry-run", false, "print the recovery point without recovering")
 	settings.SecretVar(fs, &cfg.Secret, "cluster-secret", "the cluster secret, which decrypts the credentials in the deep store")
 	addEncryptionFlags(cmd, &cfg.Encryption)

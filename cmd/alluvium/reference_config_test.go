@@ -118,7 +118,7 @@ func writeServerFlagsPage(pages pageSet, root *cobra.Command) {
 		"These flags configure `alluvium standalone`, `controller`, `broker`, `server` and `minion`. "+
 			"A flag such as `--data-dir` can also be set with the environment variable `ALLUVIUM_DATA_DIR`, "+
 			"or with the key `data-dir` in the YAML file that `--config` names. "+
-			"The command line takes precedence over the environment, and the environment over the file.")
+			"The command line takes precedence over environment variables, which take precedence over the file.")
 	// A flag gets several rows if its default or description depends on the command.
 	commandsByRow := map[string][]string{}
 	for _, cmd := range root.Commands() {

@@ -141,7 +141,7 @@ func isOperator(name string) bool { return strings.ContainsAny(name[:1], "+-*/<>
 func writeFunctionPages(t *testing.T, pages pageSet, n *node.Node) {
 	index := pages.add("functions", "Functions and operators",
 		"These are the functions and operators of the PostgreSQL dialect. "+
-			"Unless [noted otherwise](../migration/postgresql-differences.md), those that also exist in PostgreSQL 15 are intended to behave the same way. "+
+			"Unless [noted otherwise](../migration/postgresql-differences.md), a function that also exists in PostgreSQL 15 is intended to behave as it does there. "+
 			"The Pinot dialect has [additional functions](../migration/pinot-compatibility.md#functions). "+
 			"In psql, `\\df+ name` shows a function's arguments and description.\n\n"+
 			"Arguments in brackets are optional, `…` marks an argument that can be repeated, and `→ rows` marks a set-returning function. "+
@@ -292,7 +292,7 @@ func writeSystemTablePages(t *testing.T, pages pageSet, n *node.Node) {
 
 	index := pages.add("system-tables", "System tables",
 		"The read-only tables in the `system` schema describe the state of the cluster. You can filter and join them like any other table. "+
-			"In psql, `\\dv+ system.*` lists them and `\\d+ system.segments` describes the columns of one. "+
+			"In psql, `\\dv+ system.*` lists them and `\\d+ system.segments` describes the columns of a single table. "+
 			"PostgreSQL's `pg_catalog` and `information_schema` are also available.")
 	index.table("Table", "Description")
 	for _, source := range reference.Load("system-tables/*") {

@@ -34,13 +34,14 @@ func newRestore() *cobra.Command {
 		Use: "restore --deep-store URI", Short: "Restore a lost cluster from its deep store", Args: cobra.NoArgs,
 		Long: `Restore a lost cluster from its deep store.
 
-The command writes the latest archived cluster state to an empty data directory and prints its recovery point. The
-state is transactionally consistent and includes every commit before that time. The recovery point is normally less
-than 10 seconds before the cluster was lost, and a clean shutdown loses no commits.
+The command writes the latest archived cluster state to an empty data directory and prints the
+recovery point, which is the time of that state. The state is transactionally consistent and
+includes every commit before the recovery point. The recovery point is normally less than 10 seconds
+before the failure. If the cluster was shut down cleanly, no commits are lost.
 
-Start a controller or a standalone process with that directory, the same --deep-store and the same cluster secret.
-Servers then load the sealed segments and the unsealed SQL writes from the deep store, and resume each stream after its
-last sealed offset.
+Start a controller or a standalone process with that directory, the same --deep-store and the same
+cluster secret. Servers then load their data from the deep store, including SQL writes that were not
+yet in a sealed segment. They resume each stream where its last sealed segment ends.
 
 Stop the old cluster permanently first. Otherwise both clusters modify the same files.
 
@@ -59,7 +60,7 @@ Exit status:
 	}
 	addBootstrapFlags(cmd, &cfg, &dry)
 	settings.SecretVar(cmd.Flags(), &cfg.Secret, "cluster-secret", "secret of the old cluster, which decrypts its stream credentials and user passwords")
-	cmd.Flags().StringVar(&cluster, "cluster", "", "ID of the cluster to restore, if the deep store holds several")
+	cmd.Flags().StringVar(&cluster, "cluster", "", "ID of the cluster to restore; needed if the deep store holds several clusters")
 	return cmd
 }
 

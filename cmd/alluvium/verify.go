@@ -29,18 +29,19 @@ func newVerify() *cobra.Command {
 		Use: "verify [TABLE...] --deep-store URI --public-key FILE", Short: "Verify bitemporal tables or a receipt offline", Args: cobra.ArbitraryArgs,
 		Long: `Verify bitemporal tables or a receipt offline.
 
-The command needs only read access to the deep store, or a copy of it, and the public key of --signing-key. It checks
-the signed hash chain, the tags and definitions, and the rows of the given tables, or of all bitemporal tables. With
---receipt, it checks the tables that the query read, and recomputes the result.
+The command needs only two things: read access to the deep store (or a copy of it), and the public
+key that matches the cluster's --signing-key. It checks the signed hash chain, the tags, the
+definitions and the rows. If you do not name any tables, it checks all bitemporal tables. With
+--receipt, it checks the tables used by the receipt's query and recomputes the query result.
 
 Exit status:
   0  everything matches
   1  verification could not be completed
   2  a row, commit, definition, signature or result has been changed
   3  the public key is wrong
-  4  the hash chain ends before the receipt or before a signed head
-  5  the data of the receipt has expired
-  6  the data of the receipt has been erased or dropped
+  4  the hash chain is incomplete: it ends before the receipt's commit or before a signed commit
+  5  the data that the receipt is based on has expired
+  6  the data that the receipt is based on has been erased or dropped
   7  some commits are not signed`,
 		RunE: func(cmd *cobra.Command, tables []string) error {
 			f.opt.Tables = tables
@@ -58,11 +59,11 @@ Exit status:
 	fs := cmd.Flags()
 	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "deep store or a copy of it: file:///dir or s3://bucket/prefix")
 	fs.StringVar(&f.cfg.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible store, if not AWS")
-	fs.StringSliceVar(&f.keys, "public-key", nil, "file with a trusted public key in PEM or DER format; repeat it if the key has been rotated")
+	fs.StringSliceVar(&f.keys, "public-key", nil, "file with a trusted public key in PEM or DER format; if the key has been rotated, repeat this flag for each key")
 	fs.StringVar(&f.receipt, "receipt", "", "file with the output of a RECEIPT statement")
-	fs.StringVar(&f.opt.Cluster, "cluster", "", "ID of the cluster to verify, if the deep store holds several")
-	fs.BoolVar(&f.opt.AllowUnsigned, "allow-unsigned", false, "accept commits after the last signature, which a busy cluster always has")
-	fs.StringVar(&f.export, "export", "", "file to which the commits, the signed head and the rows are written, for an independent verifier")
+	fs.StringVar(&f.opt.Cluster, "cluster", "", "ID of the cluster to verify; needed if the deep store holds several clusters")
+	fs.BoolVar(&f.opt.AllowUnsigned, "allow-unsigned", false, "accept recent commits that have not been signed yet; a busy cluster always has some")
+	fs.StringVar(&f.export, "export", "", "write the commits, the rows and the latest signature of the hash chain to this file, so that an independent tool can verify them")
 	addEncryptionFlags(cmd, &f.cfg.Encryption)
 	addAcceptClearFlag(cmd, &f.cfg.Encryption)
 	return cmd

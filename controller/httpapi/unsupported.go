@@ -14,15 +14,15 @@ var Unsupported = []struct {
 	{"Groovy is not supported, so there is no static analyzer to configure.", []string{
 		"GET /cluster/configs/groovy/staticAnalyzerConfig", "POST /cluster/configs/groovy/staticAnalyzerConfig", "GET /cluster/configs/groovy/staticAnalyzerConfig/default"}},
 	{"Each primary key of an upsert table uses about 20 bytes. See the alluvium_server_keys… metrics for actual usage.", []string{"POST /upsert/estimateHeapUsage", "GET /tables/{table}/validDocIdsMetadata"}},
-	{"Copying a table from another cluster is not supported. Send that cluster's GET /tableConfigs/{table} response to POST /tableConfigs, then set the offsets from its GET /tables/{table}/consumerWatermarks with POST /v1/tables/{table}/offsets.",
+	{"Copying a table from another cluster is not supported. Instead, read the config from the source cluster with GET /tableConfigs/{table}, and send it to POST /tableConfigs on this cluster. Then read the source cluster's offsets with GET /tables/{table}/consumerWatermarks, and set them here with POST /v1/tables/{table}/offsets.",
 		[]string{"POST /tables/{table}/copy"}},
-	{"The config recommender is not supported. Use system.query_stats and EXPLAIN ANALYZE to see what queries read, or alluvium ingest --create to propose a config from files.",
+	{"The config recommender is not supported. Use system.query_stats and EXPLAIN ANALYZE to see what queries read. To derive a table config from files, use alluvium ingest --create.",
 		[]string{"PUT /tables/recommender"}},
 	{"Pinot's DDL dialect is not supported. Send PostgreSQL-style CREATE TABLE to POST /sql, or Pinot JSON configs to POST /tableConfigs.", []string{"POST /sql/ddl"}},
-	{`Limit workloads with workload queues (lanes), which are cluster settings: POST /cluster/configs {"alluvium.query.lane.NAME":"application=APP; slots=4; queue=100"}.`, []string{
+	{`To limit a workload, use workload queues (lanes). Each queue is defined by a cluster setting, for example: POST /cluster/configs {"alluvium.query.lane.NAME":"application=APP; slots=4; queue=100"}.`, []string{
 		"GET /queryWorkloadConfigs", "POST /queryWorkloadConfigs", "GET /queryWorkloadConfigs/{workload}", "DELETE /queryWorkloadConfigs/{workload}",
 		"GET /queryWorkloadConfigs/instance/{instance}", "POST /queryWorkloadConfigs/refresh"}},
-	{`Limit applications with workload queues (lanes), which are cluster settings: POST /cluster/configs {"alluvium.query.lane.NAME":"application=APP; slots=4; queue=100"}.`, []string{
+	{`To limit an application, use workload queues (lanes). Each queue is defined by a cluster setting, for example: POST /cluster/configs {"alluvium.query.lane.NAME":"application=APP; slots=4; queue=100"}.`, []string{
 		"GET /applicationQuotas", "GET /applicationQuotas/{application}", "POST /applicationQuotas/{application}"}},
 	{"Query rate limits apply per table, not per database. Set quota.maxQueriesPerSecond in the table config.", []string{"GET /databases/{database}/quotas", "POST /databases/{database}/quotas"}},
 	{"A table's quota is shared by all brokers and cannot be disabled on one of them. Change quota.maxQueriesPerSecond in the table config.",

@@ -201,7 +201,7 @@ func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
 type replicasCollector struct{ adv *ScaleAdvisor }
 
 var desiredDesc = prometheus.NewDesc("alluvium_controller_desired_replicas",
-	"Recommended number of replicas for a role and tenant, as computed by the leader.", []string{"role", "tenant"}, nil)
+	"Number of instances that the lead controller recommends for each component type (role) and tenant.", []string{"role", "tenant"}, nil)
 
 // Describe implements prometheus.Collector.
 func (replicasCollector) Describe(out chan<- *prometheus.Desc) { out <- desiredDesc }

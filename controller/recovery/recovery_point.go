@@ -83,7 +83,7 @@ func (arc *Archive) IsArchived(index uint64) bool {
 type recoveryPointCollector struct{ arc *Archive }
 
 var recoveryPointDesc = prometheus.NewDesc("alluvium_controller_recovery_point_timestamp_seconds",
-	"Unix time before which every commit is in the deep store, or 0 if unknown. Exported by the leader.", nil, nil)
+	"Recovery point as a Unix timestamp, or 0 if unknown. Every commit before this time is in the deep store. Exported by the lead controller.", nil, nil)
 
 // Describe implements prometheus.Collector.
 func (recoveryPointCollector) Describe(out chan<- *prometheus.Desc) { out <- recoveryPointDesc }

@@ -18,7 +18,7 @@ const fileSuffix = "-file"
 // SecretVar adds the flag --name for a secret and --name-file for a file that
 // holds it. Apply reads the file.
 func SecretVar(flags *pflag.FlagSet, p *string, name, usage string) {
-	flags.StringVar(p, name, "", usage+"; prefer --"+name+fileSuffix+" or "+EnvName(name))
+	flags.StringVar(p, name, "", usage+". To keep it off the command line, use --"+name+fileSuffix+" or "+EnvName(name)+" instead")
 	flags.SetAnnotation(name, secretKey, []string{"true"}) // cannot fail: the flag is there
 	flags.String(name+fileSuffix, "", "file containing the "+strings.ReplaceAll(name, "-", " "))
 }

@@ -19,7 +19,7 @@ func NewCollector(s *Set) prometheus.Collector {
 	}
 	return &keyMetrics{s: s, keys: desc("", "Number of keys in the primary key index."),
 		bytes: desc("_map_bytes", "Off-heap memory used by the primary key map, in bytes."),
-		total: desc("_bytes", "Total memory used by the primary key index, including superseded-row tracking, in bytes.")}
+		total: desc("_bytes", "Total memory used by the primary key index, in bytes. Includes the memory that tracks which rows have been replaced.")}
 }
 
 // Describe implements prometheus.Collector.

@@ -98,10 +98,11 @@ func auditVerify(c *rest.Client) *cobra.Command {
 	x := &findings{}
 	cmd := &cobra.Command{
 		Use: "verify [FILE…]", Short: "Verify that the audit log has not been tampered with",
-		Long: `Recompute the hash chain of the cluster's audit log, or of exported files (- is standard input).
+		Long: `Recompute the hash chain of the cluster's audit log, or of exported log files. Use - to read from
+standard input.
 
 The command prints the last link of the chain. Store the link where the cluster's administrators
-cannot change it, and pass it to --expect later to prove that the log was not rewritten.`,
+cannot change it. Later, pass the link to --expect to prove that the log was not rewritten.`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			v := &audit.Verifier{}
 			if err := verifyAuditLog(cmd, c, files, v, x); err != nil {
@@ -114,7 +115,7 @@ cannot change it, and pass it to --expect later to prove that the log was not re
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&x.expect, "expect", "", "link printed by an earlier run, as NUMBER:HASH, that the log must contain")
+	cmd.Flags().StringVar(&x.expect, "expect", "", "require the log to contain this link of the hash chain; use the NUMBER:HASH value that an earlier run printed")
 	return cmd
 }
 

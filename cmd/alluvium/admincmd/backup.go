@@ -34,7 +34,7 @@ func (m *manifestRequest) addFlags(cmd *cobra.Command, seals, makesTable bool) {
 		f.BoolVar(&m.SealedOnly, "sealed-only", false, "exclude consuming segments instead of sealing them first")
 	}
 	if makesTable {
-		f.StringVar(&m.configFile, "table-config", "", "table config file for the new table, to change its tenant, retention, indexes or secrets")
+		f.StringVar(&m.configFile, "table-config", "", "table config file for the new table; use it to change the tenant, retention, indexes or secrets")
 	}
 }
 
@@ -81,7 +81,7 @@ the table is dropped.`,
 	m := &manifestRequest{}
 	cli.AddClientFlags(cmd, &m.client)
 	cmd.AddCommand(backupCreate(m), cli.WithOutput(backupList(&m.client)), backupRestore(m), cli.Destructive("permanently delete backup $1", &cobra.Command{
-		Use: "delete BACKUP", Short: "Delete a backup and the files that only it references", Args: cobra.ExactArgs(1),
+		Use: "delete BACKUP", Short: "Delete a backup, including any of its files that nothing else uses", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return sendAndPrint(cmd, &m.client, "DELETE", "/v1/backups/"+url.PathEscape(args[0]), nil)
 		},
@@ -127,7 +127,7 @@ func backupList(c *rest.Client) *cobra.Command {
 
 func backupRestore(m *manifestRequest) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "restore BACKUP [TABLE]", Short: "Restore a backup as a table and resume ingestion from its offsets", Args: cobra.RangeArgs(1, 2),
+		Use: "restore BACKUP [TABLE]", Short: "Restore a backup as a table and resume ingestion from the saved stream offsets", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				m.Name = args[1]
@@ -145,7 +145,7 @@ func newClone() *cobra.Command {
 }
 
 func newBranch() *cobra.Command {
-	return copyCommand("branch", "Create a zero-copy clone of a table that continues to ingest")
+	return copyCommand("branch", "Create a zero-copy clone of a table, with ingestion running")
 }
 
 func copyCommand(verb, short string) *cobra.Command {

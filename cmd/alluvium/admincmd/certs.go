@@ -42,7 +42,7 @@ func (f *certFlags) target(parent, name string) (string, time.Duration, error) {
 func (f *certFlags) create() *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
-		Use: "create [HOST…]", Short: "Create a node certificate, and a CA if none exists",
+		Use: "create [HOST…]", Short: "Create a node certificate, first creating a CA if none exists",
 		Long: `Create a node certificate in a directory that you can pass to --cluster-certs. A certificate
 authority (CA) is created first if none exists.
 
@@ -77,7 +77,7 @@ without a restart.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&name, "subdir", "roles", "subdirectory of --ca-dir to write to; use one per machine to give each machine its own key")
+	cmd.Flags().StringVar(&name, "subdir", "roles", "subdirectory of --ca-dir to write to; to give each machine its own key, use a separate subdirectory for each")
 	cli.AddFlagAlias(cmd.Flags(), "folder", "subdir")
 	cmd.Flags().IntVar(&f.days, "days", 365, "validity period in days")
 	return cmd

@@ -53,7 +53,7 @@ Without arguments, it checks the default ports on this machine. At least one nod
 	}
 	cli.AddCAFlag(creds, cmd.Flags())
 	cmd.Flags().BoolVar(&live, "live", false, "check liveness instead of readiness")
-	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to retry until the check succeeds")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to keep retrying a failed check")
 	return cmd
 }
 

@@ -97,11 +97,12 @@ func tableDelete(c *rest.Client) *cobra.Command {
 func tableGiveUp(c *rest.Client) *cobra.Command {
 	return &cobra.Command{
 		Use: "give-up TABLE SEGMENT", Short: "Abandon a lost segment so that the table can be queried again",
-		Long: `Abandon a segment whose files are lost on every server and in the deep store, so that the table
-can be queried again. Query errors and the servers' /health endpoint name the segment.
+		Long: `Abandon a lost segment so that the table can be queried again. A segment is lost if neither a server
+nor the deep store has its files. You can find the segment's name in query errors and in the
+servers' /health endpoint.
 
-For a consuming segment, rows that a server still has are kept. The loss is recorded permanently
-in system.ingestion_gaps.`,
+If the segment was still consuming, any of its rows that remain on a server are kept. The loss is
+recorded permanently in system.ingestion_gaps.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return sendAndPrint(cmd, c, "DELETE", "/segments/"+url.PathEscape(args[0])+"/"+url.PathEscape(args[1])+"?lost=true", nil)

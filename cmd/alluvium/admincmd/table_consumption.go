@@ -82,11 +82,11 @@ func tableSeek(c *rest.Client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "seek TABLE POSITION",
 		Short: "Skip ahead in a table's stream, or replay it from an earlier position",
-		Long: `Move a table to another position in its stream. POSITION is smallest, largest, a timestamp or
-offset:<position>.
+		Long: `Change the position from which a table reads its stream. POSITION is smallest, largest, a timestamp
+or offset:<position>.
 
-Seeking forward skips records and records the gap. Seeking backward replays records. When the
-replay has caught up, the new rows replace the old rows atomically.`,
+Seeking forward skips records, and the skipped range is saved as an ingestion gap. Seeking backward
+replays records. When the replay has caught up, the new rows replace the old rows atomically.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			res, err := c.SeekTable(cmd.Context(), args[0], args[1], partitions, dryRun)
@@ -96,8 +96,8 @@ replay has caught up, the new rows replace the old rows atomically.`,
 			return printSeekResult(&res, cmd)
 		},
 	}
-	cmd.Flags().UintSliceVar(&partitions, "partitions", nil, "partitions to move (default: all)")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without moving any partition")
+	cmd.Flags().UintSliceVar(&partitions, "partitions", nil, "partitions in which to seek (default: all)")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without changing any offsets")
 	return cli.WithOutput(cli.Destructive("skip or replay stream records of table $1", cmd))
 }
 

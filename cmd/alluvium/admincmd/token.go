@@ -21,8 +21,9 @@ func newToken() *cobra.Command {
 		Use: "token", Short: "Create a short-lived access token or an embeddable dashboard URL", Args: cobra.NoArgs,
 		Long: `Create a short-lived access token for a service, or the URL of a dashboard to embed.
 
-By default, the token has your privileges. With --filter, it is read-only and sees only the
-matching rows of the filtered tables. Administrators can instead assign roles and attributes.`,
+By default, the token has your privileges. With --filter, it is read-only and sees only the matching
+rows of the filtered tables. Administrators can give the token specific roles and attributes instead
+of their own privileges.`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if life < time.Second {
 				return fmt.Errorf("--for must be at least 1s, not %s", life)
@@ -48,9 +49,9 @@ matching rows of the filtered tables. Administrators can instead assign roles an
 	cli.AddClientFlags(cmd, c)
 	f := cmd.Flags()
 	f.DurationVar(&life, "for", 15*time.Minute, "how long the token is valid, at most 24h")
-	f.StringVar(&subject, "subject", "", "name of the principal that receives the roles (default: a random name)")
+	f.StringVar(&subject, "subject", "", "user name to assign to the token along with --role (default: a random name)")
 	f.StringSliceVar(&roles, "role", nil, "roles to assign to the token")
-	f.StringArrayVar(&attributes, "attribute", nil, "attribute for row policies, as name=value (repeatable)")
+	f.StringArrayVar(&attributes, "attribute", nil, "user attribute for row-level security policies, as name=value (repeatable)")
 	f.StringArrayVar(&filters, "filter", nil, "row filter, as table=predicate (repeatable)")
 	f.StringVar(&dashboard, "dashboard", "", "restrict the token to viewing this dashboard, and print the dashboard's URL")
 	return cmd

@@ -35,7 +35,7 @@ func AddClientFlags(cmd *cobra.Command, c *rest.Client) {
 	f := cmd.PersistentFlags()
 	f.StringVar(&c.Address, "controller", "http://127.0.0.1:9000", "controller address, as a URL or host:port")
 	f.StringVar(&c.User, "user", "admin", "user name")
-	settings.SecretVar(f, &c.Password, "password", "password (default: from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
+	settings.SecretVar(f, &c.Password, "password", "password to log in with (default: read from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
 	c.HTTP.Timeout = rest.DefaultTimeout
 	c.SetCredentials(AddCredentialFlags(f))
 }
@@ -49,8 +49,8 @@ func AddCAFlag(c *rest.Credentials, f *pflag.FlagSet) {
 func AddCredentialFlags(f *pflag.FlagSet) *rest.Credentials {
 	c := &rest.Credentials{}
 	AddCAFlag(c, f)
-	f.StringVar(&c.Cert, "client-cert", "", "PEM client certificate to authenticate with instead of a password")
+	f.StringVar(&c.Cert, "client-cert", "", "client certificate in PEM format, used for authentication instead of a password")
 	f.StringVar(&c.Key, "client-key", "", "PEM private key for --client-cert")
-	settings.SecretVar(f, &c.Token, "token", "token from the cluster or its identity provider, used instead of a password")
+	settings.SecretVar(f, &c.Token, "token", "access token to use instead of a password, issued by the cluster or its identity provider")
 	return c
 }

@@ -74,16 +74,16 @@ continuously until you stop it.`,
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&o.check, "check", false, "verify the results before and after sealing, then exit; the exit status is 1 if any result differs")
-	f.StringVar(&o.page, "page", "", "Markdown file whose commands and queries to run instead of the example's")
+	f.BoolVar(&o.check, "check", false, "verify the results before and after the segments are sealed, then exit; the exit status is 1 if any result differs")
+	f.StringVar(&o.page, "page", "", "run the commands and queries in this Markdown file instead of those in the example")
 	f.BoolVar(&o.print, "print", false, "print the records, one per line, without starting a database")
 	f.StringSliceVar(&o.kafka, "kafka", nil, "send the records to these Kafka brokers without starting a database")
 	f.StringVar(&o.kinesis, "kinesis-endpoint", "", "send the records to this Kinesis endpoint without starting a database")
 	f.StringVar(&o.region, "region", "us-east-1", "Kinesis region")
-	f.StringVar(&o.topic, "topic", "", "topic or stream to write to; if the example has several sets of records, the set to send")
-	f.IntVar(&o.rate, "rate", 3000, "events per second (web-transactions only)")
-	f.IntVar(&o.indices, "indices", 1000, "number of indices in the burst (benchmark-indices only)")
-	f.StringVar(&o.batches, "batches", "1-7", "range of batches to send; batch 1 contains the burst (benchmark-indices only)")
+	f.StringVar(&o.topic, "topic", "", "topic or stream to write to. If the example has several sets of records, this name also selects which set to send")
+	f.IntVar(&o.rate, "rate", 3000, "events per second (web-transactions example only)")
+	f.IntVar(&o.indices, "indices", 1000, "number of financial indices in the daily burst of the benchmark-indices example")
+	f.StringVar(&o.batches, "batches", "1-7", "range of record batches to send in the benchmark-indices example; batch 1 contains the daily burst")
 	return cli.WithOutput(cmd)
 }
 

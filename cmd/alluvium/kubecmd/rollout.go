@@ -24,10 +24,10 @@ func NewRollout() *cobra.Command {
 		Short: "Helm hook: upgrade StatefulSets one at a time",
 		Long: `Upgrade StatefulSets one at a time, in the order given.
 
-Helm updates all StatefulSets at once, but controllers must be upgraded before servers, and
-servers before brokers. The chart therefore blocks each rolling update with a partition. For each
-StatefulSet, this command lifts the block, waits until all pods are updated and available, and
-restores the block.
+Helm updates all StatefulSets at once, but controllers must be upgraded before servers, and servers
+before brokers. The chart therefore blocks each rolling update by setting the StatefulSet's
+rollingUpdate.partition field. For each StatefulSet, this command lifts the block, waits until all
+pods are updated and available, and restores the block.
 
 If a pod does not become ready, the remaining StatefulSets are not upgraded. The command is safe
 to run again.`,

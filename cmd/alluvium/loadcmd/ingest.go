@@ -59,11 +59,12 @@ Files that are already loaded are skipped unless you pass --again, so you can re
 to load the new files in a directory. Standard input is always loaded.
 
 Rows with invalid values are skipped and reported, both in the output and in
-system.ingestion_errors. The exit status is then 3.
+system.ingestion_errors. If any rows are skipped, the exit status is 3.
 
-For a temporal table, the rows are sent to a broker (see --sql) as one commit, and the same set of
-files is committed only once. Adding a file to a directory changes the set and commits all of its
-files again, so list only the new files.`,
+For a bitemporal table, the rows are sent to a broker (see --sql) and written as one commit. Loading
+exactly the same set of files again has no effect. However, if you add a file to a directory and
+load the directory again, all of its files are committed again. To avoid this, list only the new
+files.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, paths []string) error { return runIngest(cmd, c, o, paths) },
 	}
@@ -80,7 +81,7 @@ func (o *ingestOptions) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.schemaFile, "schema", "", "Pinot schema file for --create (default: inferred from the data)")
 	f.StringVar(&o.tableConfig, "table-config", "", "Pinot OFFLINE table config file for --create (default: inferred from the data)")
 	o.addFileFlags(cmd)
-	f.StringVar(&o.replace, "replace", "", "replace all rows, or only those in a time range with --replace=FROM..TO (TO is exclusive)")
+	f.StringVar(&o.replace, "replace", "", "replace all existing rows. To replace only a time range, use --replace=FROM..TO (TO is exclusive)")
 	f.Lookup("replace").NoOptDefVal = "all"
 	f.IntVar(&o.rowsPerSegment, "rows-per-segment", 0, "rows per segment (default: from the table config, or 3000000)")
 	f.IntVar(&o.workers, "workers", 0, "number of segments to build in parallel (default: the number of CPU cores)")
@@ -90,8 +91,8 @@ func (o *ingestOptions) addFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.lenient, "lenient", false, "exit with status 0 even if rows, columns or files were skipped")
 	f.DurationVar(&o.retryTimeout, "retry-timeout", 10*time.Minute, "how long to retry while controllers or servers are unavailable or busy")
 	cli.AddFlagAlias(f, "patience", "retry-timeout")
-	f.StringVar(&o.sql, "sql", "", "broker address for temporal tables, as a postgres:// URL or host:port (default: port 5433 on the controller's host)")
-	f.StringVar(&o.message, "message", "", "commit message for temporal tables (default: the file names)")
+	f.StringVar(&o.sql, "sql", "", "address of the broker to use when loading a bitemporal table, as a postgres:// URL or host:port (default: port 5433 on the controller's host)")
+	f.StringVar(&o.message, "message", "", "commit message for bitemporal tables (default: the file names)")
 	cmd.MarkFlagRequired("table")
 }
 

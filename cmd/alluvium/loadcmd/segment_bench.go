@@ -17,8 +17,9 @@ func segmentBench() *cobra.Command {
 	opt := inspect.BenchOptions{}
 	cmd := &cobra.Command{
 		Use: "bench FILE…", Short: "Measure the size and scan speed of columns in segment files", Args: cobra.MinimumNArgs(1),
-		Long: `Report the encoding and size of each column in segment files, and its single-core throughput in
-rows per second for a sequential scan, a sparse read (1 row in 61) and a range filter.`,
+		Long: `Report the encoding and size of each column in segment files. Also measure how many rows per second
+one core can read from each column. Three access patterns are measured: a sequential scan, a sparse
+read (1 row in 61) and a range filter.`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			for _, f := range files {
 				cols, err := inspect.Bench(cmd.Context(), vfs.OS, f, opt)

@@ -30,8 +30,8 @@ func segmentBuild() *cobra.Command {
 		Long: `Build segment files without a cluster, in the same way as alluvium ingest. A PATH is a file, a
 directory, a glob pattern or an s3:// URL.
 
-Without --schema, the schema is inferred from the data. If --table-config is also omitted, so
-are the indexes. Segments appear in the output directory only after all of them are built.`,
+Without --schema, the schema is inferred from the data. If --table-config is also omitted, the
+indexes are inferred too. Segments appear in the output directory only after all of them are built.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, paths []string) error {
 			return buildSegments(cmd.Context(), cmd.OutOrStdout(), o, dir, paths)

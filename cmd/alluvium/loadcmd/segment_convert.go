@@ -47,7 +47,7 @@ NULL, and columns missing from the schema are dropped.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.to, "to", "segment", "output format: segment, parquet, csv or json")
-	f.StringVar(&c.out, "out", "", "output file, or - for standard output (not with --to segment)")
+	f.StringVar(&c.out, "out", "", "output file, or - for standard output (--to segment requires a file)")
 	f.StringVar(&c.schema, "schema", "", "Pinot schema of the new segment")
 	f.StringVar(&c.tableConfig, "table-config", "", "Pinot table config of the new segment")
 	cmd.MarkFlagRequired("out")

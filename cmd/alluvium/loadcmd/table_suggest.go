@@ -41,10 +41,11 @@ func NewTableSuggest() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "suggest FILE | s3://BUCKET/PREFIX | kafka://BROKER:PORT/TOPIC | kinesis://REGION/STREAM",
 		Short: "Suggest a table definition for files or a stream",
-		Long: `Sample files or a stream and suggest columns, types, a time column and indexes, with the reasons.
-The command does not create anything and does not need a cluster.
+		Long: `Sample files or a stream and suggest columns, types, a time column and indexes. The output explains
+the suggestions. The command does not create anything and does not need a cluster.
 
-The output is a document for alluvium apply -f or, with --sql, a CREATE TABLE statement.`,
+By default, the output is a document that you can pass to alluvium apply -f. With --sql, it is a
+CREATE TABLE statement.`,
 		Example: `  alluvium table suggest orders.csv.gz > orders.json && alluvium apply -f orders.json
   alluvium table suggest kafka://localhost:9092/orders --sql | alluvium sql`,
 		Args: cobra.MinimumNArgs(1),

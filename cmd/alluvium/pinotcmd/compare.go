@@ -34,11 +34,12 @@ func NewCompare() *cobra.Command {
 	c := &comparer{}
 	cmd := &cobra.Command{
 		Use: "compare URL FILE", Short: "Compare query results and latency with an Apache Pinot cluster", Args: cobra.ExactArgs(2),
-		Long: `Run queries against the Apache Pinot broker at URL and against this cluster, and compare them.
+		Long: `Run queries against the Apache Pinot broker at URL and against this cluster, and compare the results
+and latencies.
 
-FILE contains queries in Pinot's dialect, separated by blank lines. Row order is ignored.
-Latencies are medians measured at the client and include the effect of caches. The scan counts
-are those that each system reports. The exit status is 1 if any result differs.`,
+FILE contains queries in Pinot's dialect, separated by blank lines. Row order is ignored. Latencies
+are medians measured at the client and include the effect of caches. Scan counts are shown as
+reported by each system. The exit status is 1 if any result differs.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := os.ReadFile(args[1])
 			if err != nil {
@@ -53,7 +54,7 @@ are those that each system reports. The exit status is 1 if any result differs.`
 	f := cmd.Flags()
 	f.StringVar(&c.ours.Address, "broker", "http://127.0.0.1:8099", "address of an Alluvium broker, as a URL or host:port")
 	f.StringVar(&c.ours.User, "user", "admin", "user name")
-	settings.SecretVar(f, &c.ours.Password, "password", "password (default: from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
+	settings.SecretVar(f, &c.ours.Password, "password", "password to log in with (default: read from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
 	c.ours.SetCredentials(cli.AddCredentialFlags(f))
 	f.IntVar(&c.runs, "runs", 5, "number of times to run each query")
 	f.Float64Var(&c.tolerance, "tolerance", 1e-6, "maximum relative difference at which floating-point values count as equal")

@@ -60,8 +60,8 @@ clusters ingest the same streams. Pinot is never modified.
 Without --yes, the command only shows what it would do. Existing tables are skipped, so it is
 safe to run again. With --segments, it also copies the rows of Pinot's sealed segments.
 
-You can pass Pinot's address as an argument instead. --controller then refers to Alluvium, as it
-does in other commands. See docs/migration/from-pinot.md.`,
+You can pass Pinot's address as an argument instead of using --controller. In that case,
+--controller refers to Alluvium, as it does in other commands. See docs/migration/from-pinot.md.`,
 		// Args runs before flags are filled in from the environment, so ALLUVIUM_CONTROLLER is
 		// never taken for Pinot's address.
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -93,10 +93,10 @@ does in other commands. See docs/migration/from-pinot.md.`,
 	f.StringVar(&into, "into", "", "address of an Alluvium controller (default: ALLUVIUM_CONTROLLER, or 127.0.0.1:9000)")
 	f.StringSliceVar(&m.only, "table", nil, "tables to import (default: all)")
 	f.StringVar(&m.start, "start", "smallest", "where to start ingestion: smallest, largest, a timestamp, pinot (Pinot's current offsets) or config (as in the table config)")
-	f.BoolVar(&m.segments, "segments", false, "copy the rows of Pinot's sealed segments and start ingestion where they end")
+	f.BoolVar(&m.segments, "segments", false, "copy the rows of Pinot's sealed segments and start ingestion at the offsets where those segments end")
 	f.StringVar(&m.tempDir, "temp-dir", "", "directory for temporary segment files (default: the system temporary directory)")
 	f.IntVar(&m.replication, "replication", 0, "number of replicas for each table (default: the same as in Pinot)")
-	f.BoolVar(&m.oneTenant, "default-tenant", false, "do not create tenants; assign tables whose tenant does not exist to DefaultTenant")
+	f.BoolVar(&m.oneTenant, "default-tenant", false, "do not create tenants; if a table's tenant does not exist, assign the table to DefaultTenant")
 	f.StringVar(&m.passwords, "users", "", "also import users and their table privileges, and append their new passwords to this file")
 	f.BoolVar(&m.yes, "yes", false, "perform the import instead of previewing it")
 	cmd := &cobra.Command{Use: "import", Short: "Import tables from another system"}

@@ -54,7 +54,7 @@ func privacyErase(c *rest.Client) *cobra.Command {
 	var deleteBackups, refreshViews bool
 	cmd := &cobra.Command{
 		Use: "erase COLUMN=VALUE...", Short: "Permanently erase a person's rows from all tables and print a receipt", Args: cobra.MinimumNArgs(1),
-		Long: "Permanently erase a person's rows from all tables and their files, and filter them out of\nfuture ingestion. The command prints a JSON receipt.\n\n" +
+		Long: "Permanently erase a person's rows from all tables and their files. Rows for that person\nare also filtered out of future ingestion. The command prints a JSON receipt.\n\n" +
 			"The command fails if any rows might remain. It is safe to run again.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			targets, tables, unsearched, err := findTargets(cmd, c, args)
@@ -85,7 +85,7 @@ func privacyErase(c *rest.Client) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&deleteBackups, "delete-backups", false, "delete all backups of tables that have any of the specified columns")
-	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false, "refresh stored materialized views that depend on the affected tables but have none of the specified columns")
+	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false, "refresh a stored materialized view if it depends on an affected table but does not itself contain any of the specified columns")
 	return cmd
 }
 
@@ -252,7 +252,7 @@ func valuePattern(pairs []string) *regexp.Regexp {
 
 func privacyWipe(c *rest.Client) *cobra.Command {
 	return &cobra.Command{
-		Use: "wipe", Short: "Remove remnants of purged rows from files that tables share", Args: cobra.NoArgs,
+		Use: "wipe", Short: "Remove leftover copies of purged rows from files shared by several tables", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := wipe(cmd, c)
 			return err

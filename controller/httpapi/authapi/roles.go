@@ -22,7 +22,7 @@ func (h *Handlers) roleRoutes() []httpapi.Route {
 		{Method: "GET", Path: one, Summary: "Get a user or role with its grants", Out: authz.RoleDoc{}, Handle: h.getRole},
 		{Method: "PUT", Path: one, Summary: "Create or replace a user or role, including its grants", Needs: access.Administer,
 			In: authz.RoleDoc{}, Out: rest.Change{}, Handle: h.putRole},
-		{Method: "DELETE", Path: one, Summary: "Drop a user or role and its grants; rejected if it owns objects or a policy refers to it",
+		{Method: "DELETE", Path: one, Summary: "Drop a user or role and its grants. The request is rejected if the role owns objects or is used in a policy",
 			Needs: access.Roles, Out: rest.Change{}, Handle: func(r *http.Request) (any, error) { return h.dropRole(r, r.PathValue("role")) }},
 		{Method: "GET", Path: "/v1/policies", Summary: "List row policies and column masks by table", Out: policyList{}, Handle: h.listPolicies},
 	}

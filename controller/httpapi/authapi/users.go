@@ -28,7 +28,7 @@ func (h *Handlers) userRoutes() []httpapi.Route {
 	component := [2]string{"component", "accepted for Pinot compatibility; users apply to all components"}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/users", Summary: "List users and their roles", Out: userList{}, Handle: h.listUsers},
-		{Method: "POST", Path: "/users", Summary: "Create a user with a username, password and role: ADMIN, or USER (read access, optionally limited to the listed tables)", In: userDoc{}, Out: rest.Change{}, Handle: h.postUser},
+		{Method: "POST", Path: "/users", Summary: "Create a user with a username, password and role. The role is ADMIN or USER. USER gives read access, which you can limit to a list of tables", In: userDoc{}, Out: rest.Change{}, Handle: h.postUser},
 		{Method: "GET", Path: one, Summary: "Get a user's role", Params: [][2]string{component}, Out: map[string]shownUser{}, Handle: h.getUser},
 		{Method: "PUT", Path: one, Summary: "Change a user's password or role; users can always change their own password", SelfService: true,
 			Params: [][2]string{component, {"passwordChanged", "accepted for Pinot compatibility; a supplied password is always applied"}}, In: userDoc{}, Out: rest.Change{}, Handle: h.putUser},

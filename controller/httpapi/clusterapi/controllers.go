@@ -11,7 +11,7 @@ import (
 func (h *Handlers) controllerRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/controllers", Out: rest.ControllerList{}, Summary: "List controllers and their status: leader, voter, catching up or waiting to be added", Handle: h.getControllers},
-		{Method: "POST", Path: "/v1/controllers/{id}", Out: rest.ControllerList{}, Summary: "Add a waiting controller as a voter, optionally replacing another controller",
+		{Method: "POST", Path: "/v1/controllers/{id}", Out: rest.ControllerList{}, Summary: "Add a controller that is waiting to join. It becomes a voting member and can optionally replace another controller",
 			Params: [][2]string{{"replaces", "controller to remove once the new one is a voter"}}, Handle: h.postController},
 		{Method: "DELETE", Path: "/v1/controllers/{id}", Out: rest.ControllerList{}, Summary: "Remove a controller; rejected if the remaining controllers would have no quorum", Handle: h.deleteController},
 		{Method: "POST", Path: "/v1/state/export", Summary: "Export the cluster state as JSON Lines", Records: true,

@@ -43,7 +43,7 @@ func (h *handlers) dashboardRoutes() []httpapi.Route {
 		{Method: "PUT", Path: one, Summary: "Create a dashboard, or update one that you own", SelfService: true, Params: version,
 			In: dashboard.Dashboard{}, Out: keptDashboard{}, Handle: h.putDashboard},
 		{Method: "DELETE", Path: one, Summary: "Delete a dashboard that you own", SelfService: true, Out: rest.Change{}, Handle: h.deleteDoc(kindDashboard, "dashboard")},
-		{Method: "POST", Path: one + "/panels/{panel}", Summary: "Run a panel's query (panels are numbered from 0) with filter values; responds like POST /sql, in the format given by Accept",
+		{Method: "POST", Path: one + "/panels/{panel}", Summary: "Run the query of a dashboard panel with the given filter values. Panels are numbered from 0. The response is the same as for POST /sql, and the Accept header selects its format",
 			ReadOnly: true, In: dashboard.Selection{}, Records: true, Raw: h.runPanel},
 		{Method: "POST", Path: one + "/links", Summary: "Create an expiring link that gives read-only access to a dashboard without a login", SelfService: true,
 			In: linkRequest{}, Out: DashboardLink{}, Handle: h.linkDashboard},
@@ -53,7 +53,7 @@ func (h *handlers) dashboardRoutes() []httpapi.Route {
 		{Method: "PUT", Path: queries + "/{name}", Summary: "Save a query, or update one that you own", SelfService: true, Params: version,
 			In: dashboard.Panel{}, Out: savedQuery{}, Handle: h.putQuery},
 		{Method: "DELETE", Path: queries + "/{name}", Summary: "Delete a saved query that you own", SelfService: true, Out: rest.Change{}, Handle: h.deleteDoc(kindQuery, "name")},
-		{Method: "POST", Path: "/v1/tokens", Summary: "Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges", SelfService: true,
+		{Method: "POST", Path: "/v1/tokens", Summary: "Create a short-lived token for a service or an embedded dashboard. The token cannot have more privileges than the caller", SelfService: true,
 			In: tokenRequest{}, Out: madeToken{}, Handle: h.createToken},
 	}
 }

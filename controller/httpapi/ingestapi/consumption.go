@@ -45,7 +45,7 @@ func (h *Handlers) consumptionRoutes() []httpapi.Route {
 			Params: [][2]string{parts, {"segments", "consuming segment names, as an alternative to partitions"},
 				{"batchSize", "accepted for Pinot compatibility; segments are always built one at a time"}}},
 		{Method: "GET", Path: "/tables/forceCommitStatus/{jobId}", Literal: true, Summary: "Get the progress of a forceCommit", Out: commitStatus{}, Handle: h.forceCommitStatus},
-		{Method: "POST", Path: "/v1" + one + "/offsets", Summary: "Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows",
+		{Method: "POST", Path: "/v1" + one + "/offsets", Summary: "Change the stream offsets of a table's partitions. Moving forward skips records. Moving back ingests records again and replaces the existing rows",
 			In: moveRequest{}, Out: rest.MovePlan{}, Params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, Handle: h.postOffsets},
 	}
 }

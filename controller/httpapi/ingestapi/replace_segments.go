@@ -28,7 +28,7 @@ func (h *Handlers) replaceRoutes() []httpapi.Route {
 			Params: [][2]string{typ, {"forceCleanup", "if true, abort open replacements of the same segments"}}, In: replaceRequest{}, Out: ReplaceEntry{}, Handle: h.Resolve.ForTable(h.startReplace)},
 		{Method: "POST", Path: segments + "/endReplaceSegments", Summary: "Complete a segment replacement atomically",
 			Params: [][2]string{typ, entry, {"cleanup", "accepted for Pinot compatibility; replaced segments are retained for alluvium.snapshot.retention"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.endReplace)},
-		{Method: "POST", Path: segments + "/revertReplaceSegments", Summary: "Revert a segment replacement while the replaced segments are still retained",
+		{Method: "POST", Path: segments + "/revertReplaceSegments", Summary: "Revert a segment replacement. This is possible only while the old segments are still retained",
 			Params: [][2]string{typ, entry, {"forceRevert", "accepted for Pinot compatibility; an open replacement can always be reverted"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.revertReplace)},
 	}
 }

@@ -286,7 +286,7 @@ func (h *Handlers) tenantPartsRoutes() []httpapi.Route {
 	const path = "/tenants/{tenant}/instancePartitions"
 	class := [][2]string{{"instancePartitionType", "OFFLINE, CONSUMING, COMPLETED or the name of a tier; default: the first that a table has"}}
 	return []httpapi.Route{
-		{Method: "GET", Path: path, Summary: "List servers by partition and replica group, if all tables of the tenant share the same assignment", Params: class, Out: pinotParts{}, Handle: h.getTenantParts},
+		{Method: "GET", Path: path, Summary: "List servers by partition and replica group. All tables of the tenant must have the same server assignment", Params: class, Out: pinotParts{}, Handle: h.getTenantParts},
 		{Method: "PUT", Path: path, Summary: "Assign servers to replica groups for all tables of a tenant", Params: class, In: pinotParts{}, Out: pinotParts{}, Handle: h.putTenantParts},
 	}
 }

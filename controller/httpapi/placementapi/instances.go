@@ -32,7 +32,7 @@ func (h *Handlers) instanceRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/v2/brokers/tables/{table}", Summary: "List the brokers of a table with their addresses", Params: state, Out: []httpapi.Broker{}, Handle: h.Resolve.ForTable(h.brokersOfTableV2)},
 		{Method: "GET", Path: "/v2/brokers/tenants", Summary: "List brokers and their addresses by tenant", Params: state, Out: map[string][]httpapi.Broker{}, Handle: h.brokersByTenantV2},
 		{Method: "GET", Path: "/v2/brokers/tenants/{tenant}", Summary: "List the brokers of a tenant with their addresses", Params: state, Out: []httpapi.Broker{}, Handle: h.brokersOfTenantV2},
-		{Method: "GET", Path: "/tables/livebrokers", Summary: "List live brokers by table, with and without the type suffix", Out: map[string][]httpapi.Broker{},
+		{Method: "GET", Path: "/tables/livebrokers", Summary: "List live brokers by table. Each table name appears both with and without its _OFFLINE or _REALTIME suffix", Out: map[string][]httpapi.Broker{},
 			Params: [][2]string{{"tables", "comma-separated list; default: all"}}, Handle: h.liveBrokersByTable},
 		{Method: "GET", Path: "/tables/{table}/instances", Summary: "List the brokers and servers of a table", Params: [][2]string{{"type", "realtime or offline"}}, Out: tableInstances{}, Handle: h.Resolve.ForTable(h.tableInstances)},
 		{Method: "GET", Path: "/liveinstances", Summary: "List the ids of live instances", Out: instanceIDs{}, Handle: h.liveInstances},

@@ -33,7 +33,7 @@ func (h *Handlers) rebalanceRoutes() []httpapi.Route {
 		{Method: "POST", Path: one, Summary: "Rebalance the segments of a table across its servers", Params: params, Out: pinotRebalance{}, Handle: h.Resolve.ForTable(h.postRebalance)},
 		{Method: "DELETE", Path: one, Summary: "Cancel the rebalance of a table", Params: params[:1], Out: []string{}, Handle: h.Resolve.ForTable(h.cancelRebalance)},
 		{Method: "GET", Path: "/rebalanceStatus/{job}", Summary: "Get the progress of a rebalance", Out: map[string]any{}, Handle: h.rebalanceStatus},
-		{Method: "GET", Path: "/table/{table}/jobs", Summary: "List the jobs of a table by id", Params: params[:1], Out: map[string]pinotJob{}, Handle: h.Resolve.ForTable(h.tableJobs)},
+		{Method: "GET", Path: "/table/{table}/jobs", Summary: "List the jobs of a table, keyed by job ID", Params: params[:1], Out: map[string]pinotJob{}, Handle: h.Resolve.ForTable(h.tableJobs)},
 		{Method: "GET", Path: "/v1/tables/{table}/rebalance", Summary: "Preview a rebalance and run its pre-checks", Out: rest.Preview{}, Handle: h.Resolve.ForTable(h.previewRebalance)},
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func (h *Handlers) registerRoutes() []httpapi.Route {
-	return []httpapi.Route{{Method: "POST", Path: "/instances", Summary: "Register an instance before it starts; its tags and pool override its startup flags",
+	return []httpapi.Route{{Method: "POST", Path: "/instances", Summary: "Register an instance before it starts. The registered tags and pool override the instance's startup flags",
 		In: announced{}, Out: rest.Change{}, Handle: h.registerInstance}}
 }
 

@@ -30,7 +30,7 @@ func (h *Handlers) tenantRoutes() []httpapi.Route {
 		{Method: "GET", Path: one, Summary: "List the instances of a tenant", Params: role, Out: tenantMembers{}, Handle: h.tenantInstances},
 		{Method: "GET", Path: one + "/metadata", Summary: "List the instances of a tenant by type", Params: role, Out: map[string]any{}, Handle: h.tenantMetadata},
 		{Method: "GET", Path: one + "/tables", Summary: "List the tables of a tenant", Params: role, Out: httpapi.TableList{}, Handle: h.tenantTables},
-		{Method: "DELETE", Path: one, Summary: "Delete a tenant by untagging its instances; rejected if a table uses it", Params: role, Out: rest.Change{}, Handle: h.deleteTenant},
+		{Method: "DELETE", Path: one, Summary: "Delete a tenant by untagging its instances. The request is rejected if a table uses the tenant", Params: role, Out: rest.Change{}, Handle: h.deleteTenant},
 		{Method: "POST", Path: one + "/rebalance", Summary: "Rebalance all tables of a tenant",
 			Params: [][2]string{{"degreeOfParallelism", "number of tables to rebalance concurrently; default 1"}, {"dryRun", "if true, only report what would move"}}, Out: map[string]any{}, Handle: h.rebalanceTenant},
 		{Method: "GET", Path: one + "/rebalanceJobs", Summary: "List the rebalances of a tenant", Out: []rest.JobInfo{}, Handle: h.tenantJobs},

@@ -22,7 +22,7 @@ func (h *Handlers) indexRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/tables/{table}/metadata", Summary: "Get the row count, segment count and size of a table", Params: columns, Out: TableMetadata{}, Handle: h.Resolve.ForTable(h.tableMetadata)},
 		{Method: "GET", Path: "/tables/{table}/aggregateMetadata", Summary: "Get the row count, segment count and size of a table", Params: columns, Out: TableMetadata{}, Handle: h.Resolve.ForTable(h.tableMetadata)},
-		{Method: "GET", Path: "/tables/{table}/indexes", Summary: "Count the sealed segments that have each index, by column", Params: columns[:1], Out: indexCounts{}, Handle: h.Resolve.ForTable(h.indexCounts)},
+		{Method: "GET", Path: "/tables/{table}/indexes", Summary: "For each column and index type, count the sealed segments that have the index", Params: columns[:1], Out: indexCounts{}, Handle: h.Resolve.ForTable(h.indexCounts)},
 		{Method: "GET", Path: "/schemas/fieldSpec", Summary: "List the supported column data types", Out: fieldSpecs{}, Handle: func(*http.Request) (any, error) { return knownFieldSpecs(), nil }},
 	}
 }

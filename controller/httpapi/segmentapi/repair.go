@@ -28,7 +28,7 @@ func (h *Handlers) repairRoutes() []httpapi.Route {
 		{Method: "POST", Path: segments + "/{segment}/reset", Summary: "Reset the replicas of a segment", Params: [][2]string{target}, Out: rest.Change{}, Handle: h.resetSegment},
 		{Method: "POST", Path: segments + "/uploadFromServerToDeepstore", Summary: "Retry uploading segments that are missing from the deep store",
 			Params: [][2]string{{"segmentNames", "segment name; can be repeated"}}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.uploadMissing)},
-		{Method: "GET", Path: segments + "/invalidPartitionMetadata", Summary: "List segments that span several partitions of a column (segmentPartitionConfig)",
+		{Method: "GET", Path: segments + "/invalidPartitionMetadata", Summary: "List segments whose rows belong to more than one partition, as defined for a column in segmentPartitionConfig",
 			Params: [][2]string{{"partitionColumn", "column name; default: all"}}, Out: map[string]string{}, Handle: h.Resolve.ForTable(h.mixedPartitions)},
 		{Method: "POST", Path: segments + "/updateZKTimeInterval", Summary: "No-op: a segment's time range always matches its rows", Out: rest.Change{}, Handle: h.Resolve.ForTable(updateTimeIntervals)},
 		{Method: "DELETE", Path: "/deleteSegmentsFromSequenceNum/{table}", Summary: "Re-ingest partitions from the start of a segment, replacing the existing rows",

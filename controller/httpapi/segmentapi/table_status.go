@@ -32,7 +32,7 @@ func (h *Handlers) statusRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: table + "/status", Summary: "Get the ingestion status of a table", Params: typ, Out: tableStatus{}, Handle: h.Resolve.ForTable(h.tableStatus)},
 		{Method: "GET", Path: table + "/stats", Summary: "Get the creation time of a table", Params: typ, Out: tableStats{}, Handle: h.Resolve.ForTable(h.tableStats)},
-		{Method: "GET", Path: table + "/segmentsStatus", Summary: "List segments by whether all, some or none of their replicas are serving", Params: typ,
+		{Method: "GET", Path: table + "/segmentsStatus", Summary: "List segments with their status, which shows whether all, some or none of their replicas are serving queries", Params: typ,
 			Out: []segmentStatus{}, Handle: h.Resolve.ForTable(h.segmentsStatus)},
 		{Method: "GET", Path: "/debug/tables/{table}", Summary: "List the errors of a table by segment and server", Out: []tableDebug{},
 			Params: [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}}, Handle: h.Resolve.ForTable(h.debugTable)},

@@ -25,16 +25,16 @@ func (h *Handlers) zkRoutes() []httpapi.Route {
 	path := [][2]string{{"path", "such as /" + httpapi.ClusterName + "/IDEALSTATES/events_REALTIME"}}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/zk/get", Summary: "Get the data that Pinot would store at a ZooKeeper path", Params: path, Out: zkRecord{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.read(), nil })},
-		{Method: "GET", Path: "/zk/ls", Summary: "List the children of a path", Params: path, Out: []string{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.names(), nil })},
-		{Method: "GET", Path: "/zk/getChildren", Summary: "Get the data of the children of a path", Params: path, Out: []zkRecord{}, Handle: h.atPath(func(n *zkNode) (any, error) {
+		{Method: "GET", Path: "/zk/ls", Summary: "List the children of an emulated ZooKeeper path", Params: path, Out: []string{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.names(), nil })},
+		{Method: "GET", Path: "/zk/getChildren", Summary: "Get the data of each child of an emulated ZooKeeper path", Params: path, Out: []zkRecord{}, Handle: h.atPath(func(n *zkNode) (any, error) {
 			out := []zkRecord{}
 			for _, child := range n.children {
 				out = append(out, child.read())
 			}
 			return out, nil
 		})},
-		{Method: "GET", Path: "/zk/stat", Summary: "Get the data size and child count of a path", Params: path, Out: zkStat{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.stat(), nil })},
-		{Method: "GET", Path: "/zk/lsl", Summary: "List the children of a path with their sizes", Params: path, Out: map[string]zkStat{}, Handle: h.atPath(func(n *zkNode) (any, error) {
+		{Method: "GET", Path: "/zk/stat", Summary: "Get the data size and child count of an emulated ZooKeeper path", Params: path, Out: zkStat{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.stat(), nil })},
+		{Method: "GET", Path: "/zk/lsl", Summary: "List the children of an emulated ZooKeeper path with their sizes", Params: path, Out: map[string]zkStat{}, Handle: h.atPath(func(n *zkNode) (any, error) {
 			out := map[string]zkStat{}
 			for name, child := range n.children {
 				out[name] = child.stat()

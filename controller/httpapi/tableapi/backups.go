@@ -30,11 +30,11 @@ func (h *Handlers) backupRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/backups", Summary: "List table backups", Out: backupList{}, Handle: h.listBackups},
 		{Method: "POST", Path: "/v1/tables/{table}/backup", Summary: "Back up a table", In: backupRequest{}, Out: rest.BackupInfo{}, Handle: h.Resolve.ForTable(h.postBackup)},
-		{Method: "DELETE", Path: one, Summary: "Delete a backup and the files that only it references", Out: rest.Change{}, Handle: h.deleteBackup},
+		{Method: "DELETE", Path: one, Summary: "Delete a backup, including any of its files that nothing else uses", Out: rest.Change{}, Handle: h.deleteBackup},
 		{Method: "POST", Path: one + "/restore", Summary: "Restore a backup to a new table", In: restoreRequest{}, Out: rest.CopyInfo{}, Handle: h.restoreBackup},
 		{Method: "POST", Path: "/v1/tables/{table}/clone", Summary: "Clone a table's current rows; the clone does not consume the stream",
 			In: cloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("clone", false))},
-		{Method: "POST", Path: "/v1/tables/{table}/branch", Summary: "Branch a table from its current rows; the branch continues to consume the stream",
+		{Method: "POST", Path: "/v1/tables/{table}/branch", Summary: "Create a branch: a clone of the table's current rows that continues to consume the stream",
 			In: cloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("branch", true))},
 	}
 }

@@ -25,7 +25,7 @@ func (h *Handlers) keyRoutes() []httpapi.Route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/keys", Summary: "List table encryption keys and their status", Out: keyList{}, Handle: h.getKeys},
-		{Method: "POST", Path: "/v1/keys/check", Summary: "Check the encryption keys now, and lock or unlock tables accordingly", Needs: access.Keys,
+		{Method: "POST", Path: "/v1/keys/check", Summary: "Check now whether the encryption keys are accessible. Tables are locked if their key is unavailable, and unlocked if it is available again", Needs: access.Keys,
 			Out: keyList{}, Handle: h.postKeyCheck},
 		{Method: "PUT", Path: "/v1/tables/{table}/key", Summary: "Change a table's encryption key and start re-encrypting its segments", Params: typ,
 			Needs: access.Keys, In: tables.KeyChange{}, Out: rest.Change{}, Handle: h.Resolve.ForTable(h.putTableKey)},

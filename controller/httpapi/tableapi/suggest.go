@@ -44,7 +44,7 @@ func (h *Handlers) suggestRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "POST", Path: "/v1/tables/{table}/preview", Summary: "Run a JSON record through the table's decoder, transforms and filter without storing it",
 			ReadOnly: true, Needs: access.Monitor, In: recordToPreview{}, Out: recordPreview{}, Handle: h.previewRecord},
-		{Method: "POST", Path: "/v1/suggest", Summary: "Suggest a schema, time column and indexes from a file or the first part of one", File: true, Out: Suggestion{}, Handle: h.suggest,
+		{Method: "POST", Path: "/v1/suggest", Summary: "Suggest a schema, time column and indexes based on a file, or on the beginning of a file", File: true, Out: Suggestion{}, Handle: h.suggest,
 			Params: [][2]string{{"table", "name of the table"}, {"file", "file name; the extension determines the format (.json, .csv, .parquet or .avro), and text files can be compressed, as in .csv.gz"},
 				{"uri", "s3:// URI of a file or directory, instead of an uploaded file"}}},
 		{Method: "POST", Path: "/v1/suggest/stream", Summary: "Suggest a table definition from the first records of a stream", In: streamToSuggest{}, Out: Suggestion{}, Handle: h.suggestStream},

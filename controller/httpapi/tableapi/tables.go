@@ -27,7 +27,7 @@ func (h *Handlers) tableRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/tables", Summary: "List tables", Params: typ, Out: httpapi.TableList{}, Handle: h.listTables},
 		{Method: "POST", Path: "/tables", Summary: "Create a table from an existing schema", Body: true, Out: rest.Change{}, Handle: h.postTable},
 		{Method: "POST", Path: "/tables/validate", Summary: "Validate a table config", Body: true, Out: tableConfigs{}, Handle: h.validateTable},
-		{Method: "GET", Path: one, Summary: "Get the config of a table by type", Params: typ, Out: tableConfigs{}, Handle: h.getTable},
+		{Method: "GET", Path: one, Summary: "Get the config of a table, keyed by table type (OFFLINE or REALTIME)", Params: typ, Out: tableConfigs{}, Handle: h.getTable},
 		{Method: "PUT", Path: one, Summary: "Update a live table's indexes, stream settings, retention or replication", Body: true, Out: rest.Change{}, Handle: h.putTable},
 		{Method: "DELETE", Path: one, Summary: "Delete a table with its segments", Params: typ, Out: rest.Change{}, Handle: h.removeTable},
 		{Method: "GET", Path: one + "/schema", Summary: "Get the schema of a table, using Pinot types", Out: schemaDoc{}, Handle: h.tableSchema},

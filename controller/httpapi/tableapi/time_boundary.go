@@ -18,9 +18,9 @@ func (h *Handlers) boundaryRoutes() []httpapi.Route {
 	const path = "/tables/{table}/timeBoundary"
 	return []httpapi.Route{
 		{Method: "GET", Path: path, Summary: "Get the time boundary of a hybrid table", Out: boundaryInfo{}, Handle: h.Resolve.ForTable(h.getBoundary)},
-		{Method: "POST", Path: path, Summary: "Set the time boundary of a hybrid table to the newest row of its OFFLINE table", Out: rest.Change{}, Handle: h.postBoundary,
+		{Method: "POST", Path: path, Summary: "Set the time boundary of a hybrid table to the timestamp of the newest row in its OFFLINE table", Out: rest.Change{}, Handle: h.postBoundary,
 			Params: [][2]string{{"time", "an earlier boundary: a date, a timestamp, or a number in the time column's unit"}}},
-		{Method: "DELETE", Path: path, Summary: "Reset the time boundary of a hybrid table so that it advances with loaded files", Out: rest.Change{}, Handle: h.deleteBoundary},
+		{Method: "DELETE", Path: path, Summary: "Reset the time boundary of a hybrid table so that the boundary advances automatically as files are loaded", Out: rest.Change{}, Handle: h.deleteBoundary},
 	}
 }
 

@@ -29,7 +29,7 @@ func (h *Handlers) versionRoutes() []httpapi.Route {
 			Params: [][2]string{{"from", "version number; default: the previous version"}, {"to", "version number; default: the current version"}}},
 		{Method: "POST", Path: table + "/rollback", Summary: "Roll a table back to an earlier definition", Out: versionDiff{}, Handle: h.Resolve.ForTable(h.rollback),
 			Params: [][2]string{{"version", "version to roll back to; default: the previous version"}, dryRun}},
-		{Method: "POST", Path: table + "/columns/{column}/rename", Summary: "Rename a column of a live table, including references in its config", Out: versionDiff{}, Handle: h.Resolve.ForTable(h.renameColumn),
+		{Method: "POST", Path: table + "/columns/{column}/rename", Summary: "Rename a column of a live table, and update the references to the column in the table config", Out: versionDiff{}, Handle: h.Resolve.ForTable(h.renameColumn),
 			Params: [][2]string{{"to", "new column name; the field name in source records does not change"}, dryRun}},
 	}
 }

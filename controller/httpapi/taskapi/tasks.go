@@ -20,8 +20,8 @@ import (
 func (h *Handlers) taskRoutes() []httpapi.Route {
 	return append([]httpapi.Route{
 		{Method: "POST", Path: "/v1/tasks", Summary: "Start a background task, or preview it with dryRun", In: taskRequest{}, Out: taskPlan{}, Handle: h.postTask},
-		{Method: "POST", Path: "/v1/tables/{table}/purge", Summary: "Permanently delete the rows that match a predicate from all files", In: purgeRequest{}, Out: rest.PurgeAnswer{}, Handle: h.postPurge},
-		{Method: "POST", Path: "/v1/wipe", Summary: "Remove remnants of purged rows from shared files: write blocks, the controller log and its archive", Out: rest.JobInfo{}, Handle: h.postWipe},
+		{Method: "POST", Path: "/v1/tables/{table}/purge", Summary: "Permanently delete the rows that match a predicate, removing them from all files", In: purgeRequest{}, Out: rest.PurgeAnswer{}, Handle: h.postPurge},
+		{Method: "POST", Path: "/v1/wipe", Summary: "Remove leftover copies of purged rows from files shared by several tables. These are the block files that hold SQL writes, the controller log, and the log's archive", Out: rest.JobInfo{}, Handle: h.postWipe},
 		{Method: "GET", Path: "/v1/jobs/{job}/pieces", Summary: "List the subtasks of a background task and their workers", Out: taskPlan{}, Handle: h.listSubtasks},
 	}, h.pinotTaskRoutes()...)
 }

@@ -1609,7 +1609,7 @@ export interface Operations {
   "POST /ingestFromURI": { path: never; query: "tableNameWithType" | "batchConfigMapStr" | "sourceURIStr"; in: undefined; out: Change };
   /** List instance ids */
   "GET /instances": { path: never; query: never; in: undefined; out: InstanceList };
-  /** Register an instance before it starts; its tags and pool override its startup flags */
+  /** Register an instance before it starts. The registered tags and pool override the instance's startup flags */
   "POST /instances": { path: never; query: never; in: Announced; out: Change };
   /** Check whether instances can be safely removed */
   "GET /instances/dropInstance/validate": { path: never; query: "instanceNames"; in: undefined; out: DropCheck[] };
@@ -1621,7 +1621,7 @@ export interface Operations {
   "GET /instances/{instance}": { path: "instance"; query: never; in: undefined; out: InstanceDoc };
   /** Change the tags and pool of an instance */
   "PUT /instances/{instance}": { path: "instance"; query: never; in: unknown; out: Change };
-  /** Enable, drain or remove an instance, with the state in the request body */
+  /** Enable, drain or remove an instance; the request body specifies the new state */
   "POST /instances/{instance}/state": { path: "instance"; query: never; in: unknown; out: Change };
   /** Enable (ENABLE), drain (DISABLE) or remove (DROP) an instance */
   "PUT /instances/{instance}/state": { path: "instance"; query: "state"; in: undefined; out: Change };
@@ -1629,7 +1629,7 @@ export interface Operations {
   "POST /instances/{instance}/updateBrokerResource": { path: "instance"; query: never; in: undefined; out: Change };
   /** Change the tags of an instance */
   "PUT /instances/{instance}/updateTags": { path: "instance"; query: "tags" | "updateBrokerResource"; in: undefined; out: Change };
-  /** List invalid controller settings; always empty, because they prevent startup */
+  /** List invalid controller settings. The list is always empty, because a controller with invalid settings does not start */
   "GET /invalidconfigs": { path: never; query: never; in: undefined; out: Record<string, string> };
   /** Get the lead controller of each table; one controller leads all tables */
   "GET /leader/tables": { path: never; query: never; in: undefined; out: TableLeaders };
@@ -1645,7 +1645,7 @@ export interface Operations {
   "PUT /loggers/{logger}": { path: "logger"; query: "level"; in: undefined; out: LoggerInfo };
   /** List logical tables */
   "GET /logicalTables": { path: never; query: never; in: undefined; out: string[] };
-  /** Create a logical table over several tables, using the schema of the same name */
+  /** Create a logical table that combines several physical tables. It uses the schema that has the same name as the logical table */
   "POST /logicalTables": { path: never; query: never; in: LogicalTable; out: Change };
   /** Delete a logical table, keeping its physical tables and schema */
   "DELETE /logicalTables/{logicalTable}": { path: "logicalTable"; query: never; in: undefined; out: Change };
@@ -1665,7 +1665,7 @@ export interface Operations {
   "POST /periodictask/run": { path: never; query: "taskname" | "tableName" | "type"; in: undefined; out: TaskRun };
   /** Liveness check; returns GOOD */
   "GET /pinot-controller/admin": { path: never; query: never; in: undefined; out: string };
-  /** List running queries by broker and id */
+  /** List running queries, keyed by broker and query ID */
   "GET /queries": { path: never; query: never; in: undefined; out: Record<string, Record<string, string>> };
   /** List the tables that a statement reads */
   "POST /query/tableNames": { path: never; query: never; in: SqlRequest; out: string[] };
@@ -1687,11 +1687,11 @@ export interface Operations {
   "DELETE /schemas/{schema}": { path: "schema"; query: never; in: undefined; out: Change };
   /** Get a schema as it was submitted */
   "GET /schemas/{schema}": { path: "schema"; query: never; in: undefined; out: SchemaDoc };
-  /** Update a schema; columns can be added, widened and dropped while a table uses it */
+  /** Update a schema. You can add, widen and drop columns even while a table uses the schema */
   "PUT /schemas/{schema}": { path: "schema"; query: "force"; in: SchemaDoc; out: Change };
-  /** Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table, as the request body, as a single form part, or with the DOWNLOAD_URI header */
+  /** Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table. Send the segment as the request body or as a single form part, or give its location in the DOWNLOAD_URI header */
   "POST /segments": { path: never; query: "tableName" | "tableType" | "allowRefresh" | "enableParallelPushProtection"; in: undefined; out: Change };
-  /** Add the segments listed in a Pinot batch metadata push, one at a time */
+  /** Accept a batch of segment metadata in Pinot's push format, and add the listed segments one at a time */
   "POST /segments/batchUpload": { path: never; query: "tableName" | "tableType" | "allowRefresh" | "enableParallelPushProtection"; in: undefined; out: Change };
   /** Get the progress of a reload */
   "GET /segments/segmentReloadStatus/{jobId}": { path: "jobId"; query: never; in: undefined; out: ReloadState };
@@ -1707,7 +1707,7 @@ export interface Operations {
   "POST /segments/{table}/delete": { path: "table"; query: never; in: string[]; out: Change };
   /** Complete a segment replacement atomically */
   "POST /segments/{table}/endReplaceSegments": { path: "table"; query: "type" | "segmentLineageEntryId" | "cleanup"; in: undefined; out: Change };
-  /** List segments that span several partitions of a column (segmentPartitionConfig) */
+  /** List segments whose rows belong to more than one partition, as defined for a column in segmentPartitionConfig */
   "GET /segments/{table}/invalidPartitionMetadata": { path: "table"; query: "partitionColumn"; in: undefined; out: Record<string, string> };
   /** List, by server, the segments whose files do not match the current table config */
   "GET /segments/{table}/isStale": { path: "table"; query: never; in: undefined; out: Record<string, StaleSegments> };
@@ -1721,7 +1721,7 @@ export interface Operations {
   "POST /segments/{table}/reload": { path: "table"; query: "type" | "forceDownload"; in: undefined; out: Change };
   /** Reset a table's segments: verify and refetch files, reopen streams and clear retry backoff */
   "POST /segments/{table}/reset": { path: "table"; query: "targetInstance" | "errorSegmentsOnly"; in: undefined; out: Change };
-  /** Revert a segment replacement while the replaced segments are still retained */
+  /** Revert a segment replacement. This is possible only while the old segments are still retained */
   "POST /segments/{table}/revertReplaceSegments": { path: "table"; query: "type" | "segmentLineageEntryId" | "forceRevert"; in: undefined; out: Change };
   /** List the segments with rows in a time range */
   "GET /segments/{table}/select": { path: "table"; query: "startTimestamp" | "endTimestamp" | "excludeOverlapping"; in: undefined; out: (Record<string, string[]>)[] };
@@ -1755,7 +1755,7 @@ export interface Operations {
   "POST /sql": { path: never; query: never; in: SqlRequest; out: unknown };
   /** Get the start time of this controller */
   "GET /start-time": { path: never; query: never; in: undefined; out: string };
-  /** List the jobs of a table by id */
+  /** List the jobs of a table, keyed by job ID */
   "GET /table/{table}/jobs": { path: "table"; query: "type"; in: undefined; out: Record<string, PinotJob> };
   /** List tables */
   "GET /tableConfigs": { path: never; query: never; in: undefined; out: string[] };
@@ -1777,13 +1777,13 @@ export interface Operations {
   "POST /tables": { path: never; query: never; in: unknown; out: Change };
   /** Get the progress of a forceCommit */
   "GET /tables/forceCommitStatus/{jobId}": { path: "jobId"; query: never; in: undefined; out: CommitStatus };
-  /** List live brokers by table, with and without the type suffix */
+  /** List live brokers by table. Each table name appears both with and without its _OFFLINE or _REALTIME suffix */
   "GET /tables/livebrokers": { path: never; query: "tables"; in: undefined; out: Record<string, Broker[]> };
   /** Validate a table config */
   "POST /tables/validate": { path: never; query: never; in: unknown; out: TableConfigs };
   /** Delete a table with its segments */
   "DELETE /tables/{table}": { path: "table"; query: "type"; in: undefined; out: Change };
-  /** Get the config of a table by type */
+  /** Get the config of a table, keyed by table type (OFFLINE or REALTIME) */
   "GET /tables/{table}": { path: "table"; query: "type"; in: undefined; out: TableConfigs };
   /** Update a live table's indexes, stream settings, retention or replication */
   "PUT /tables/{table}": { path: "table"; query: never; in: unknown; out: Change };
@@ -1803,7 +1803,7 @@ export interface Operations {
   "POST /tables/{table}/forceCommit": { path: "table"; query: "partitions" | "segments" | "batchSize"; in: undefined; out: ForceCommit };
   /** Get the desired placement of each segment (ideal state) */
   "GET /tables/{table}/idealstate": { path: "table"; query: "type"; in: undefined; out: StatesByType };
-  /** Count the sealed segments that have each index, by column */
+  /** For each column and index type, count the sealed segments that have the index */
   "GET /tables/{table}/indexes": { path: "table"; query: "type"; in: undefined; out: IndexCounts };
   /** Return to automatic assignment of servers */
   "DELETE /tables/{table}/instancePartitions": { path: "table"; query: "type"; in: undefined; out: Change };
@@ -1821,7 +1821,7 @@ export interface Operations {
   "GET /tables/{table}/pauseStatus": { path: "table"; query: never; in: undefined; out: PauseStatus };
   /** Pause ingestion from the table's topic; same as pauseConsumption */
   "POST /tables/{table}/pauseTopicConsumption": { path: "table"; query: "topicIndices" | "comment"; in: undefined; out: PauseStatus };
-  /** List segments with errors by server, and completed segments that are not committed */
+  /** List the segments that have errors on each server. Also list segments that are complete but not yet committed */
   "GET /tables/{table}/pauselessDebugInfo": { path: "table"; query: never; in: undefined; out: Unfinished };
   /** Cancel the rebalance of a table */
   "DELETE /tables/{table}/rebalance": { path: "table"; query: "type"; in: undefined; out: string[] };
@@ -1837,7 +1837,7 @@ export interface Operations {
   "POST /tables/{table}/resumeTopicConsumption": { path: "table"; query: "topicIndices" | "consumeFrom"; in: undefined; out: PauseStatus };
   /** Get the schema of a table, using Pinot types */
   "GET /tables/{table}/schema": { path: "table"; query: never; in: undefined; out: SchemaDoc };
-  /** List segments by whether all, some or none of their replicas are serving */
+  /** List segments with their status, which shows whether all, some or none of their replicas are serving queries */
   "GET /tables/{table}/segmentsStatus": { path: "table"; query: "type"; in: undefined; out: SegmentStatus[] };
   /** Get the size of a table */
   "GET /tables/{table}/size": { path: "table"; query: never; in: undefined; out: TableSize };
@@ -1849,19 +1849,19 @@ export interface Operations {
   "GET /tables/{table}/stats": { path: "table"; query: "type"; in: undefined; out: TableStats };
   /** Get the ingestion status of a table */
   "GET /tables/{table}/status": { path: "table"; query: "type"; in: undefined; out: TableStatus };
-  /** Reset the time boundary of a hybrid table so that it advances with loaded files */
+  /** Reset the time boundary of a hybrid table so that the boundary advances automatically as files are loaded */
   "DELETE /tables/{table}/timeBoundary": { path: "table"; query: never; in: undefined; out: Change };
   /** Get the time boundary of a hybrid table */
   "GET /tables/{table}/timeBoundary": { path: "table"; query: never; in: undefined; out: BoundaryInfo };
-  /** Set the time boundary of a hybrid table to the newest row of its OFFLINE table */
+  /** Set the time boundary of a hybrid table to the timestamp of the newest row in its OFFLINE table */
   "POST /tables/{table}/timeBoundary": { path: "table"; query: "time"; in: undefined; out: Change };
-  /** No-op: partition metrics are removed with their consumer */
+  /** No-op: a partition's metrics are removed automatically when its consumer is removed */
   "DELETE /tables/{table}/{instance}/ingestionMetrics": { path: "table" | "instance"; query: never; in: undefined; out: Change };
   /** Start a task with custom settings */
   "POST /tasks/execute": { path: never; query: never; in: AdhocTask; out: Record<string, string> };
   /** Get the results of recent task generation runs */
   "GET /tasks/generator/{table}/{taskType}/debug": { path: "table" | "taskType"; query: never; in: undefined; out: TaskGenerator[] };
-  /** Release a task type's lock on a table by canceling the task that holds it */
+  /** Release the lock that a task of the given type holds on a table. This cancels the task */
   "DELETE /tasks/lock/forceRelease": { path: never; query: "tableNameWithType" | "taskType"; in: undefined; out: Change };
   /** Generate and start tasks now */
   "POST /tasks/schedule": { path: never; query: "taskType" | "tableName"; in: undefined; out: Record<string, string> };
@@ -1893,35 +1893,35 @@ export interface Operations {
   "GET /tasks/task/{taskName}/state": { path: "taskName"; query: never; in: undefined; out: string };
   /** List background task types */
   "GET /tasks/tasktypes": { path: never; query: never; in: undefined; out: string[] };
-  /** Cancel and delete all tasks of a type */
+  /** Cancel and delete all tasks of the given type */
   "DELETE /tasks/{taskType}": { path: "taskType"; query: never; in: undefined; out: Change };
-  /** Delete the finished tasks of a type */
+  /** Delete the finished tasks of the given type */
   "PUT /tasks/{taskType}/cleanup": { path: "taskType"; query: never; in: undefined; out: Change };
-  /** List the tasks of a type with their subtasks */
+  /** List the tasks of the given type with their subtasks */
   "GET /tasks/{taskType}/debug": { path: "taskType"; query: "verbosity"; in: undefined; out: Record<string, TaskDebug> };
-  /** Resume the tasks of a type */
+  /** Resume the tasks of the given type */
   "PUT /tasks/{taskType}/resume": { path: "taskType"; query: never; in: undefined; out: Change };
   /** Get the queue state of a task type: IN_PROGRESS or STOPPED */
   "GET /tasks/{taskType}/state": { path: "taskType"; query: never; in: undefined; out: string };
-  /** Pause all tasks of a type and stop scheduling new ones */
+  /** Pause all tasks of the given type and stop scheduling new ones */
   "PUT /tasks/{taskType}/stop": { path: "taskType"; query: never; in: undefined; out: Change };
-  /** Count the subtasks of each task of a type, by state */
+  /** For each task of the given type, count its subtasks by state */
   "GET /tasks/{taskType}/taskcounts": { path: "taskType"; query: never; in: undefined; out: Record<string, TaskCount> };
-  /** List the tasks of a type */
+  /** List the tasks of the given type */
   "GET /tasks/{taskType}/tasks": { path: "taskType"; query: never; in: undefined; out: string[] };
-  /** Count the tasks of a type */
+  /** Count the tasks of the given type */
   "GET /tasks/{taskType}/tasks/count": { path: "taskType"; query: never; in: undefined; out: number };
-  /** Get the state of each task of a type */
+  /** Get the state of each task of the given type */
   "GET /tasks/{taskType}/taskstates": { path: "taskType"; query: never; in: undefined; out: Record<string, string> };
-  /** List the tasks of a type for a table, with their subtasks */
+  /** List a table's tasks of the given type, with their subtasks */
   "GET /tasks/{taskType}/{table}/debug": { path: "taskType" | "table"; query: "verbosity"; in: undefined; out: Record<string, TaskDebug> };
-  /** Reset the watermark of a task type for a table */
+  /** Reset a table's watermark (progress marker) for the given task type */
   "DELETE /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: Change };
-  /** Get the watermark of a task type for a table */
+  /** Get a table's watermark (progress marker) for the given task type */
   "GET /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: TaskNode };
-  /** Set the initial RealtimeToOfflineSegmentsTask watermark: rows before it are already in the OFFLINE table */
+  /** Set the initial watermark of RealtimeToOfflineSegmentsTask. The task assumes that rows older than the watermark are already in the OFFLINE table */
   "PUT /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: MoveMark; out: Change };
-  /** Get the state of each task of a type for a table */
+  /** Get the states of a table's tasks of the given type */
   "GET /tasks/{taskType}/{table}/state": { path: "taskType" | "table"; query: never; in: undefined; out: Record<string, string> };
   /** List tenants */
   "GET /tenants": { path: never; query: never; in: undefined; out: TenantNames };
@@ -1933,13 +1933,13 @@ export interface Operations {
   "DELETE /tenants/rebalance/{job}": { path: "job"; query: never; in: undefined; out: Change };
   /** Get the progress of a tenant rebalance */
   "GET /tenants/rebalanceStatus/{job}": { path: "job"; query: never; in: undefined; out: Record<string, unknown> };
-  /** Delete a tenant by untagging its instances; rejected if a table uses it */
+  /** Delete a tenant by untagging its instances. The request is rejected if a table uses the tenant */
   "DELETE /tenants/{tenant}": { path: "tenant"; query: "type"; in: undefined; out: Change };
   /** List the instances of a tenant */
   "GET /tenants/{tenant}": { path: "tenant"; query: "type"; in: undefined; out: TenantMembers };
   /** Enable or disable all tables of a tenant */
   "POST /tenants/{tenant}": { path: "tenant"; query: "type" | "state" | "comment"; in: undefined; out: Change };
-  /** List servers by partition and replica group, if all tables of the tenant share the same assignment */
+  /** List servers by partition and replica group. All tables of the tenant must have the same server assignment */
   "GET /tenants/{tenant}/instancePartitions": { path: "tenant"; query: "instancePartitionType"; in: undefined; out: PinotParts };
   /** Assign servers to replica groups for all tables of a tenant */
   "PUT /tenants/{tenant}/instancePartitions": { path: "tenant"; query: "instancePartitionType"; in: PinotParts; out: PinotParts };
@@ -1959,7 +1959,7 @@ export interface Operations {
   "GET /uptime": { path: never; query: never; in: undefined; out: string };
   /** List users and their roles */
   "GET /users": { path: never; query: never; in: undefined; out: UserList };
-  /** Create a user with a username, password and role: ADMIN, or USER (read access, optionally limited to the listed tables) */
+  /** Create a user with a username, password and role. The role is ADMIN or USER. USER gives read access, which you can limit to a list of tables */
   "POST /users": { path: never; query: never; in: UserDoc; out: Change };
   /** Delete a user */
   "DELETE /users/{user}": { path: "user"; query: "component"; in: undefined; out: Change };
@@ -1967,17 +1967,17 @@ export interface Operations {
   "GET /users/{user}": { path: "user"; query: "component"; in: undefined; out: Record<string, ShownUser> };
   /** Change a user's password or role; users can always change their own password */
   "PUT /users/{user}": { path: "user"; query: "component" | "passwordChanged"; in: UserDoc; out: Change };
-  /** Get cluster activity for the last hour, or since the current leader was elected */
+  /** Get cluster activity for the last hour, or since the current leader was elected if that is more recent */
   "GET /v1/activity": { path: never; query: never; in: undefined; out: ActivityList };
   /** Apply schemas, table configs, roles and clusterConfigs atomically */
   "POST /v1/apply": { path: never; query: "dryRun" | "prune" | "force"; in: ApplyRequest; out: ApplyResult };
-  /** Get the audit log status: policy, first and last entry, and receivers */
+  /** Get the audit log status: policy, first and last entry, and external destinations */
   "GET /v1/audit": { path: never; query: never; in: undefined; out: AuditStatus };
-  /** Read a page of the audit log, one hash-chained entry per line; empty after the last entry */
+  /** Read a page of the audit log, with one hash-chained entry per line. The response is empty if there are no more entries */
   "GET /v1/audit/entries": { path: never; query: "from"; in: undefined; out: string };
   /** List table backups */
   "GET /v1/backups": { path: never; query: never; in: undefined; out: BackupList };
-  /** Delete a backup and the files that only it references */
+  /** Delete a backup, including any of its files that nothing else uses */
   "DELETE /v1/backups/{backup}": { path: "backup"; query: never; in: undefined; out: Change };
   /** Restore a backup to a new table */
   "POST /v1/backups/{backup}/restore": { path: "backup"; query: never; in: RestoreRequest; out: CopyInfo };
@@ -1985,7 +1985,7 @@ export interface Operations {
   "GET /v1/controllers": { path: never; query: never; in: undefined; out: ControllerList };
   /** Remove a controller; rejected if the remaining controllers would have no quorum */
   "DELETE /v1/controllers/{id}": { path: "id"; query: never; in: undefined; out: ControllerList };
-  /** Add a waiting controller as a voter, optionally replacing another controller */
+  /** Add a controller that is waiting to join. It becomes a voting member and can optionally replace another controller */
   "POST /v1/controllers/{id}": { path: "id"; query: "replaces"; in: undefined; out: ControllerList };
   /** List dashboards, without their queries */
   "GET /v1/dashboards": { path: never; query: never; in: undefined; out: DashboardList };
@@ -1997,17 +1997,17 @@ export interface Operations {
   "PUT /v1/dashboards/{dashboard}": { path: "dashboard"; query: "version"; in: Dashboard; out: KeptDashboard };
   /** Create an expiring link that gives read-only access to a dashboard without a login */
   "POST /v1/dashboards/{dashboard}/links": { path: "dashboard"; query: never; in: LinkRequest; out: DashboardLink };
-  /** Run a panel's query (panels are numbered from 0) with filter values; responds like POST /sql, in the format given by Accept */
+  /** Run the query of a dashboard panel with the given filter values. Panels are numbered from 0. The response is the same as for POST /sql, and the Accept header selects its format */
   "POST /v1/dashboards/{dashboard}/panels/{panel}": { path: "dashboard" | "panel"; query: never; in: Selection; out: string };
   /** List cluster events and who initiated them, newest first */
   "GET /v1/events": { path: never; query: "table" | "limit"; in: undefined; out: EventList };
-  /** List records lost to stream retention */
+  /** List the ranges of records that expired from a stream before they were ingested */
   "GET /v1/gaps": { path: never; query: never; in: undefined; out: GapList };
   /** List all instances with their state, health and load */
   "GET /v1/instances": { path: never; query: never; in: undefined; out: InstanceInfos };
   /** Return a drained server to service */
   "DELETE /v1/instances/{instance}/drain": { path: "instance"; query: never; in: undefined; out: Change };
-  /** Preview a drain: what would move, and what would be lost if the server were removed without one */
+  /** Preview draining a server. Shows what would move, and what would be lost if you removed the server without draining it */
   "GET /v1/instances/{instance}/drain": { path: "instance"; query: never; in: undefined; out: DrainPreview };
   /** Drain a server: move all its segments away and assign no new ones */
   "POST /v1/instances/{instance}/drain": { path: "instance"; query: never; in: undefined; out: JobInfo };
@@ -2025,7 +2025,7 @@ export interface Operations {
   "POST /v1/jobs/{job}/resume": { path: "job"; query: "reason"; in: undefined; out: JobInfo };
   /** List table encryption keys and their status */
   "GET /v1/keys": { path: never; query: never; in: undefined; out: KeyList };
-  /** Check the encryption keys now, and lock or unlock tables accordingly */
+  /** Check now whether the encryption keys are accessible. Tables are locked if their key is unavailable, and unlocked if it is available again */
   "POST /v1/keys/check": { path: never; query: never; in: undefined; out: KeyList };
   /** List the login methods available to browsers */
   "GET /v1/login": { path: never; query: never; in: undefined; out: LoginWays };
@@ -2033,13 +2033,13 @@ export interface Operations {
   "GET /v1/login/oidc": { path: never; query: "next"; in: undefined; out: string };
   /** Handle the callback from the identity provider */
   "GET /v1/login/oidc/callback": { path: never; query: "code" | "state"; in: undefined; out: string };
-  /** Get cluster-wide counters and lists */
+  /** Get an overview of the cluster: its instances, tenants, tables and summary counts */
   "GET /v1/overview": { path: never; query: never; in: undefined; out: Overview };
   /** List row policies and column masks by table */
   "GET /v1/policies": { path: never; query: never; in: undefined; out: PolicyList };
   /** List users and roles with their grants */
   "GET /v1/roles": { path: never; query: never; in: undefined; out: RoleList };
-  /** Drop a user or role and its grants; rejected if it owns objects or a policy refers to it */
+  /** Drop a user or role and its grants. The request is rejected if the role owns objects or is used in a policy */
   "DELETE /v1/roles/{role}": { path: "role"; query: never; in: undefined; out: Change };
   /** Get a user or role with its grants */
   "GET /v1/roles/{role}": { path: "role"; query: never; in: undefined; out: RoleDoc };
@@ -2051,7 +2051,7 @@ export interface Operations {
   "DELETE /v1/savedQueries/{name}": { path: "name"; query: never; in: undefined; out: Change };
   /** Save a query, or update one that you own */
   "PUT /v1/savedQueries/{name}": { path: "name"; query: "version"; in: Panel; out: SavedQuery };
-  /** Get the recommended replica count for each role and tenant, with the reason */
+  /** Get the recommended number of instances for each component type and tenant, with the reason */
   "GET /v1/scale": { path: never; query: "role" | "tenant"; in: undefined; out: ScaleAdvice };
   /** Log out and clear the session cookie */
   "DELETE /v1/session": { path: never; query: never; in: undefined; out: SessionInfo };
@@ -2067,21 +2067,21 @@ export interface Operations {
   "POST /v1/state/export": { path: never; query: "secrets"; in: undefined; out: string };
   /** Get a cluster summary: instance status, data size and problems */
   "GET /v1/status": { path: never; query: never; in: undefined; out: ClusterStatus };
-  /** Suggest a schema, time column and indexes from a file or the first part of one */
+  /** Suggest a schema, time column and indexes based on a file, or on the beginning of a file */
   "POST /v1/suggest": { path: never; query: "table" | "file" | "uri"; in: undefined; out: Suggestion };
   /** Suggest a table definition from the first records of a stream */
   "POST /v1/suggest/stream": { path: never; query: never; in: StreamToSuggest; out: Suggestion };
-  /** List tables with their size and problems, with pagination */
+  /** List tables with their size and problems, one page at a time */
   "GET /v1/tables": { path: never; query: "name" | "search" | "problem" | "sort" | "offset" | "limit"; in: undefined; out: TablePage };
-  /** Get the offset ledger of every partition */
+  /** Get the ranges of stream offsets that the table has ingested from each partition */
   "GET /v1/tables/{table}/audit": { path: "table"; query: never; in: undefined; out: AuditDoc };
   /** Back up a table */
   "POST /v1/tables/{table}/backup": { path: "table"; query: never; in: BackupRequest; out: BackupInfo };
-  /** Branch a table from its current rows; the branch continues to consume the stream */
+  /** Create a branch: a clone of the table's current rows that continues to consume the stream */
   "POST /v1/tables/{table}/branch": { path: "table"; query: never; in: CloneRequest; out: CopyInfo };
   /** Clone a table's current rows; the clone does not consume the stream */
   "POST /v1/tables/{table}/clone": { path: "table"; query: never; in: CloneRequest; out: CopyInfo };
-  /** Rename a column of a live table, including references in its config */
+  /** Rename a column of a live table, and update the references to the column in the table config */
   "POST /v1/tables/{table}/columns/{column}/rename": { path: "table" | "column"; query: "to" | "dryRun"; in: undefined; out: VersionDiff };
   /** List consuming partitions with their offsets, lag and freshness */
   "GET /v1/tables/{table}/consuming": { path: "table"; query: never; in: undefined; out: ConsumingList };
@@ -2095,7 +2095,7 @@ export interface Operations {
   "POST /v1/tables/{table}/loadedFiles": { path: "table"; query: never; in: FileList; out: KnownFiles };
   /** List the batch loads of a table */
   "GET /v1/tables/{table}/loads": { path: "table"; query: never; in: undefined; out: LoadList };
-  /** Start a batch load, or return the existing load with the same key */
+  /** Start a batch load, or return the existing load that has the same idempotency key */
   "POST /v1/tables/{table}/loads": { path: "table"; query: never; in: BeginRequest; out: LoadInfo };
   /** Abort a batch load and discard its segments */
   "DELETE /v1/tables/{table}/loads/{load}": { path: "table" | "load"; query: "reason"; in: undefined; out: LoadInfo };
@@ -2105,11 +2105,11 @@ export interface Operations {
   "POST /v1/tables/{table}/loads/{load}/commit": { path: "table" | "load"; query: "segments" | "timeout"; in: undefined; out: LoadInfo };
   /** Stage a segment: servers load it, but it is not yet visible to queries */
   "PUT /v1/tables/{table}/loads/{load}/segments/{segment}": { path: "table" | "load" | "segment"; query: "crc"; in: undefined; out: StagedSegment };
-  /** Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows */
+  /** Change the stream offsets of a table's partitions. Moving forward skips records. Moving back ingests records again and replaces the existing rows */
   "POST /v1/tables/{table}/offsets": { path: "table"; query: "dryRun"; in: MoveRequest; out: MovePlan };
   /** Run a JSON record through the table's decoder, transforms and filter without storing it */
   "POST /v1/tables/{table}/preview": { path: "table"; query: never; in: RecordToPreview; out: RecordPreview };
-  /** Permanently delete the rows that match a predicate from all files */
+  /** Permanently delete the rows that match a predicate, removing them from all files */
   "POST /v1/tables/{table}/purge": { path: "table"; query: never; in: PurgeRequest; out: PurgeAnswer };
   /** Preview a rebalance and run its pre-checks */
   "GET /v1/tables/{table}/rebalance": { path: "table"; query: never; in: undefined; out: Preview };
@@ -2123,9 +2123,9 @@ export interface Operations {
   "GET /v1/tables/{table}/versions/{version}": { path: "table" | "version"; query: never; in: undefined; out: VersionDoc };
   /** Start a background task, or preview it with dryRun */
   "POST /v1/tasks": { path: never; query: never; in: TaskRequest; out: TaskPlan };
-  /** Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges */
+  /** Create a short-lived token for a service or an embedded dashboard. The token cannot have more privileges than the caller */
   "POST /v1/tokens": { path: never; query: never; in: TokenRequest; out: MadeToken };
-  /** Remove remnants of purged rows from shared files: write blocks, the controller log and its archive */
+  /** Remove leftover copies of purged rows from files shared by several tables. These are the block files that hold SQL writes, the controller log, and the log's archive */
   "POST /v1/wipe": { path: never; query: never; in: undefined; out: JobInfo };
   /** List brokers and their addresses by table and by tenant */
   "GET /v2/brokers": { path: never; query: "state"; in: undefined; out: BrokersBy };
@@ -2137,7 +2137,7 @@ export interface Operations {
   "GET /v2/brokers/tenants": { path: never; query: "state"; in: undefined; out: Record<string, Broker[]> };
   /** List the brokers of a tenant with their addresses */
   "GET /v2/brokers/tenants/{tenant}": { path: "tenant"; query: "state"; in: undefined; out: Broker[] };
-  /** Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table, as the request body, as a single form part, or with the DOWNLOAD_URI header */
+  /** Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table. Send the segment as the request body or as a single form part, or give its location in the DOWNLOAD_URI header */
   "POST /v2/segments": { path: never; query: "tableName" | "tableType" | "allowRefresh" | "enableParallelPushProtection"; in: undefined; out: Change };
   /** Validate statements without running them */
   "POST /validateMultiStageQuery": { path: never; query: never; in: Statements; out: Validation[] };
@@ -2145,12 +2145,12 @@ export interface Operations {
   "GET /version": { path: never; query: never; in: undefined; out: Record<string, string> };
   /** Get the data that Pinot would store at a ZooKeeper path */
   "GET /zk/get": { path: never; query: "path"; in: undefined; out: ZkRecord };
-  /** Get the data of the children of a path */
+  /** Get the data of each child of an emulated ZooKeeper path */
   "GET /zk/getChildren": { path: never; query: "path"; in: undefined; out: ZkRecord[] };
-  /** List the children of a path */
+  /** List the children of an emulated ZooKeeper path */
   "GET /zk/ls": { path: never; query: "path"; in: undefined; out: string[] };
-  /** List the children of a path with their sizes */
+  /** List the children of an emulated ZooKeeper path with their sizes */
   "GET /zk/lsl": { path: never; query: "path"; in: undefined; out: Record<string, ZkStat> };
-  /** Get the data size and child count of a path */
+  /** Get the data size and child count of an emulated ZooKeeper path */
   "GET /zk/stat": { path: never; query: "path"; in: undefined; out: ZkStat };
 }

@@ -11,6 +11,7 @@ const AnswersScale = 0.01
 
 // answers holds the expected query results. Regenerate them with `alluvium-bench tpch --sf 0.01
 // --answers bench/tpch/answers.json`.
+//
 //go:embed answers.json
 var answers []byte
 

@@ -17,8 +17,8 @@ type scan struct {
 	run   *leafRun
 	parts []routing.Assignment
 	// want lets servers finalize groups. It is nil unless all rows of each group are on one server.
-	want  *plan.GroupPushdown
-	to    *target             // nil if the rows go to the broker
+	want *plan.GroupPushdown
+	to   *target // nil if the rows go to the broker
 	// receivers holds, for each element of parts, the index of the only receiver that it sends to.
 	// If receivers is nil, every element sends to all receivers.
 	receivers []int

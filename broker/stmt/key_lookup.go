@@ -21,7 +21,7 @@ type KeyLookup struct {
 	query *Prepared
 	// Keys holds the keys to look up in the current execution: the key columns, followed by a
 	// column with each key's index.
-	Keys  *column.Batch
+	Keys *column.Batch
 }
 
 type lookupID struct {

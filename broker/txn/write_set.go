@@ -10,9 +10,9 @@ import (
 type Change struct {
 	Command *pb.Command
 
-	Table        uint32 // the table that the following fields apply to
-	Truncate     bool
-	Dead         []*pb.DeadRows
+	Table    uint32 // the table that the following fields apply to
+	Truncate bool
+	Dead     []*pb.DeadRows
 	// CatalogIndex accompanies Truncate or Dead. It is the value of Txn.CatalogIndex before the
 	// statement resolved foreign keys, and lets the commit detect a foreign key added since.
 	CatalogIndex uint64
@@ -20,9 +20,9 @@ type Change struct {
 	Block        *pb.WriteBlock
 	// Keys holds the key hashes of the whole statement. It is set on the change with the
 	// statement's first Block, or on a separate change.
-	Keys         *pb.KeyWrites
+	Keys *pb.KeyWrites
 	// Read may accompany Keys. The commit fails if the table has changed since this version.
-	Read         *pb.TableRead
+	Read *pb.TableRead
 
 	// DependsOn, if not nil, is the read of a temporal table from which the change derives.
 	DependsOn *TemporalRead

@@ -36,7 +36,7 @@ type walker struct {
 	listed   []uint32  // candidate documents of a brute-force scan
 	bounds   []float32 // lower bound on the distance of each listed document
 	// touched receives the values that prefetch loads, so that the compiler keeps the loads.
-	touched  uint32
+	touched uint32
 }
 
 var walkers = sync.Pool{New: func() any { return new(walker) }}

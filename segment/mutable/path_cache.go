@@ -288,7 +288,7 @@ func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from, to 
 		if err != nil {
 			return err
 		}
-		w.storage.dictionary = false                // every type starts with a dictionary, but may abandon it
+		w.storage.dictionary = false // every type starts with a dictionary, but may abandon it
 		// Let strings keep their dictionary longer. Queries build this column, so a large
 		// dictionary does not slow down ingestion.
 		w.storage.warmsUp = t == segment.JSONString

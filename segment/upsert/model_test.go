@@ -33,7 +33,7 @@ type event struct {
 	deleted bool
 	// cause is the row that superseded this row. It is the row's own number if the row was never
 	// visible, and the constant never if the row is still visible.
-	cause   uint64
+	cause uint64
 }
 
 const never = math.MaxUint64

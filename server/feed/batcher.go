@@ -127,7 +127,7 @@ func (b *batcher) add(p *feedPart) error {
 	full := c.bytes >= b.f.svc.MaxBufferedBytes/int64(len(b.open))
 	switch {
 	case p.ends, b.limits.Rows > 0 && c.rows >= b.limits.Rows,
-		p.to.Done,                     // the partition has ended, and its child partitions wait for this commit
+		p.to.Done, // the partition has ended, and its child partitions wait for this commit
 		// Commit change events instead of spilling them. They may omit unchanged values, which are
 		// filled in only at commit time, so the rows cannot be staged early.
 		full && b.f.capturesChanges():

@@ -50,7 +50,7 @@ func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, tempora
 	return &Filters{
 		rows: chain{deleted, snapshotFilter{}},
 		// The only deleted rows of an upsert table are late rows, which the primary-key index hides.
-		upserts:  chain{&supersededFilter{env, keys}, snapshotFilter{}},
+		upserts: chain{&supersededFilter{env, keys}, snapshotFilter{}},
 		// Temporal queries select rows by commit, so they need no snapshot filter.
 		events:   deleted,
 		temporal: &temporalFilter{env: env, cache: temporalCache},

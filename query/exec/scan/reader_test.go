@@ -214,9 +214,9 @@ func TestCacheable(t *testing.T) {
 		call(t, "date_trunc", text, &plan.ColRef{Typ: schema.TimestampTZ}): true,
 		&plan.Cast{Arg: text, Typ: schema.Int32}:                           true,
 		// This cast depends on the clock, because the string may be 'today'.
-		&plan.Cast{Arg: text, Typ: schema.Date}:                            false,
-		&plan.IsNull{Arg: call(t, "random")}:                               false,
-		call(t, "now"):                                                     false,
+		&plan.Cast{Arg: text, Typ: schema.Date}: false,
+		&plan.IsNull{Arg: call(t, "random")}:    false,
+		call(t, "now"):                          false,
 	} {
 		if Cacheable(e) != want {
 			t.Errorf("%s: want %v", plan.ExprString(e), want)

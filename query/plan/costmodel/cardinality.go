@@ -26,8 +26,8 @@ type columnEstimate struct {
 	lo, hi   float64
 	// keys is the column's distinct count before any filter if the column is a unique key of its
 	// table, and 0 otherwise.
-	keys     float64
-	mean     float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
+	keys float64
+	mean float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
 
 	// sampled is plan.ColumnStatistics.Distribution. It is nil outside the scan of the column's table.
 	sampled    func() *plan.Distribution

@@ -93,7 +93,7 @@ type CTEDef struct {
 	Refs         int
 	// PeriodScans counts the scans in the CTE that read a temporal table over a range of valid
 	// time, rather than AS OF a single point.
-	PeriodScans  int
+	PeriodScans int
 }
 
 // FromItem is a part of FROM.

@@ -42,8 +42,8 @@ const (
 	queryInterval = 100 * time.Millisecond
 )
 
-// market holds the state of the Marketplace benchmark.
-type market struct {
+// marketplaceBench holds the state of the Marketplace benchmark.
+type marketplaceBench struct {
 	MarketplaceOptions
 	records *demo.Records
 	samples []marketSample
@@ -62,7 +62,7 @@ var signUps = []struct{ name, sql string }{
 // Marketplace streams the marketplace example through a fake Kinesis, and measures ingestion lag
 // and the latency of concurrent queries.
 func Marketplace(ctx context.Context, w io.Writer, o MarketplaceOptions) error {
-	m := &market{MarketplaceOptions: o}
+	m := &marketplaceBench{MarketplaceOptions: o}
 	ddl, err := m.open(ctx)
 	if m.fake != nil {
 		defer m.fake.Close()
@@ -108,7 +108,7 @@ func Marketplace(ctx context.Context, w io.Writer, o MarketplaceOptions) error {
 }
 
 // open starts the stream and returns the example's CREATE TABLE statement for it.
-func (m *market) open(ctx context.Context) (ddl string, err error) {
+func (m *marketplaceBench) open(ctx context.Context) (ddl string, err error) {
 	if m.Rate < 1000 || m.Length < time.Second {
 		return "", fmt.Errorf("it takes at least 1000 records a second, for a second")
 	}
@@ -136,7 +136,7 @@ func (m *market) open(ctx context.Context) (ddl string, err error) {
 
 // run produces and queries concurrently. It returns the latencies in milliseconds per kind of
 // query, and samples of the ingestion lag in rows.
-func (m *market) run(ctx context.Context, s *store, conn *pgx.Conn) (took [][]float64, behind []float64, _ error) {
+func (m *marketplaceBench) run(ctx context.Context, s *store, conn *pgx.Conn) (took [][]float64, behind []float64, _ error) {
 	g, ctx := errgroup.WithContext(ctx)
 	end := time.Now().Add(m.Length)
 	g.Go(func() error { return m.send(ctx, end) })
@@ -182,7 +182,7 @@ func paced(ctx context.Context, end time.Time, f func(due time.Time) error) erro
 
 // send produces records in the aggregated format of the Kinesis Producer Library, at the configured
 // rate until end.
-func (m *market) send(ctx context.Context, end time.Time) error {
+func (m *marketplaceBench) send(ctx context.Context, end time.Time) error {
 	packed := make([]kpl.Record, m.records.Aggregate)
 	var n int64
 	for begun, now := time.Now(), time.Now(); now.Before(end) && ctx.Err() == nil; now = time.Now() {

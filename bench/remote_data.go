@@ -120,7 +120,7 @@ func (d *remoteData) putSegments(ctx context.Context, s *store, file []byte) err
 	path := fmt.Sprintf("/v1/tables/events/loads/%d", load.ID)
 	err := d.eachDay(func(day int) error {
 		name := "events_" + dayOf(day).Format("20060102")
-		own, err := restamped(file, name, dayOf(day).UnixMicro())
+		own, err := restampSegment(file, name, dayOf(day).UnixMicro())
 		if err != nil {
 			return err
 		}
@@ -132,10 +132,10 @@ func (d *remoteData) putSegments(ctx context.Context, s *store, file []byte) err
 	return s.post(ctx, fmt.Sprintf("%s/commit?segments=%d", path, d.days), nil)
 }
 
-// restamped returns a copy of a segment file with a new name and a new value for its constant time
+// restampSegment returns a copy of a segment file with a new name and a new value for its constant time
 // column. Only the footer changes. The checksum of the rows is not recomputed, so it remains that
 // of the original.
-func restamped(file []byte, name string, micros int64) ([]byte, error) {
+func restampSegment(file []byte, name string, micros int64) ([]byte, error) {
 	t, err := format.ReadTrailer(file[len(file)-format.TrailerBytes:], uint64(len(file)))
 	if err != nil {
 		return nil, err

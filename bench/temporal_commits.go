@@ -33,7 +33,7 @@ func measureCommitGrowth(ctx context.Context, w io.Writer, o *TemporalOptions) e
 	if err != nil {
 		return err
 	}
-	h := ownHistory{a}
+	h := alluviumHistory{a}
 	defer h.close()
 	if err := h.begin(ctx); err != nil {
 		return err
@@ -62,7 +62,7 @@ func measureCommitGrowth(ctx context.Context, w io.Writer, o *TemporalOptions) e
 }
 
 // commitRows writes the rows [from, to) over several connections, each row in its own commit.
-func (h ownHistory) commitRows(ctx context.Context, from, to, otherKeys int) error {
+func (h alluviumHistory) commitRows(ctx context.Context, from, to, otherKeys int) error {
 	var wg sync.WaitGroup
 	errs := make([]error, commitWriters)
 	for writer := range errs {

@@ -22,18 +22,18 @@ var temporalEngines = []func(ctx context.Context, o *TemporalOptions, dir string
 	startPostgres,
 }
 
-// ownHistory is the temporalEngine for Alluvium, which stores the prices in a temporal table.
-type ownHistory struct{ *alluvium }
+// alluviumHistory is the temporalEngine for Alluvium, which stores the prices in a temporal table.
+type alluviumHistory struct{ *alluvium }
 
 func startOwnHistory(ctx context.Context, o *TemporalOptions, dir string) (temporalEngine, error) {
 	a, err := startAlluvium(ctx, "--copy-dir", dir)
 	if err != nil {
 		return nil, err
 	}
-	return ownHistory{a}, nil
+	return alluviumHistory{a}, nil
 }
 
-func (h ownHistory) begin(ctx context.Context) error {
+func (h alluviumHistory) begin(ctx context.Context) error {
 	_, err := h.conn.Exec(ctx, `CREATE TABLE px (instrument int, vf date, vt date, price double precision, volume bigint, currency text,
  KEY (instrument), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING`)
 	for _, s := range plainSettings {
@@ -44,13 +44,13 @@ func (h ownHistory) begin(ctx context.Context) error {
 	return err
 }
 
-func (h ownHistory) write(ctx context.Context, file string) error {
+func (h alluviumHistory) write(ctx context.Context, file string) error {
 	_, err := h.conn.Exec(ctx, "COPY px FROM 'file://"+file+"' (FORMAT parquet)", pgx.QueryExecModeSimpleProtocol)
 	return err
 }
 
 // settle seals the consuming segments.
-func (h ownHistory) settle(ctx context.Context, rows int, probes string) (int64, error) {
+func (h alluviumHistory) settle(ctx context.Context, rows int, probes string) (int64, error) {
 	if _, err := h.conn.Exec(ctx, "CREATE TABLE probes (id int, instrument int, day date, known_at int)"); err != nil {
 		return 0, err
 	}
@@ -70,7 +70,7 @@ func (h ownHistory) settle(ctx context.Context, rows int, probes string) (int64,
 	return 0, fmt.Errorf("the %d rows were not sealed within a minute", rows)
 }
 
-func (h ownHistory) runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error {
+func (h alluviumHistory) runQuery(ctx context.Context, q *temporalQuery, m *temporalParams) error {
 	text, err := q.sqlFor(h.name(), m)
 	if err != nil {
 		return err

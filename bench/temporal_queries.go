@@ -11,7 +11,7 @@ type temporalQuery struct {
 	// Own is the SQL for Alluvium. Events is the equivalent SQL for engines that store the history
 	// as a plain table of change events. Words overrides Events by engine name.
 	Own, Events string
-	Words       map[string]string
+	Overrides   map[string]string
 }
 
 // eventsThen is an SQL fragment that selects the events that had been written as of a given commit
@@ -31,7 +31,7 @@ var temporalQueries = []temporalQuery{
 		Name: "c aggregate as of a commit and a day", Wanted: "10",
 		Own:    "SELECT currency, count(*), sum(price * volume) FROM px FOR SYSTEM_TIME AS OF VERSION {{.Commit}} FOR VALID_TIME AS OF DATE '{{.Day}}' GROUP BY currency",
 		Events: "SELECT currency, count(*), sum(price * volume) FROM (SELECT arg_max(currency, seq) AS currency, arg_max(price, seq) AS price, arg_max(volume, seq) AS volume " + eventsThen + " GROUP BY instrument) AS s GROUP BY currency",
-		Words: map[string]string{"PostgreSQL": "SELECT currency, count(*), sum(price * volume) FROM (SELECT DISTINCT ON (instrument) currency, price, volume " + eventsThen +
+		Overrides: map[string]string{"PostgreSQL": "SELECT currency, count(*), sum(price * volume) FROM (SELECT DISTINCT ON (instrument) currency, price, volume " + eventsThen +
 			" ORDER BY instrument, seq DESC) AS s GROUP BY currency"},
 	}, {
 		Name: "d history of an instrument", Wanted: "2",
@@ -44,21 +44,21 @@ var temporalQueries = []temporalQuery{
 		Own: "SELECT * FROM DIFF(px, VERSION {{.Before}}, VERSION {{.Last}})",
 		Events: "SELECT * FROM (SELECT instrument, arg_max(price, seq) FILTER (WHERE c < {{.Last}}) AS was, arg_max(price, seq) AS later FROM ev" +
 			" WHERE instrument IN (SELECT instrument FROM ev WHERE c = {{.Last}}) AND vf <= DATE '{{.Day}}' AND vt > DATE '{{.Day}}' GROUP BY instrument) AS s WHERE was <> later",
-		Words: map[string]string{"PostgreSQL": "SELECT * FROM (SELECT instrument, (array_agg(price ORDER BY seq DESC) FILTER (WHERE c < {{.Last}}))[1] AS was, (array_agg(price ORDER BY seq DESC))[1] AS later FROM ev" +
+		Overrides: map[string]string{"PostgreSQL": "SELECT * FROM (SELECT instrument, (array_agg(price ORDER BY seq DESC) FILTER (WHERE c < {{.Last}}))[1] AS was, (array_agg(price ORDER BY seq DESC))[1] AS later FROM ev" +
 			" WHERE instrument IN (SELECT instrument FROM ev WHERE c = {{.Last}}) AND vf <= DATE '{{.Day}}' AND vt > DATE '{{.Day}}' GROUP BY instrument) AS s WHERE was <> later"},
 	}, {
 		Name: "f what was true at 200,000 rows", Wanted: "200",
 		Own: "SELECT count(*), sum(p.price) FROM probes AS t ASOF JOIN px AS p ON t.instrument = p.instrument AND t.day WITHIN p.VALID_TIME",
 		Events: "SELECT count(*), sum(price) FROM (SELECT arg_max(e.price, e.seq) AS price FROM probes AS t JOIN ev AS e ON t.instrument = e.instrument" +
 			" WHERE e.vf <= t.day AND e.vt > t.day GROUP BY t.id) AS s",
-		Words: map[string]string{"PostgreSQL": "SELECT count(*), sum(price) FROM probes AS t CROSS JOIN LATERAL" +
+		Overrides: map[string]string{"PostgreSQL": "SELECT count(*), sum(price) FROM probes AS t CROSS JOIN LATERAL" +
 			" (SELECT price FROM ev AS e WHERE t.instrument = e.instrument AND e.vf <= t.day AND e.vt > t.day ORDER BY seq DESC LIMIT 1) AS s"},
 	}, {
 		Name: "g the same, each as it was known at the row's own commit", Wanted: "200",
 		Own: "SELECT count(*), sum(p.price) FROM probes AS t ASOF JOIN px AS p ON t.instrument = p.instrument AND t.day WITHIN p.VALID_TIME FOR SYSTEM_TIME AS OF VERSION (t.known_at)",
 		Events: "SELECT count(*), sum(price) FROM (SELECT arg_max(e.price, e.seq) AS price FROM probes AS t JOIN ev AS e ON t.instrument = e.instrument" +
 			" WHERE e.vf <= t.day AND e.vt > t.day AND e.c <= t.known_at GROUP BY t.id) AS s",
-		Words: map[string]string{"PostgreSQL": "SELECT count(*), sum(price) FROM probes AS t CROSS JOIN LATERAL" +
+		Overrides: map[string]string{"PostgreSQL": "SELECT count(*), sum(price) FROM probes AS t CROSS JOIN LATERAL" +
 			" (SELECT price FROM ev AS e WHERE t.instrument = e.instrument AND e.vf <= t.day AND e.vt > t.day AND e.c <= t.known_at ORDER BY seq DESC LIMIT 1) AS s"},
 	},
 }
@@ -66,7 +66,7 @@ var temporalQueries = []temporalQuery{
 // sqlFor renders the query for an engine.
 func (q *temporalQuery) sqlFor(store string, m *temporalParams) (string, error) {
 	text := q.Events
-	if own, ok := q.Words[store]; ok {
+	if own, ok := q.Overrides[store]; ok {
 		text = own
 	} else if store == "Alluvium" {
 		text = q.Own

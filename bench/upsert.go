@@ -41,8 +41,8 @@ func upsertTable(name, broker, topic, more string) []byte {
 // The performance targets for upsert tables: the minimum ingestion rate as a fraction of an
 // append-only table's rate, and the maximum index size in bytes per key.
 const (
-	leastUpsertRate = 0.6
-	mostKeyBytes    = 24
+	minUpsertRate = 0.6
+	maxKeyBytes   = 24
 )
 
 // Upserts runs the Upsert benchmark once for each of the given row counts.
@@ -113,7 +113,7 @@ func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 	}
 	rate, size := cost["plain"]/cost["upsert"], bytes/max(keys, 1)
 	fmt.Fprintf(w, "\nUpsert against plain, by processor time: %.2f × the rate (at least %.1f: %s). %.1f bytes a key (at most %d: %s).\n",
-		rate, leastUpsertRate, gate(rate >= leastUpsertRate), size, mostKeyBytes, gate(size <= mostKeyBytes))
+		rate, minUpsertRate, gate(rate >= minUpsertRate), size, maxKeyBytes, gate(size <= maxKeyBytes))
 	return s.restartOrders(ctx, w, o, int(keys))
 }
 

@@ -47,7 +47,7 @@ func actionsOf(r rest.ApplyResult) string {
 func TestApply(t *testing.T) { testutil.VirtualTime(t, testApply) }
 
 func testApply(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	const settings = `{"clusterConfigs":{"alluvium.reassign.grace":"1m"}}`
 	const other = `{"schemaName":"other","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`
 	f := func(query string, changed bool, want string, docs ...string) rest.ApplyResult {

@@ -67,7 +67,7 @@ func (n *testNode) recoveryPointMetric(t *testing.T) time.Time {
 func TestRecoveryPoint(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		store := newObservedStore(t)
-		n := one(t, func(c *Config) { c.DeepStore = store })
+		n := startSingleNode(t, func(c *Config) { c.DeepStore = store })
 		n.awaitArchived(t)
 
 		requests, idleSince := store.requests.Load(), time.Now()
@@ -108,7 +108,7 @@ func TestRecoveryPoint(t *testing.T) {
 func TestShutdownArchivesWithoutQuorum(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		store := newObservedStore(t)
-		nodes := three(t, func(c *Config) { c.DeepStore = store })
+		nodes := startThreeVoters(t, func(c *Config) { c.DeepStore = store })
 		l := leader(t, nodes)
 		l.awaitArchived(t)
 		l.setGrace(t, "1m")

@@ -38,7 +38,7 @@ func auditedNode(t *testing.T, events string) (*testNode, objstore.Store) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := one(t, func(c *Config) { c.DeepStore, c.DataDir = deep, t.TempDir() })
+	n := startSingleNode(t, func(c *Config) { c.DeepStore, c.DataDir = deep, t.TempDir() })
 	n.createTable(t)
 	if n.State().AuditLog().Head() != nil {
 		t.Fatal("an entry was recorded while auditing was off")
@@ -86,7 +86,7 @@ func testAuditOfCalls(t *testing.T) {
 func TestAuditRequiresDeepStore(t *testing.T) { testutil.VirtualTime(t, testAuditRequiresDeepStore) }
 
 func testAuditRequiresDeepStore(t *testing.T) {
-	if status, text := one(t, nil).call(t, "POST", "/cluster/configs", `{"alluvium.audit.events": "all"}`); status != http.StatusConflict || !strings.Contains(text, "--deep-store") {
+	if status, text := startSingleNode(t, nil).call(t, "POST", "/cluster/configs", `{"alluvium.audit.events": "all"}`); status != http.StatusConflict || !strings.Contains(text, "--deep-store") {
 		t.Error(status, text)
 	}
 }

@@ -21,7 +21,7 @@ func withFiles(t *testing.T) (*testNode, *pb.Table) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := one(t, func(c *Config) { c.DeepStore = deep })
+	n := startSingleNode(t, func(c *Config) { c.DeepStore = deep })
 	in := serverInstance("Server_a_1", 1)
 	register(t, n, in)
 	if _, err := n.EnsureTable(t.Context(), []byte(testSchema), []byte(`{"tableName":"events","tableType":"OFFLINE"}`)); err != nil {

@@ -53,7 +53,7 @@ func TestOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 }
 
 func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
-	n := one(t, func(c *Config) {
+	n := startSingleNode(t, func(c *Config) {
 		c.ReadsOnly = func(sql string) bool { return strings.HasPrefix(sql, "select") }
 	})
 	lost, well := newFakeBroker(t, n, "Broker_a"), newFakeBroker(t, n, "Broker_b")
@@ -131,7 +131,7 @@ func (w *watched) of(table string) string {
 func TestBrokerTenants(t *testing.T) { testutil.VirtualTime(t, testBrokerTenants) }
 
 func testBrokerTenants(t *testing.T) {
-	n := one(t, func(c *Config) {
+	n := startSingleNode(t, func(c *Config) {
 		c.TableNames = func(sql string) ([]string, error) { return []string{"events_REALTIME"}, nil }
 	})
 	newFakeBroker(t, n, "Broker_a", "a")

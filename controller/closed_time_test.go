@@ -16,7 +16,7 @@ func TestCommitFollowsTimeBarrier(t *testing.T) {
 }
 
 func testCommitFollowsTimeBarrier(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	register(t, n, serverInstance("s1", 1))
 	tab := temporalTable(t, n)
 	proposed, read := time.Now().UnixMicro(), time.Now().Add(time.Second).UnixMicro()

@@ -14,14 +14,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// three starts a cluster of three controllers, all of them Raft voters.
-func three(t *testing.T, change func(*Config)) []*testNode {
+// startThreeVoters starts a cluster of three controllers, all of them Raft voters.
+func startThreeVoters(t *testing.T, change func(*Config)) []*testNode {
 	t.Helper()
-	return several(t, 3, change)
+	return startVoters(t, 3, change)
 }
 
-// several starts a cluster with the given number of voters.
-func several(t *testing.T, n int, change func(*Config)) []*testNode {
+// startVoters starts a cluster with the given number of voters.
+func startVoters(t *testing.T, n int, change func(*Config)) []*testNode {
 	t.Helper()
 	peers := map[string]string{}
 	cfgs := make([]Config, n)
@@ -88,7 +88,7 @@ func dial(t *testing.T, secret string, nodes ...*testNode) *api.Client {
 func TestThreeVoters(t *testing.T) { testutil.VirtualTime(t, testThreeVoters) }
 
 func testThreeVoters(t *testing.T) {
-	nodes := three(t, nil)
+	nodes := startThreeVoters(t, nil)
 	f := follower(t, nodes)
 	tab := f.createTable(t)
 	if tab == nil {
@@ -122,7 +122,7 @@ func testThreeVoters(t *testing.T) {
 func TestWrongSecret(t *testing.T) { testutil.VirtualTime(t, testWrongSecret) }
 
 func testWrongSecret(t *testing.T) {
-	n := one(t, func(c *Config) { c.Secret = "right" })
+	n := startSingleNode(t, func(c *Config) { c.Secret = "right" })
 	ctx := context.Background()
 	if _, err := dial(t, "wrong", n).Register(ctx, &pb.RegisterRequest{Instance: serverInstance("Server_a_1", 1)}); err == nil {
 		t.Error("Register succeeded with a wrong secret")
@@ -137,7 +137,7 @@ func testWrongSecret(t *testing.T) {
 func TestLeaderKill(t *testing.T) { testutil.VirtualTime(t, testLeaderKill) }
 
 func testLeaderKill(t *testing.T) {
-	nodes := three(t, nil)
+	nodes := startThreeVoters(t, nil)
 	tab := leader(t, nodes).createTable(t)
 	c := dial(t, "s3cret", nodes...)
 	register(t, c, serverInstance("Server_a_1", 1))
@@ -240,7 +240,7 @@ func (c *collector) take(ch *pb.Change) {
 func TestWatchResume(t *testing.T) { testutil.VirtualTime(t, testWatchResume) }
 
 func testWatchResume(t *testing.T) {
-	nodes := three(t, nil)
+	nodes := startThreeVoters(t, nil)
 	l := leader(t, nodes)
 	tab := l.createTable(t)
 	c := dial(t, "s3cret", nodes...)
@@ -273,7 +273,7 @@ func testWatchResume(t *testing.T) {
 func TestWatchOtherCluster(t *testing.T) { testutil.VirtualTime(t, testWatchOtherCluster) }
 
 func testWatchOtherCluster(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	col := newCollector()
 	col.index = 1 << 40
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)

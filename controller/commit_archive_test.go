@@ -26,7 +26,7 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 	}
 	stopped, stop := context.WithCancel(t.Context())
 	defer stop()
-	n := one(t, func(c *Config) {
+	n := startSingleNode(t, func(c *Config) {
 		c.DeepStore = objstore.WithHooks(deep, objstore.Hooks{After: func(c objstore.Call) {
 			if len(c.Key) > 8 && c.Key[:8] == "commits/" {
 				stop()
@@ -85,10 +85,10 @@ func temporalTable(t *testing.T, n *testNode) *pb.Table {
 }
 
 // ERASE selects the segments to rewrite by row sequence number, not by creation time.
-func TestEraseByNumbers(t *testing.T) { testutil.VirtualTime(t, testEraseByNumbers) }
+func TestEraseSelectsBySequenceNumber(t *testing.T) { testutil.VirtualTime(t, testEraseByNumbers) }
 
 func testEraseByNumbers(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	register(t, n, serverInstance("s1", 1))
 	tab := temporalTable(t, n)
 	job := &pb.Job{TableId: tab.Id, Number: n.State().Index, CreatedMicros: 1, Parameters: []byte(`{"where":"id = 1","written":5}`)}

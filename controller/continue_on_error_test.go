@@ -17,7 +17,7 @@ func TestContinueOnErrorIsActivated(t *testing.T) {
 }
 
 func testContinueOnErrorIsActivated(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	server := serverInstance("Server_a_1", 1)
 	register(t, n, server)
 	d, err := n.tables.Parse([]byte(strings.Replace(testTable, "{", `{"ingestionConfig":{"continueOnError":true},`, 1)), []byte(testSchema))

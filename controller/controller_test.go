@@ -47,7 +47,7 @@ func TestParsePeers(t *testing.T) {
 func TestCompletion(t *testing.T) { testutil.VirtualTime(t, testCompletion) }
 
 func testCompletion(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	ctx := context.Background()
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_a_1", 1))
@@ -101,7 +101,7 @@ func TestRestart(t *testing.T) { testutil.VirtualTime(t, testRestart) }
 func testRestart(t *testing.T) {
 	dir := t.TempDir()
 	set := func(c *Config) { c.DataDir, c.Demo, c.AdminPassword = dir, false, "secret" }
-	n := one(t, set)
+	n := startSingleNode(t, set)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_a_1", 1))
 	propose(t, n, tab.Id, 0)
@@ -112,7 +112,7 @@ func testRestart(t *testing.T) {
 	propose(t, n, tab.Id, 1)
 	n.stop()
 	// No password is needed, because the state already has one.
-	n = one(t, func(c *Config) { c.DataDir, c.Demo = dir, false })
+	n = startSingleNode(t, func(c *Config) { c.DataDir, c.Demo = dir, false })
 	eventually(t, "the log is replayed", func() bool { return consuming(n, tab.Id, 1) != nil })
 	if got := consuming(n, tab.Id, 0); got == nil || got.Name != seg.Name || n.State().ClusterID != id {
 		t.Errorf("after the restart: %v, cluster %s, want %s of %s", got, n.State().ClusterID, seg.Name, id)
@@ -126,7 +126,7 @@ func testRestart(t *testing.T) {
 func TestReassign(t *testing.T) { testutil.VirtualTime(t, testReassign) }
 
 func testReassign(t *testing.T) {
-	n := one(t, func(c *Config) { c.Lease, c.ReassignGrace = 200*time.Millisecond, 200*time.Millisecond })
+	n := startSingleNode(t, func(c *Config) { c.Lease, c.ReassignGrace = 200*time.Millisecond, 200*time.Millisecond })
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_a_1", 1))
 	propose(t, n, tab.Id, 0)
@@ -160,7 +160,7 @@ func testReassign(t *testing.T) {
 func TestLateServer(t *testing.T) { testutil.VirtualTime(t, testLateServer) }
 
 func testLateServer(t *testing.T) {
-	n := one(t, func(c *Config) { c.Lease = time.Second })
+	n := startSingleNode(t, func(c *Config) { c.Lease = time.Second })
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1)
 	if s := consuming(n, tab.Id, 0); len(s.Replicas) != 0 {
@@ -175,7 +175,7 @@ func testLateServer(t *testing.T) {
 func TestHeartbeatUnknown(t *testing.T) { testutil.VirtualTime(t, testHeartbeatUnknown) }
 
 func testHeartbeatUnknown(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	res, err := n.Heartbeat(context.Background(), &pb.HeartbeatRequest{InstanceId: "nobody"})
 	if err != nil || !res.UnknownInstance || res.LeaseMillis != DefaultLease.Milliseconds() {
 		t.Errorf("heartbeat: %v, %v", res, err)

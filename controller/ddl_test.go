@@ -35,7 +35,7 @@ func takesName(tab *pb.Table, name string) *pb.Command {
 // Each DDL command of a transaction sees the earlier ones, and all become visible atomically.
 func TestDefineIsIdempotent(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		n := one(t, nil)
+		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))
 		define := func(key string) (*pb.DefineResponse, error) {
 			return n.Define(t.Context(), &pb.DefineRequest{Key: key, Commands: []*pb.Command{defined("t", false)}})
@@ -56,7 +56,7 @@ func TestDefineIsIdempotent(t *testing.T) {
 func TestDefine(t *testing.T) { testutil.VirtualTime(t, testDefine) }
 
 func testDefine(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	ctx := context.Background()
 	define := func(r *pb.DefineRequest) *pb.DefineResponse {

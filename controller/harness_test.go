@@ -139,8 +139,8 @@ func ready(t *testing.T, nodes ...*testNode) {
 	}
 }
 
-// one starts a single controller in demo mode and waits for it.
-func one(t *testing.T, change func(*Config)) *testNode {
+// startSingleNode starts a single controller in demo mode and waits for it.
+func startSingleNode(t *testing.T, change func(*Config)) *testNode {
 	t.Helper()
 	cfg := Config{Demo: true, Version: "test"}
 	if change != nil {

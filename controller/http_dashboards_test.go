@@ -18,7 +18,7 @@ import (
 func TestDashboards(t *testing.T) { testutil.VirtualTime(t, testDashboards) }
 
 func testDashboards(t *testing.T) {
-	n := one(t, func(c *Config) {
+	n := startSingleNode(t, func(c *Config) {
 		c.Secret = "cluster secret"
 		c.ReadsOnly = func(sql string) bool { return !strings.Contains(sql, "DROP") }
 	})
@@ -109,7 +109,7 @@ func testDashboards(t *testing.T) {
 func TestFrames(t *testing.T) { testutil.VirtualTime(t, testFrames) }
 
 func testFrames(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	for path, want := range map[string]string{"/ui/shared/x": "frame-ancestors *", "/ui/query": "frame-ancestors 'none'", "/ui/shared/../query": "frame-ancestors 'none'"} {
 		res, err := n.http.Client().Get(n.http.URL + path)
 		if err != nil {

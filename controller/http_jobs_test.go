@@ -16,7 +16,7 @@ import (
 func TestJobLifecycle(t *testing.T) { testutil.VirtualTime(t, testJobLifecycle) }
 
 func testJobLifecycle(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	steps := make(chan struct{})
 	failed := false
 	count := func(ctx context.Context, _ *state.State, job *pb.Job) (*pb.AdvanceJob, error) {

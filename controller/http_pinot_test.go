@@ -121,7 +121,7 @@ func (n *testNode) ask(t *testing.T, list []requestCase) {
 // the same server.
 func consumingTable(t *testing.T) (n *testNode, sealed, open *pb.Segment) {
 	t.Helper()
-	n = one(t, nil)
+	n = startSingleNode(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_a_1", 1))
 	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1})
@@ -241,7 +241,7 @@ func testPinotCluster(t *testing.T) {
 func TestSchemaAsForm(t *testing.T) { testutil.VirtualTime(t, testSchemaAsForm) }
 
 func testSchemaAsForm(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	for _, op := range [][2]string{{"POST", "/schemas/validate"}, {"POST", "/schemas"}, {"PUT", "/schemas/events"}} {
 		if status, text := n.call(t, op[0], op[1], formOf(testSchema), asForm); status != 200 || !strings.Contains(text, "events") {
 			t.Errorf("%s: %d %s", op, status, text)
@@ -405,5 +405,5 @@ func TestSchemaAndConfigErrorsAreCombined(t *testing.T) {
 func testSchemaAndConfigErrorsAreCombined(t *testing.T) {
 	const doc = `{"tableName":"t","schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"WHAT"}]},
 		"offline":{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"replication":"x"}}}`
-	one(t, nil).ask(t, []requestCase{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})
+	startSingleNode(t, nil).ask(t, []requestCase{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})
 }

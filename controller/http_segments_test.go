@@ -12,7 +12,7 @@ import (
 func TestSegmentsByTime(t *testing.T) { testutil.VirtualTime(t, testSegmentsByTime) }
 
 func testSegmentsByTime(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))
 	propose(t, n, tab.Id, 0)

@@ -11,7 +11,7 @@ import (
 func TestSessionCookie(t *testing.T) { testutil.VirtualTime(t, testSessionCookie) }
 
 func testSessionCookie(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	n.call(t, "POST", "/users", `{"username":"bob","password":"correct horse","role":"ADMIN"}`)
 	n.call(t, "POST", "/users", `{"username":"eve","password":"battery staple","role":"USER"}`, func(r *http.Request) { r.SetBasicAuth("bob", "correct horse") })
 	login := func(user, password string) *http.Cookie {

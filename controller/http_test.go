@@ -20,7 +20,7 @@ import (
 func TestHTTPSchemasAndTables(t *testing.T) { testutil.VirtualTime(t, testHTTPSchemasAndTables) }
 
 func testHTTPSchemasAndTables(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	f := func(method, path, body string, status int, want ...string) {
 		t.Helper()
 		got, answer := n.call(t, method, path, body)
@@ -124,7 +124,7 @@ func testHTTPSchemasAndTables(t *testing.T) {
 func TestHTTPSegments(t *testing.T) { testutil.VirtualTime(t, testHTTPSegments) }
 
 func testHTTPSegments(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	ctx := context.Background()
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_127.0.0.1_8098", 8098))
@@ -174,7 +174,7 @@ func testHTTPSegments(t *testing.T) {
 func TestHTTPBrokers(t *testing.T) { testutil.VirtualTime(t, testHTTPBrokers) }
 
 func testHTTPBrokers(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	n.createTable(t)
 	var asked *http.Request
 	var sent string
@@ -236,7 +236,7 @@ func testHTTPBrokers(t *testing.T) {
 func TestHTTPAuthentication(t *testing.T) { testutil.VirtualTime(t, testHTTPAuthentication) }
 
 func testHTTPAuthentication(t *testing.T) {
-	n := one(t, func(c *Config) { c.Demo, c.AdminPassword = true, "secret" })
+	n := startSingleNode(t, func(c *Config) { c.Demo, c.AdminPassword = true, "secret" })
 	login := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth(user, password) }
 	}
@@ -277,7 +277,7 @@ func testHTTPAuthentication(t *testing.T) {
 func TestHTTPDemoIsLocal(t *testing.T) { testutil.VirtualTime(t, testHTTPDemoIsLocal) }
 
 func testHTTPDemoIsLocal(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	f := func(name string, status int, change func(*http.Request)) {
 		t.Helper()
 		if got, body := n.call(t, "GET", "/tables", "", change); got != status {
@@ -293,7 +293,7 @@ func testHTTPDemoIsLocal(t *testing.T) {
 func TestSecureHeaders(t *testing.T) { testutil.VirtualTime(t, testSecureHeaders) }
 
 func testSecureHeaders(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	res, err := n.http.Client().Get(n.http.URL + "/")
 	if err != nil {
 		t.Fatal(err)
@@ -311,7 +311,7 @@ func testSecureHeaders(t *testing.T) {
 func TestOpenAPI(t *testing.T) { testutil.VirtualTime(t, testOpenAPI) }
 
 func testOpenAPI(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	var doc struct {
 		OpenAPI string
 		Paths   map[string]map[string]struct {
@@ -345,7 +345,7 @@ func testOpenAPI(t *testing.T) {
 func TestErrorsAreJSON(t *testing.T) { testutil.VirtualTime(t, testErrorsAreJSON) }
 
 func testErrorsAreJSON(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	for _, rt := range n.routes() {
 		path := httpapi.PathParam.ReplaceAllString(rt.Path, "%3Cscript%3E")
 		status, body := n.call(t, rt.Method, path, `{"a":[1,`)
@@ -366,7 +366,7 @@ func testErrorsAreJSON(t *testing.T) {
 func TestSettingsChangeTogether(t *testing.T) { testutil.VirtualTime(t, testSettingsChangeTogether) }
 
 func testSettingsChangeTogether(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	eventually(t, "settings that came in one entry", func() bool { // unrelated entries may be interleaved
 		before := n.State().Index
 		body := fmt.Sprintf(`{%q:"%ds",%q:"%d",%q:"on"}`, settings.ReassignGrace, before+1, settings.RebalanceMoves, before, settings.Rebalance)

@@ -11,7 +11,7 @@ import (
 func TestUsers(t *testing.T) { testutil.VirtualTime(t, testUsers) }
 
 func testUsers(t *testing.T) {
-	n := one(t, nil) // without users, loopback needs no password
+	n := startSingleNode(t, nil) // without users, loopback needs no password
 	as := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) {
 			if user != "" {

@@ -32,7 +32,7 @@ func columnsOf(t *testing.T, tab *pb.Table, version uint32) string {
 func TestLiveChanges(t *testing.T) { testutil.VirtualTime(t, testLiveChanges) }
 
 func testLiveChanges(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	n.createTable(t)
 	f := func(method, path, body string, status int, want ...string) {
 		t.Helper()
@@ -103,7 +103,7 @@ func testLiveChanges(t *testing.T) {
 func TestQuotaOfStorage(t *testing.T) { testutil.VirtualTime(t, testQuotaOfStorage) }
 
 func testQuotaOfStorage(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))
 	propose(t, n, tab.Id, 0)

@@ -98,7 +98,7 @@ func TestHybridRulesNameRoutes(t *testing.T) { testutil.VirtualTime(t, testHybri
 
 func testHybridRulesNameRoutes(t *testing.T) {
 	known := map[string]bool{}
-	for _, rt := range one(t, nil).routes() {
+	for _, rt := range startSingleNode(t, nil).routes() {
 		known[rt.Method+" "+rt.Path] = true
 	}
 	for name := range httpapi.HybridRules {
@@ -111,7 +111,7 @@ func testHybridRulesNameRoutes(t *testing.T) {
 func TestApplyHybrid(t *testing.T) { testutil.VirtualTime(t, testApplyHybrid) }
 
 func testApplyHybrid(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	f := func(want string, query string, docs ...string) {
 		t.Helper()
 		if res := n.apply(t, query, 200, docs...); actionsOf(res) != want {

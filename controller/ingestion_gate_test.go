@@ -12,7 +12,7 @@ func TestNewIngestionFeaturesWaitForUpgrade(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		const table = `{"tableName":"t","offline":{"tableName":"t","tableType":"OFFLINE"},
 			"schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"extra","dataType":"JSON","path":"$unknown"}]}}`
-		n, server := one(t, nil), serverInstance("Server_a_1", 1)
+		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
 		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
 		register(t, n, server)
 		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})
@@ -30,7 +30,7 @@ func TestSystemVersioningWaitsForUpgrade(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		const table = `{"tableName":"t","offline":{"tableName":"t","tableType":"OFFLINE","temporalConfig":{"mode":"SYSTEM","keyColumns":["k"]}},
 			"schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"k","dataType":"INT"}]}}`
-		n, server := one(t, nil), serverInstance("Server_a_1", 1)
+		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
 		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
 		register(t, n, server)
 		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})

@@ -197,7 +197,7 @@ func TestLinearizable(t *testing.T) {
 		length = d
 	}
 	gates := map[string]*gate{}
-	nodes := three(t, func(c *Config) {
+	nodes := startThreeVoters(t, func(c *Config) {
 		g := &gate{}
 		gates[c.ID], c.DataDir, c.RaftListener = g, t.TempDir(), gatedListener{c.RaftListener, g}
 		c.dial = func(addr string, _ time.Duration) (net.Conn, error) {

@@ -19,7 +19,7 @@ func TestUnresponsiveServerStatus(t *testing.T) {
 
 func testUnresponsiveServerStatus(t *testing.T) {
 	var passed atomic.Int64 // offset of the test's clock
-	n := one(t, func(c *Config) {
+	n := startSingleNode(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Unix(1_700_000_000, 0).Add(time.Duration(passed.Load())) }
 		c.ReassignGrace = time.Hour
 	})

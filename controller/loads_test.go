@@ -81,7 +81,7 @@ func newLoader(t *testing.T) *loader {
 		t.Fatal(err)
 	}
 	l.store = &movable{Store: l.deep}
-	l.testNode = one(t, func(c *Config) {
+	l.testNode = startSingleNode(t, func(c *Config) {
 		c.DeepStore, c.DataDir = l.store, t.TempDir()
 		c.Now = func() time.Time { return time.UnixMicro(l.now.Load()) }
 	})
@@ -304,7 +304,7 @@ func testBeginLoadErrors(t *testing.T) {
 	if *info.From != 0 || *info.To != 86401e6 {
 		t.Errorf("range %d to %d", *info.From, *info.To)
 	}
-	bare := one(t, nil)
+	bare := startSingleNode(t, nil)
 	if _, err := bare.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)
 	}
@@ -448,7 +448,7 @@ func testLoadSurvivesTheLeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodes := three(t, func(c *Config) { c.DeepStore = deep })
+	nodes := startThreeVoters(t, func(c *Config) { c.DeepStore = deep })
 	first := leader(t, nodes)
 	if _, err := first.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)
@@ -488,7 +488,7 @@ func testUploadsAreCleared(t *testing.T) {
 	if err := os.WriteFile(left, []byte("x"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	one(t, func(c *Config) { c.DataDir = dir })
+	startSingleNode(t, func(c *Config) { c.DataDir = dir })
 	if _, err := os.Stat(left); !os.IsNotExist(err) {
 		t.Errorf("%s is still there: %v", left, err)
 	}

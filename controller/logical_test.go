@@ -29,7 +29,7 @@ func logicalConfig(tables ...string) string {
 
 // regions starts a controller with the OFFLINE tables "us" and "eu" and the schema "orders".
 func regions(t *testing.T) *testNode {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: cmdversion.Newest})
 	for name, more := range map[string][]string{"us": {"state", "note"}, "eu": {"note"}} {

@@ -63,7 +63,7 @@ func waits(t *testing.T, n *testNode, id string) {
 func TestChangeVoters(t *testing.T) { testutil.VirtualTime(t, testChangeVoters) }
 
 func testChangeVoters(t *testing.T) {
-	a := one(t, func(c *Config) {
+	a := startSingleNode(t, func(c *Config) {
 		c.ID, c.Secret, c.DataDir, c.Lease, c.ElectionTimeout = "a", "s3cret", t.TempDir(), time.Second, 300*time.Millisecond
 	})
 	a.createTable(t)
@@ -117,7 +117,7 @@ func testChangeVoters(t *testing.T) {
 func TestConcurrentRemovals(t *testing.T) { testutil.VirtualTime(t, testConcurrentRemovals) }
 
 func testConcurrentRemovals(t *testing.T) {
-	nodes := several(t, 4, func(c *Config) { c.Lease = 2 * time.Second })
+	nodes := startVoters(t, 4, func(c *Config) { c.Lease = 2 * time.Second })
 	l := leader(t, nodes)
 	down := follower(t, nodes)
 	down.stop()
@@ -149,7 +149,7 @@ func testConcurrentRemovals(t *testing.T) {
 func TestEmptyDiskOfVoter(t *testing.T) { testutil.VirtualTime(t, testEmptyDiskOfVoter) }
 
 func testEmptyDiskOfVoter(t *testing.T) {
-	nodes := three(t, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
+	nodes := startThreeVoters(t, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
 	leader(t, nodes).createTable(t)
 	lost := follower(t, nodes)
 	lost.stop()
@@ -184,7 +184,7 @@ func TestForeignControllersAreRejected(t *testing.T) {
 }
 
 func testForeignControllersAreRejected(t *testing.T) {
-	nodes := three(t, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
+	nodes := startThreeVoters(t, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
 	f := func(want string, n *testNode) {
 		t.Helper()
 		eventually(t, fmt.Sprintf("%q in the health of %s", want, n.id), func() bool {
@@ -201,7 +201,7 @@ func testForeignControllersAreRejected(t *testing.T) {
 	twin.Others = []string{leader(t, nodes).grpcL.Addr().String()}
 	f("a copy of its data directory", start(t, twin))
 
-	stranger := one(t, func(c *Config) { c.ID, c.Secret, c.DataDir = "x", "s3cret", t.TempDir() })
+	stranger := startSingleNode(t, func(c *Config) { c.ID, c.Secret, c.DataDir = "x", "s3cret", t.TempDir() })
 	eventually(t, "the folder knows its cluster", func() bool { return stranger.cluster.Node.SaveMembership() == nil })
 	stranger.stop()
 	cfg := stranger.cfg

@@ -86,7 +86,7 @@ var wantParameters = []string{"/sql", "/periodictask/run", "/tasks/scheduler/job
 func TestResponsesMatchOpenAPI(t *testing.T) { testutil.VirtualTime(t, testResponsesMatchOpenAPI) }
 
 func testResponsesMatchOpenAPI(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))
 	register(t, n, &pb.Instance{Id: "Broker_1", Role: pb.Role_ROLE_BROKER, Host: "127.0.0.1", Port: 1})

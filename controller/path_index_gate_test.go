@@ -12,7 +12,7 @@ func TestPathIndexesWaitForUpgrade(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		const table = `{"tableName":"t","offline":{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"jsonPathIndexes":{"doc":["$.a"]}}},
 			"schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"doc","dataType":"JSONB"}]}}`
-		n, server := one(t, nil), serverInstance("Server_a_1", 1)
+		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
 		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
 		register(t, n, server)
 		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})

@@ -92,7 +92,7 @@ func (c *fakeServers) must(method, path string, status int, want ...string) stri
 func TestAutoscalingCalls(t *testing.T) { testutil.VirtualTime(t, testAutoscalingCalls) }
 
 func testAutoscalingCalls(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	c := &fakeServers{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance":"off"}`); status != 200 {
 		t.Fatal(body)
@@ -133,7 +133,7 @@ func testAutoscalingCalls(t *testing.T) {
 func TestDrain(t *testing.T) { testutil.VirtualTime(t, testDrain) }
 
 func testDrain(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	c := &fakeServers{t: t, n: n}
 	c.join("Server_a_1")
 	tab := n.createTable(t)
@@ -151,7 +151,7 @@ func testDrain(t *testing.T) {
 func TestAutomaticRebalance(t *testing.T) { testutil.VirtualTime(t, testAutomaticRebalance) }
 
 func testAutomaticRebalance(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	c := &fakeServers{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance.delay":"0s"}`); status != 200 {
 		t.Fatal(body)
@@ -166,7 +166,7 @@ func testAutomaticRebalance(t *testing.T) {
 func TestTenants(t *testing.T) { testutil.VirtualTime(t, testTenants) }
 
 func testTenants(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	c := &fakeServers{t: t, n: n}
 	c.join("Server_a_1", "Server_b_1", "Server_c_1")
 	f := func(method, path, body string, status int, want ...string) {
@@ -228,7 +228,7 @@ func testTenants(t *testing.T) {
 func TestConcurrentDrainRequests(t *testing.T) { testutil.VirtualTime(t, testConcurrentDrainRequests) }
 
 func testConcurrentDrainRequests(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	var all sync.WaitGroup
 	for range 8 {
@@ -245,7 +245,7 @@ func testConcurrentDrainRequests(t *testing.T) {
 func TestDrainIsMarkedWithItsJob(t *testing.T) { testutil.VirtualTime(t, testDrainIsMarkedWithItsJob) }
 
 func testDrainIsMarkedWithItsJob(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	other, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: "repair", Subject: "Server_a_1", Locks: []string{"drain/Server_a_1"}})
 	if err != nil {

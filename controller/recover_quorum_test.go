@@ -17,7 +17,7 @@ import (
 // the listed settings back would fail.
 func TestRecoveredFromIsNotListed(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		n := one(t, nil)
+		n := startSingleNode(t, nil)
 		put := &pb.PutSetting{Key: clusterstate.SettingRecoveredFrom, Value: "old"}
 		if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
 			t.Fatal(err)
@@ -43,7 +43,7 @@ func (l logOfTerm) Term(uint64) uint64 { return l.term }
 func TestRecoverQuorumComparesTerms(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		dir, ctx := t.TempDir(), t.Context()
-		n := one(t, func(cfg *Config) { cfg.DataDir = dir })
+		n := startSingleNode(t, func(cfg *Config) { cfg.DataDir = dir })
 		archived := n.State()
 		term := n.cluster.Node.Term(archived.Index)
 		put := &pb.PutSetting{Key: "alluvium.tasks", Value: "off"}

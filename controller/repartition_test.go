@@ -23,7 +23,7 @@ func keyedTable(t *testing.T, n *testNode, config string) *pb.Table {
 
 func TestNewPartitionPausesUpsertTable(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		n := one(t, nil)
+		n := startSingleNode(t, nil)
 		id := keyedTable(t, n, `"upsertConfig":{"mode":"FULL"}`).Id
 		check := func(want string, partitions ...uint32) {
 			t.Helper()
@@ -44,7 +44,7 @@ func TestNewPartitionPausesUpsertTable(t *testing.T) {
 
 func TestReshardedStreamPausesDedupTable(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		n := one(t, nil)
+		n := startSingleNode(t, nil)
 		id := keyedTable(t, n, `"dedupConfig":{"dedupEnabled":true}`).Id
 		def, err := clusterstate.DecodeTable(n.State().Table(id))
 		if err != nil {

@@ -17,7 +17,7 @@ import (
 func TestRestoreWithoutPasswords(t *testing.T) { testutil.VirtualTime(t, testRestoreWithoutPasswords) }
 
 func testRestoreWithoutPasswords(t *testing.T) {
-	old := one(t, func(c *Config) { c.Demo, c.AdminPassword = false, "old" }).State()
+	old := startSingleNode(t, func(c *Config) { c.Demo, c.AdminPassword = false, "old" }).State()
 	var exported bytes.Buffer
 	if err := old.Export(&exported, false); err != nil {
 		t.Fatal(err)
@@ -39,7 +39,7 @@ func testRestoreWithoutPasswords(t *testing.T) {
 		if err != nil || len(f.Users) != 1 {
 			t.Fatalf("%+v, %v: want admin listed as needing a new password", f, err)
 		}
-		n := one(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "new" })
+		n := startSingleNode(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "new" })
 		for password, want := range map[string]int{"old": 401, "new": 200} {
 			status, body := n.call(t, "GET", "/v1/overview", "", func(r *http.Request) { r.SetBasicAuth("admin", password) })
 			if status != want {
@@ -47,7 +47,7 @@ func testRestoreWithoutPasswords(t *testing.T) {
 			}
 		}
 		n.stop()
-		n = one(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "newer" })
+		n = startSingleNode(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "newer" })
 		if u := n.State().User("admin"); !u.GetAdmin() || u.ScramVerifier == "" {
 			t.Errorf("admin after another start: %v", u)
 		}

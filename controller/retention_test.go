@@ -24,7 +24,7 @@ func TestExpire(t *testing.T) { testutil.VirtualTime(t, testExpire) }
 
 func testExpire(t *testing.T) {
 	now := time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC)
-	n := one(t, func(c *Config) { c.Now = func() time.Time { return now } })
+	n := startSingleNode(t, func(c *Config) { c.Now = func() time.Time { return now } })
 	table := []byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts",
  "retentionTimeUnit":"DAYS","retentionTimeValue":"2"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
  "stream.kafka.topic.name":"e","stream.kafka.broker.list":"x:1"}}}`)
@@ -85,7 +85,7 @@ func TestFutureRowsAreReported(t *testing.T) { testutil.VirtualTime(t, testFutur
 
 func testFutureRowsAreReported(t *testing.T) {
 	now := time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC)
-	n := one(t, func(c *Config) { c.Now = func() time.Time { return now } })
+	n := startSingleNode(t, func(c *Config) { c.Now = func() time.Time { return now } })
 	table := []byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts",
  "retentionTimeUnit":"DAYS","retentionTimeValue":"2"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
  "stream.kafka.topic.name":"e","stream.kafka.broker.list":"x:1"}}}`)
@@ -128,7 +128,7 @@ func testPurgeAfterItsServerLeft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := one(t, func(c *Config) { c.DeepStore = deep })
+	n := startSingleNode(t, func(c *Config) { c.DeepStore = deep })
 	ctx := t.Context()
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_a_1", 1))
@@ -167,7 +167,7 @@ func testPurgeAfterItsServerLeft(t *testing.T) {
 func TestPurge(t *testing.T) { testutil.VirtualTime(t, testPurge) }
 
 func testPurge(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	ctx := t.Context()
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_a_1", 1))

@@ -14,7 +14,7 @@ import (
 func TestScaleAdvice(t *testing.T) { testutil.VirtualTime(t, testScaleAdvice) }
 
 func testScaleAdvice(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	n.createTable(t)
 	for _, id := range []string{"Server_a_1", "Server_b_1"} {
 		register(t, n, serverInstance(id, 1))

@@ -27,7 +27,7 @@ func TestSecretsOfTables(t *testing.T) { testutil.VirtualTime(t, testSecretsOfTa
 
 func testSecretsOfTables(t *testing.T) {
 	var log bytes.Buffer
-	n := one(t, func(c *Config) {
+	n := startSingleNode(t, func(c *Config) {
 		c.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
 	must := func(method, path, body string) string {

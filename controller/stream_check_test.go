@@ -33,7 +33,7 @@ func TestStreamIsCheckedByAServer(t *testing.T) {
 }
 
 func testStreamIsCheckedByAServer(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	l := memnet.Listen()
 	s := &fakeStreamChecker{}
 	g := grpc.NewServer(api.ServerOptions(n.cfg.Secret)...)

@@ -13,7 +13,7 @@ import (
 func TestStuckPartitionIsMoved(t *testing.T) { testutil.VirtualTime(t, testStuckPartitionIsMoved) }
 
 func testStuckPartitionIsMoved(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))
 	propose(t, n, tab.Id, 0)

@@ -32,7 +32,7 @@ const (
 func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
 	t.Helper()
 	f := &subtaskFixture{t: t}
-	f.node = one(t, func(c *Config) {
+	f.node = startSingleNode(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
 		c.Lease, c.TasksPeriod = 24*time.Hour, time.Hour
 	})

@@ -21,7 +21,7 @@ func TestPagesOfTablesAndSegments(t *testing.T) {
 }
 
 func testPagesOfTablesAndSegments(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	tab := n.createTable(t)
 	for i := range 3 {
 		name := fmt.Sprintf("more_%d", i)
@@ -104,7 +104,7 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 func TestSuggest(t *testing.T) { testutil.VirtualTime(t, testSuggest) }
 
 func testSuggest(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	n.Controller.cfg.DataDir = t.TempDir()
 	f := func(query, body string, status int, want string) {
 		t.Helper()

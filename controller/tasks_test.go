@@ -41,7 +41,7 @@ func TestSubtaskLeaseExpires(t *testing.T) {
 
 func testSubtaskLeaseExpires(t *testing.T) {
 	var ahead atomic.Int64 // a time.Duration
-	n := one(t, func(c *Config) {
+	n := startSingleNode(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		c.Lease, c.TasksPeriod = time.Hour, time.Hour
 	})
@@ -141,7 +141,7 @@ func testOrphans(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := one(t, func(c *Config) { c.DeepStore = deep })
+	n := startSingleNode(t, func(c *Config) { c.DeepStore = deep })
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_a_1", 1))
 	propose(t, n, tab.Id, 0)

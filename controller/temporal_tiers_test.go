@@ -15,7 +15,7 @@ func TestTemporalTiersWaitForUpgrade(t *testing.T) {
 				"tierConfigs":[{"name":"old","segmentSelectorType":"time","segmentAge":"7d","tierBackend":"s3","serverTag":"` + tag + `"}]},
 				"schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"k","dataType":"INT"},{"name":"vf","dataType":"TIMESTAMP"},{"name":"vt","dataType":"TIMESTAMP"}]}}`
 		}
-		n, server := one(t, nil), serverInstance("Server_a_1", 1)
+		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
 		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
 		register(t, n, server)
 		n.ask(t, []requestCase{{"POST", "/tableConfigs", table(""), 400, "tiers in a temporal table cannot be used until every node has been upgraded"}})

@@ -22,7 +22,7 @@ const typesOfUI = "ui/app/src/api/schema.ts"
 func TestUITypes(t *testing.T) { testutil.VirtualTime(t, testUITypes) }
 
 func testUITypes(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	var doc uiDocument
 	if err := json.Unmarshal(jsondoc.Encode(httpapi.OpenAPI(n.routes(), "")), &doc); err != nil {
 		t.Fatal(err)

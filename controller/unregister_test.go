@@ -14,7 +14,7 @@ import (
 // for the given time. pass advances its clock.
 func startWithForgetAfter(t *testing.T, after time.Duration) (n *testNode, pass func(time.Duration)) {
 	var passed atomic.Int64
-	n = one(t, func(c *Config) {
+	n = startSingleNode(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Unix(1_700_000_000, 0).Add(time.Duration(passed.Load())) }
 		c.ReassignGrace, c.ForgetAfter = 24*time.Hour, after
 	})
@@ -54,9 +54,9 @@ func testUnresponsiveInstancesAreRemoved(t *testing.T) {
 	}
 }
 
-// TestDroppedComesBack simulates a StatefulSet that scales down and up again within one lease
+// TestDroppedInstanceRegistersAgain simulates a StatefulSet that scales down and up again within one lease
 // period, so that a new process starts under the ID of a dropped instance.
-func TestDroppedComesBack(t *testing.T) { testutil.VirtualTime(t, testDroppedComesBack) }
+func TestDroppedInstanceRegistersAgain(t *testing.T) { testutil.VirtualTime(t, testDroppedComesBack) }
 
 func testDroppedComesBack(t *testing.T) {
 	n, _ := startWithForgetAfter(t, 0)

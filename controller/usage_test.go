@@ -35,7 +35,7 @@ func withSegments(t *testing.T, n *testNode) (server string) {
 func TestStorageIsCharged(t *testing.T) { testutil.VirtualTime(t, testStorageIsCharged) }
 
 func testStorageIsCharged(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	withSegments(t, n)
 	base := time.Now().Truncate(time.Hour).Add(-10 * time.Hour)
 	f := func(minutes time.Duration, want ...string) {
@@ -62,7 +62,7 @@ func testStorageIsCharged(t *testing.T) {
 func TestDrainPreview(t *testing.T) { testutil.VirtualTime(t, testDrainPreview) }
 
 func testDrainPreview(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	var got placementapi.DrainPreview
 	n.get(t, "/v1/instances/"+withSegments(t, n)+"/drain", &got)
 	if got.Segments != 2 || got.Bytes != 6000 || got.Alone != 2 || got.FromStream != 2 || got.Written != 0 || len(got.AloneIn) != 1 || len(got.Obstacles) != 1 {

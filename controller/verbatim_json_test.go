@@ -12,7 +12,7 @@ import (
 
 func TestVerbatimJSONRequiresUpgradedNodes(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		n := one(t, nil)
+		n := startSingleNode(t, nil)
 		for i, name := range []string{"mixed", "upgraded"} {
 			server := serverInstance("Server_a_1", 1)
 			server.Build, server.CommandVersion, server.SegmentFormat = name, cmdversion.WithRecordFormats-1+uint32(i), segment.FormatPages

@@ -21,7 +21,7 @@ func TestUnsupportedCommandIsRejected(t *testing.T) {
 }
 
 func testUnsupportedCommandIsRejected(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	index := n.State().Index
 	cmd := &pb.Command{Version: cmdversion.Newest + 1, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a"}}}
 	res, err := n.cluster.ApplyAsLeader(t.Context(), cmd)
@@ -40,7 +40,7 @@ func testUnsupportedCommandIsRejected(t *testing.T) {
 // every controller of a new cluster is ready.
 func TestReadyClusterAcceptsNewCommands(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		for _, n := range three(t, nil) {
+		for _, n := range startThreeVoters(t, nil) {
 			if code, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.merge.age":"0s","alluvium.rebalance":"off"}`); code != http.StatusOK {
 				t.Errorf("%s: status %d: %s", n.id, code, body)
 			}
@@ -52,7 +52,7 @@ func TestReadyClusterAcceptsNewCommands(t *testing.T) {
 // controllers were upgraded, it gets neither a lease nor the cluster state until it is upgraded too.
 func TestUnsupportedReleaseIsRejected(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		n, ctx := one(t, nil), t.Context()
+		n, ctx := startSingleNode(t, nil), t.Context()
 		in := &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Build: "old", CommandVersion: cmdversion.OldestPeer - 1, SegmentFormat: segment.FormatPages}
 		raw, _ := proto.Marshal(&pb.Command{Version: 1, Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: in}}})
 		if _, err := n.cluster.Node.Apply(ctx, raw); err != nil {

@@ -17,7 +17,7 @@ func TestWatchSkipsLogReplay(t *testing.T) {
 
 func testWatchSkipsLogReplay(t *testing.T) {
 	dir := t.TempDir()
-	n := one(t, func(c *Config) { c.DataDir = dir })
+	n := startSingleNode(t, func(c *Config) { c.DataDir = dir })
 	for i := range 200 {
 		cmd := &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "alluvium.test", Value: fmt.Sprint(i)}}}
 		if _, err := n.cluster.Propose(context.Background(), cmd); err != nil {

@@ -18,7 +18,7 @@ func TestWipeIgnoresUnstartedInstances(t *testing.T) {
 }
 
 func testWipeIgnoresUnstartedInstances(t *testing.T) {
-	n := one(t, nil)
+	n := startSingleNode(t, nil)
 	n.ask(t, []requestCase{
 		{"POST", "/instances", `{"host":"later","port":1,"type":"SERVER"}`, 200, ""},
 		{"POST", "/v1/wipe", "", 200, `"wipe"`},
@@ -34,7 +34,7 @@ func TestWipeFailsInSharedDeepStore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := one(t, func(c *Config) { c.DeepStore = deep })
+		n := startSingleNode(t, func(c *Config) { c.DeepStore = deep })
 		wipe := func(want pb.JobStatus, wantError string) {
 			t.Helper()
 			begun, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: clusterstate.JobWipe, Subject: "cluster"})

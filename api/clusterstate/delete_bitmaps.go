@@ -22,8 +22,8 @@ func DeadRows(seg *pb.Segment) (n uint64) {
 	return n
 }
 
-// ParseDead decodes and validates an untrusted delete bitmap.
-func ParseDead(raw []byte) (*roaring.Bitmap, error) {
+// ParseDeleteBitmap decodes and validates an untrusted delete bitmap.
+func ParseDeleteBitmap(raw []byte) (*roaring.Bitmap, error) {
 	rows := roaring.New()
 	if err := rows.UnmarshalBinary(raw); err != nil {
 		return nil, err
@@ -31,11 +31,11 @@ func ParseDead(raw []byte) (*roaring.Bitmap, error) {
 	return rows, rows.Validate()
 }
 
-// UnionOfDead decodes the given delete bitmaps and returns their union.
-func UnionOfDead(sets []*pb.DeadSet) (*roaring.Bitmap, error) {
+// UnionDeleteBitmaps decodes the given delete bitmaps and returns their union.
+func UnionDeleteBitmaps(sets []*pb.DeadSet) (*roaring.Bitmap, error) {
 	out := roaring.New()
 	for _, s := range sets {
-		rows, err := ParseDead(s.Rows)
+		rows, err := ParseDeleteBitmap(s.Rows)
 		if err != nil {
 			return nil, err
 		}

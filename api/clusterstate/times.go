@@ -49,10 +49,10 @@ var (
 	latestTime   = time.Date(2072, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro() - 1
 )
 
-// strayTime is how much older than the retention period newly ingested rows can be before their
+// maxBackfillAge is how much older than the retention period newly ingested rows can be before their
 // timestamps count as implausible. Slightly older rows are probably a backfill. Much older rows
 // indicate a wrong time unit: for example, epoch days interpreted as hours fall in 1972.
-const strayTime = 10 * 365 * 24 * time.Hour
+const maxBackfillAge = 10 * 365 * 24 * time.Hour
 
 // ArrivalTime returns when seg ended, or else when it was created, in Unix microseconds.
 func ArrivalTime(seg *pb.Segment) int64 {
@@ -77,7 +77,7 @@ func ImplausibleTimes(def *schema.Table, seg *pb.Segment) string {
 			return fmt.Sprintf("rows ingested on %s have implausible timestamps such as %s: check the time unit of column %q", day(ArrivalTime(seg)), day(t), def.Config.TimeColumn)
 		}
 	}
-	if newest < ArrivalTime(seg)-(def.Config.Retention+strayTime).Microseconds() {
+	if newest < ArrivalTime(seg)-(def.Config.Retention+maxBackfillAge).Microseconds() {
 		return fmt.Sprintf("rows ingested on %s are all older than %s: check the time unit of column %q", day(ArrivalTime(seg)), day(newest), def.Config.TimeColumn)
 	}
 	return ""

@@ -88,7 +88,7 @@ func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Valu
 	if w.entry.Tables = tablesNamed(p.Parsed); !w.synchronous || p.Parsed.Node.GetVariableSetStmt() != nil || rollsBack(p.Parsed.Node) {
 		return w, nil
 	}
-	return w, w.announce()
+	return w, w.logStart()
 }
 
 // entryOf returns the fields that all entries of a statement share.
@@ -143,8 +143,8 @@ func (l *Logger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Va
 // maxParameters bounds the parameters in an audit entry.
 const maxParameters = 1000
 
-// announce durably logs that the statement has begun.
-func (w *Auditor) announce() error {
+// logStart durably logs that the statement has begun.
+func (w *Auditor) logStart() error {
 	w.entry.ID = w.rec.NewID()
 	e := w.entry
 	e.Outcome, e.Context = audit.Begun, nil

@@ -33,7 +33,7 @@ type auditedRows struct {
 // Next implements rel.Rows.
 func (w *auditedRows) Next() (*column.Batch, error) {
 	if !w.started && w.auditor.synchronous {
-		if err := w.holdBack(); err != nil {
+		if err := w.bufferUntilLogged(); err != nil {
 			w.ahead = nil
 			return nil, err
 		}
@@ -47,9 +47,9 @@ func (w *auditedRows) Next() (*column.Batch, error) {
 	return b, nil
 }
 
-// holdBack buffers rows until the query has a durable audit entry. If the result is short, that
+// bufferUntilLogged buffers rows until the query has a durable audit entry. If the result is short, that
 // entry records the query's outcome. Otherwise it records only that the query has started.
-func (w *auditedRows) holdBack() error {
+func (w *auditedRows) bufferUntilLogged() error {
 	for size := int64(0); !w.auditor.r.Paused && w.digest.Rows <= shortRows && size <= shortBytes; {
 		b, err := w.pull()
 		if b == nil || err != nil {
@@ -60,7 +60,7 @@ func (w *auditedRows) holdBack() error {
 		w.ahead = append(w.ahead, b)
 	}
 	w.auditor.entry.Tables = w.auditor.r.Runner.Stats().Tables
-	return w.auditor.announce()
+	return w.auditor.logStart()
 }
 
 // pull reads a batch, and logs the outcome after the last one.

@@ -239,7 +239,7 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 			err = sqlerr.Unsupported("a subquery")
 		}
 		if err == nil && g.az.Rights().OwnFilters() {
-			rule.Own, err = true, g.seesColumns(x, o, rule)
+			rule.Own, err = true, g.checkFilterColumns(x, o, rule)
 		}
 		if err != nil {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: could not apply the token's row filter for %s: %v", o.Name, err)
@@ -250,9 +250,9 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 	return err
 }
 
-// seesColumns returns an error if a login token's row filter reads a column that the session cannot
+// checkFilterColumns returns an error if a login token's row filter reads a column that the session cannot
 // read unmasked. It checks the session's own privileges, even inside a view.
-func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
+func (g *guard) checkFilterColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		if x.Masks[id] != nil || !g.az.Rights().On(o, id).Has(access.Select) {
 			return fmt.Errorf("the token's creator cannot read unmasked values of column %s", rule.Reads[id])

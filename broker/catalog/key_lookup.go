@@ -174,9 +174,9 @@ func (s *snapshot) byName() map[string][]*entry {
 	return m
 }
 
-// perTable estimates how many rows each table contributes to the catalog relations that list
+// rowsPerTable estimates how many rows each table contributes to the catalog relations that list
 // columns.
-var perTable = map[string]int{"pg_catalog.pg_attribute": 32, "information_schema.columns": 32}
+var rowsPerTable = map[string]int{"pg_catalog.pg_attribute": 32, "information_schema.columns": 32}
 
 // liveRows is the row estimate for relations that show runtime state.
 const liveRows = 100
@@ -201,7 +201,7 @@ func (c *Catalog) rowsOf(d *vtable.Def) func() int {
 		s := c.snapshot()
 		switch {
 		case build != nil && perObject:
-			return (len(s.entries) + len(s.defs)) * max(perTable[key], 1)
+			return (len(s.entries) + len(s.defs)) * max(rowsPerTable[key], 1)
 		case build != nil:
 			return s.cached(d, func() *column.Batch { return build(c, s, d) }).N
 		case d.Schema == "system":
@@ -215,7 +215,7 @@ func (c *Catalog) rowsOf(d *vtable.Def) func() int {
 
 // distinctOf returns an estimator of a column's distinct values; 0 means unknown.
 func (c *Catalog) distinctOf(d *vtable.Def) func(int) int {
-	rows, perObject, columns := c.rowsOf(d), hasRowsPerObject(d), perTable[d.Schema+"."+d.Name]
+	rows, perObject, columns := c.rowsOf(d), hasRowsPerObject(d), rowsPerTable[d.Schema+"."+d.Name]
 	return func(col int) int {
 		switch name := d.Cols[col].Name; {
 		case name == "oid":
@@ -252,7 +252,7 @@ const tablesPerBatch = 64
 // pg_attribute. With more than maxCachedTables tables, their rows are streamed instead of cached.
 func (c *Catalog) batchesOf(d *vtable.Def) func(*fn.Context, []int) func() (*column.Batch, error) {
 	build := tableRelations[d.Schema+"."+d.Name]
-	if perTable[d.Schema+"."+d.Name] == 0 {
+	if rowsPerTable[d.Schema+"."+d.Name] == 0 {
 		return nil
 	}
 	return func(ctx *fn.Context, need []int) func() (*column.Batch, error) {

@@ -238,7 +238,7 @@ func identList(names []string) string {
 // Description returns the comment on an object, or on a column (sub > 0) of a relation.
 func (c *Catalog) Description(oid uint32, sub int32) (string, bool) {
 	s := c.snapshot()
-	if o := s.objects[ObjectID(oid)]; o != nil && commented[o.Kind] != 0 && tableOID(o.Id) == oid && sub == 0 {
+	if o := s.objects[ObjectID(oid)]; o != nil && commentCatalogs[o.Kind] != 0 && tableOID(o.Id) == oid && sub == 0 {
 		text, ok := s.comments[commentKey{o.Id, 0}]
 		return text, ok
 	}

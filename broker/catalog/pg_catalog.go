@@ -279,9 +279,9 @@ func constraintRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	})
 }
 
-// commented lists the kinds of objects other than relations that support COMMENT ON. The value is
+// commentCatalogs lists the kinds of objects other than relations that support COMMENT ON. The value is
 // the OID of the pg_catalog table that lists such objects.
-var commented = map[string]int{KindSchema: oidPgNamespace, KindFunction: oidPgProc, KindIndex: oidPgClass}
+var commentCatalogs = map[string]int{KindSchema: oidPgNamespace, KindFunction: oidPgProc, KindIndex: oidPgClass}
 
 func descriptionRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "objoid", "classoid", "objsubid", "description")
@@ -299,8 +299,8 @@ func descriptionRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 		r.Add(oidPublic, oidPgNamespace, 0, "standard public schema")
 	}
 	for key, text := range s.comments {
-		if o := s.objects[key.id]; o != nil && commented[o.Kind] != 0 {
-			r.Add(tableOID(o.Id), commented[o.Kind], 0, text)
+		if o := s.objects[key.id]; o != nil && commentCatalogs[o.Kind] != 0 {
+			r.Add(tableOID(o.Id), commentCatalogs[o.Kind], 0, text)
 		}
 	}
 	return r.Done(nil)

@@ -339,7 +339,7 @@ func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
 			return err
 		}
 	}
-	x.Using = "(" + source + ")::" + unbounded(next.Type).String()
+	x.Using = "(" + source + ")::" + withoutLength(next.Type).String()
 	if next.Type != f.Type || next.TimeDigits() != f.TimeDigits() {
 		t.changed = append(t.changed, f.Name)
 	}
@@ -354,9 +354,9 @@ func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
 	return t.checkNames()
 }
 
-// unbounded returns a string type without its length. A cast to varchar(n) truncates silently,
+// withoutLength returns a string type without its length. A cast to varchar(n) truncates silently,
 // whereas the assignment that follows the cast rejects a value that is too long.
-func unbounded(typ schema.Type) schema.Type {
+func withoutLength(typ schema.Type) schema.Type {
 	switch typ.ID {
 	case schema.TypeVarchar, schema.TypeChar:
 		typ.ID, typ.Length = schema.TypeText, 0

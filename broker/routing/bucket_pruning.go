@@ -33,19 +33,19 @@ func BucketKeyOf(t *clusterview.Table) *BucketKey {
 	return k
 }
 
-// hashAlike reports whether values of two types that are equal in SQL select the same bucket.
-func hashAlike(a, b schema.Type) bool {
+// hashCompatible reports whether values of two types that are equal in SQL select the same bucket.
+func hashCompatible(a, b schema.Type) bool {
 	return plan.SameOrder(a, b) || !a.List && !b.List && (a.IsInteger() && b.IsInteger() || a.ID == schema.TypeChar && b.ID == schema.TypeChar)
 }
 
 // Matches reports whether equal keys of two tables select the same bucket. Neither may be nil.
 func (k *BucketKey) Matches(o *BucketKey) bool {
-	return k.Buckets == o.Buckets && slices.EqualFunc(k.fields, o.fields, func(a, b *schema.Field) bool { return hashAlike(a.Type, b.Type) })
+	return k.Buckets == o.Buckets && slices.EqualFunc(k.fields, o.fields, func(a, b *schema.Field) bool { return hashCompatible(a.Type, b.Type) })
 }
 
 // is reports whether c, which may be nil, is column i of the bucket key.
 func (k *BucketKey) is(i int, c *plan.LeafCol) bool {
-	return c != nil && c.ID == k.fields[i].ID && hashAlike(c.Type, k.fields[i].Type)
+	return c != nil && c.ID == k.fields[i].ID && hashCompatible(c.Type, k.fields[i].Type)
 }
 
 // Positions finds the columns of the bucket key in a list of n expressions, such as join keys, and
@@ -100,7 +100,7 @@ func (k *BucketKey) BuildBuckets(leaf *plan.Leaf, j *plan.LeafJoin) []schema.Buc
 	keys := &column.Batch{N: rows.N}
 	for i, at := range positions {
 		v := rows.Cols[j.BuildKeys[at]]
-		if !hashAlike(k.fields[i].Type, v.Type) {
+		if !hashCompatible(k.fields[i].Type, v.Type) {
 			return nil
 		}
 		keys.Cols = append(keys.Cols, v)
@@ -144,7 +144,7 @@ func (k *BucketKey) excludedBy(leaf *plan.Leaf, cond plan.Expr, values [][]colum
 	for _, c := range conds {
 		arg, list := equalityList(c)
 		for i, f := range k.fields {
-			if len(list) > 0 && k.is(i, columnOf(leaf, arg)) && hashAlike(f.Type, list[0].Type) && (values[i] == nil || len(list) < len(values[i])) {
+			if len(list) > 0 && k.is(i, columnOf(leaf, arg)) && hashCompatible(f.Type, list[0].Type) && (values[i] == nil || len(list) < len(values[i])) {
 				values[i] = list
 			}
 		}

@@ -230,9 +230,9 @@ func (c *replicaSelector) balanced(n int) []int32 {
 		case len(may) == 0:
 			at[i] = -1
 		case s.stats == nil: // same replica in every routing table, because replicas may differ
-			at[i] = take(may, 0, open, 1, share(opened, c.busy))
+			at[i] = pickWithinLimit(may, 0, open, 1, share(opened, c.busy))
 		default:
-			at[i] = take(may, n, sealed, int64(s.seg.Rows), share(rows, c.busy))
+			at[i] = pickWithinLimit(may, n, sealed, int64(s.seg.Rows), share(rows, c.busy))
 		}
 	}
 	return at
@@ -256,10 +256,10 @@ func share(total int64, n int) int64 {
 	return (total*17/16 + int64(n) - 1) / int64(n)
 }
 
-// take picks one of the candidate servers in may, adds weight to its load, and returns it. It tries
+// pickWithinLimit picks one of the candidate servers in may, adds weight to its load, and returns it. It tries
 // the candidates round-robin from index n and picks the first whose load stays within limit. If
 // there is none, it picks the least loaded candidate.
-func take(may []int32, n int, load []int64, weight, limit int64) int32 {
+func pickWithinLimit(may []int32, n int, load []int64, weight, limit int64) int32 {
 	least := may[n%len(may)]
 	for i := range may {
 		s := may[(n+i)%len(may)]

@@ -246,7 +246,7 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 	case now == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", t.Name)
 	case now.History().GetFromIndex() > at.Index:
-		return nil, tooOld(st, t, at)
+		return nil, snapshotTooOldError(st, t, at)
 	}
 	key := at.Key()
 	c.mu.Lock()
@@ -266,7 +266,7 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 		c.put(key, p)
 	}
 	p.used = time.Now()
-	return &tableSource{st: st.Only(t.ID, p.table.Table), router: p.router, index: at.Index, dead: p.table.Dead, at: at, cut: p.cut}, nil
+	return &tableSource{st: st.Only(t.ID, p.table.Table), router: p.router, index: at.Index, dead: p.table.DeleteIndex, at: at, cut: p.cut}, nil
 }
 
 // put inserts an entry, evicting the least recently used one if the cache is full. The caller holds
@@ -287,8 +287,8 @@ func (c *snapshotCache) put(key string, p *cachedSnapshot) {
 	c.m[key] = p
 }
 
-// tooOld returns the error for an expired snapshot, which names the oldest readable one if it is known.
-func tooOld(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
+// snapshotTooOldError returns the error for an expired snapshot, which names the oldest readable one if it is known.
+func snapshotTooOldError(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
 	h := st.Tables[t.ID].History()
 	since := time.UnixMicro(h.FromMicros).UTC().Format("2006-01-02 15:04:05.000Z07:00")
 	err := sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: versions of table %q before %s are no longer retained", t.Name, since).

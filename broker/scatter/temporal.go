@@ -124,7 +124,7 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 	out.Temporal, out.Of = t, leaf.Planned()
 	if sys := &t.System; sys.Changes && sys.From >= sys.To {
 		sys.From, sys.To = sys.To-1, sys.From+1
-		out.Cols = backwards(leaf.Cols)
+		out.Cols = swapSystemTimeColumns(leaf.Cols)
 	}
 	return &out, nil
 }
@@ -152,9 +152,9 @@ func (r *runner) noteErased(t *schema.Table, st *clusterview.State, commit uint6
 	}
 }
 
-// backwards returns cols with _sys_from and _sys_to swapped. It is used when a query requests the
+// swapSystemTimeColumns returns cols with _sys_from and _sys_to swapped. It is used when a query requests the
 // changes from a later commit back to an earlier one.
-func backwards(cols []plan.LeafCol) []plan.LeafCol {
+func swapSystemTimeColumns(cols []plan.LeafCol) []plan.LeafCol {
 	out := slices.Clone(cols)
 	for i := range out {
 		switch c := &out[i]; c.Pseudo {

@@ -94,7 +94,7 @@ func rowsMoved(seg *pb.Segment, d *pb.DeadRows) bool {
 	if !schema.IsWritePartition(seg.Partition) || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return false
 	}
-	rows, err := clusterstate.ParseDead(d.Rows) // Servers report an invalid bitmap.
+	rows, err := clusterstate.ParseDeleteBitmap(d.Rows) // Servers report an invalid bitmap.
 	return err == nil && !rows.IsEmpty() && uint64(rows.Maximum()) >= clusterstate.SeqCount(seg)
 }
 

@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// TestLongRowsOfComparisons checks the optimization that merges long AND and OR chains of
+// TestLongComparisonChains checks the optimization that merges long AND and OR chains of
 // comparisons. The reference is the same chain with parenthesized operands, which is not merged.
-func TestLongRowsOfComparisons(t *testing.T) {
+func TestLongComparisonChains(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
 	constants := map[string][]string{
 		"id": {"1", "2", "7", "-3", "3000000000"}, "qty": {"3", "-2147483648", "0", "'3'"}, "price": {"1", "2"}, "ratio": {"0", "1"},

@@ -30,8 +30,8 @@ type QueryStat struct {
 // QueryStats returns statistics by fingerprint, the most expensive first.
 func (e *Engine) QueryStats() []QueryStat { return e.log.stats() }
 
-// maxShapes bounds the number of fingerprints with statistics.
-const maxShapes = 2000
+// maxFingerprints bounds the number of fingerprints with statistics.
+const maxFingerprints = 2000
 
 // queryLog aggregates finished statements by fingerprint.
 type queryLog struct {
@@ -49,7 +49,7 @@ func (l *queryLog) add(shape string, now time.Time, took time.Duration, rows int
 	defer l.mu.Unlock()
 	s := l.shapes[shape]
 	if s == nil {
-		if len(l.shapes) >= maxShapes {
+		if len(l.shapes) >= maxFingerprints {
 			l.evictOldest()
 		}
 		s = &loggedShape{QueryStat: QueryStat{Shape: shape, First: now}}
@@ -78,7 +78,7 @@ func (l *queryLog) evictOldest() {
 		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b *loggedShape) int { return a.Last.Compare(b.Last) })
-	for _, s := range all[:maxShapes/10] {
+	for _, s := range all[:maxFingerprints/10] {
 		delete(l.shapes, s.Shape)
 	}
 }

@@ -38,10 +38,10 @@ func TestQueryLogAddsUpByShape(t *testing.T) {
 
 func TestQueryLogIsBounded(t *testing.T) {
 	var l queryLog
-	for i := range 3 * maxShapes {
+	for i := range 3 * maxFingerprints {
 		l.add(fmt.Sprintf("select c%d from t", i), time.Unix(int64(i), 0), time.Millisecond, 0, &leaf.Stats{}, false)
 	}
-	if n := len(l.stats()); n > maxShapes {
+	if n := len(l.stats()); n > maxFingerprints {
 		t.Errorf("%d shapes", n)
 	}
 	l.add("select c1 from t", time.Now(), 0, 0, &leaf.Stats{}, false)

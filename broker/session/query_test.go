@@ -344,9 +344,9 @@ func TestFailedPlansAreCounted(t *testing.T) {
 	}
 }
 
-// TestLaneByRows checks a workload class that is selected by the number of scanned rows. It must
+// TestWorkloadClassByScannedRows checks a workload class that is selected by the number of scanned rows. It must
 // limit a table scan, but not a query without tables.
-func TestLaneByRows(t *testing.T) {
+func TestWorkloadClassByScannedRows(t *testing.T) {
 	rules := resource.ParseRules(map[string]string{resource.LanePrefix + "scans": "rows=10; slots=1; queue=0"})
 	e := testengine.New(t).Engine(session.Config{Rules: func() *resource.Rules { return rules }})
 	const scan = "SELECT sum(n) FROM numbers"

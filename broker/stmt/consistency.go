@@ -40,7 +40,7 @@ func (env *Env) CatchUpFunc(r *Execution) func() error {
 		if r.Prepared.IsWrite() {
 			return func() error { return env.CatchUp(CatchUpBeforeWrite) }
 		}
-		if r.Prepared.readsWritten() {
+		if r.Prepared.readsWritableTables() {
 			return func() error { return env.CatchUp(CatchUpWrites) }
 		}
 	}

@@ -115,13 +115,13 @@ func (p *Prepared) policyReads() bool {
 	return p != nil && (p.Query != nil && p.Query.PolicyReads || p.Inner.policyReads())
 }
 
-// readsWritten reports whether the statement reads tables that SQL statements can modify. Only for
+// readsWritableTables reports whether the statement reads tables that SQL statements can modify. Only for
 // such tables is it worth waiting for the broker to catch up with recent commits; tables fed by a
 // stream lag behind their source anyway.
-func (p *Prepared) readsWritten() bool {
+func (p *Prepared) readsWritableTables() bool {
 	switch {
 	case p.Inner != nil:
-		return p.Inner.readsWritten()
+		return p.Inner.readsWritableTables()
 	case p.Query != nil:
 		return p.Query.Written
 	}

@@ -192,7 +192,7 @@ func (t *TempSpace) Close() {
 // Drop drops a table and its dependent views. Space in the spill file is reclaimed only by Close.
 func (t *TempSpace) Drop(name string) {
 	if x := t.Find(name); x != nil {
-		t.dropReaders(catalog.ObjectID(x.oid))
+		t.dropDependentViews(catalog.ObjectID(x.oid))
 	}
 	t.tables = slices.DeleteFunc(slices.Clone(t.tables), func(x *TempTable) bool { return x.Table.Name == name })
 	t.version++

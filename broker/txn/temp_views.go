@@ -49,15 +49,15 @@ func (t *TempSpace) putView(o *pb.SQLObject) {
 func (t *TempSpace) dropView(id uint32) {
 	t.views = without(t.views, id)
 	t.version++
-	t.dropReaders(id)
+	t.dropDependentViews(id)
 }
 
 func without(views []*pb.SQLObject, id uint32) []*pb.SQLObject {
 	return slices.DeleteFunc(slices.Clone(views), func(o *pb.SQLObject) bool { return o.Id == id })
 }
 
-// dropReaders drops the views that depend on a temporary relation.
-func (t *TempSpace) dropReaders(id uint32) {
+// dropDependentViews drops the views that depend on a temporary relation.
+func (t *TempSpace) dropDependentViews(id uint32) {
 	for _, o := range t.views {
 		if slices.Contains(o.Uses, id) {
 			t.dropView(o.Id)

@@ -133,7 +133,7 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 	if len(data) > api.MaxMessageBytes-1<<16 {
 		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "cannot write %d rows to table %q: their size of %d bytes exceeds the maximum block size", rows.N, t.Name, len(data))
 	}
-	seg, err := w.place(ctx, t, bucket)
+	seg, err := w.ensureWriteSegment(ctx, t, bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -161,10 +161,10 @@ func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.
 	return b, w.send(ctx, t, b, data, seg.Replicas)
 }
 
-// place returns the segment that receives SQL writes to a hash bucket of t. On the table's first
+// ensureWriteSegment returns the segment that receives SQL writes to a hash bucket of t. On the table's first
 // write, it asks the controller to create the write partitions and waits until servers have been
 // assigned to the segment.
-func (w *Writer) place(ctx context.Context, t *schema.Table, bucket schema.Bucket) (*pb.Segment, error) {
+func (w *Writer) ensureWriteSegment(ctx context.Context, t *schema.Table, bucket schema.Bucket) (*pb.Segment, error) {
 	if seg := w.view.State().Tables[t.ID].Bucket(bucket).Segment(); len(seg.GetReplicas()) > 0 {
 		return seg, nil
 	}

@@ -118,7 +118,7 @@ func TestLostServers(t *testing.T) {
 	f("[b]", "[b]", "[b]", "[b]", "[b]")
 }
 
-func TestMovesAreMadeBeforeTheyBreak(t *testing.T) {
+func TestMovesAreMakeBeforeBreak(t *testing.T) {
 	c := newCluster(t, realtime(`,"segmentsConfig":{"replication":2}`), "a", "b", "c")
 	c.sealed(1, []string{"a", "b"})
 	seg := func() *pb.Segment { return c.segment(0) }

@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// runCommits is the number of consecutive commit records that are archived together as one run.
-const runCommits = 4096
+// commitsPerRun is the number of consecutive commit records that are archived together as one run.
+const commitsPerRun = 4096
 
 // RunCommitArchiver archives old temporal commits until ctx is done. It runs on the leader.
 func (c *Collector) RunCommitArchiver(ctx context.Context) {
@@ -35,7 +35,7 @@ func (c *Collector) RunCommitArchiver(ctx context.Context) {
 // key is deterministic, so a retry overwrites the object of an interrupted attempt.
 func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 	for {
-		before, list := c.Cluster.State().CommitLog().OldCommits(min(runCommits, keep), keep)
+		before, list := c.Cluster.State().CommitLog().OldCommits(min(commitsPerRun, keep), keep)
 		if len(list) == 0 {
 			return nil
 		}

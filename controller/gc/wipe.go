@@ -54,7 +54,7 @@ func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 			waiting = append(waiting, "the state in the deep store")
 		}
 	}
-	if next.Total++; deletesOwnerless(st) {
+	if next.Total++; hasPendingOwnerlessFiles(st) {
 		waiting = append(waiting, "the files of deleted backups and tables")
 	}
 	if next.Done = next.Total - uint64(len(waiting)); len(waiting) == 0 {
@@ -90,9 +90,9 @@ func (c *Collector) finishWipe(ctx context.Context, st *state.State, next *pb.Ad
 	return nil
 }
 
-// deletesOwnerless reports whether files of dropped tables or deleted backups are still awaiting
+// hasPendingOwnerlessFiles reports whether files of dropped tables or deleted backups are still awaiting
 // deletion. Purge jobs do not wait for such files.
-func deletesOwnerless(st *state.State) bool {
+func hasPendingOwnerlessFiles(st *state.State) bool {
 	for file := range st.Deleted() {
 		if st.Table(file.TableId) == nil {
 			return true

@@ -42,7 +42,7 @@ func (mgr *Manager) loadView(ctx context.Context, tab *pb.Table, def *schema.Tab
 		}
 		return mgr.loadBatch(ctx, now, def)
 	}
-	marks := mgr.sourceMarks(tab, text)
+	marks := mgr.sourceFingerprint(tab, text)
 	if marks != nil && isCurrentLoad(mgr.Cluster.State(), mgr.Cluster.State().LoadedFiles(tab.Id, marks)) {
 		return nil, nil
 	}
@@ -62,10 +62,10 @@ func (mgr *Manager) loadView(ctx context.Context, tab *pb.Table, def *schema.Tab
 	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Path: path, Format: "json"})
 }
 
-// sourceMarks returns a fingerprint of a view's source tables, in the format of pb.Load.Files. It
+// sourceFingerprint returns a fingerprint of a view's source tables, in the format of pb.Load.Files. It
 // returns nil if changes to a source cannot be detected from the cluster state, as for a table that
 // consumes a stream or for another view.
-func (mgr *Manager) sourceMarks(view *pb.Table, text string) []uint64 {
+func (mgr *Manager) sourceFingerprint(view *pb.Table, text string) []uint64 {
 	names, err := mgr.TableNames(text)
 	if err != nil {
 		return nil

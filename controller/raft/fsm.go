@@ -31,7 +31,7 @@ type fsm struct {
 	log     *slog.Logger
 	mu      sync.Mutex
 	st      *state.State
-	ring    ring
+	ring    changeRing
 	changed chan struct{} // closed and replaced whenever st changes
 	closed  bool
 	stopped error // why the fsm is halted
@@ -67,12 +67,12 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return &state.Result{Index: l.Index, Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
 	next, res := f.st.Apply(l.Index, cmd)
-	f.step(next, func(r *ring) { r.add(l.Index, res.Changes, res.Before) })
+	f.step(next, func(r *changeRing) { r.add(l.Index, res.Changes, res.Before) })
 	return res
 }
 
 // step publishes a new state.
-func (f *fsm) step(next *state.State, keep func(*ring)) {
+func (f *fsm) step(next *state.State, keep func(*changeRing)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.st, f.stopped = next, nil
@@ -167,7 +167,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return err
 	}
 	f.snapshotIndex.Store(st.Index)
-	f.step(st, func(r *ring) { r.reset(st.Index) })
+	f.step(st, func(r *changeRing) { r.reset(st.Index) })
 	// Decoding a snapshot leaves garbage several times the size of the state.
 	debug.FreeOSMemory()
 	return nil

@@ -153,7 +153,7 @@ func testGarbage(t *testing.T) {
 }
 
 func TestRing(t *testing.T) {
-	var r ring
+	var r changeRing
 	change := func(n int) []*pb.Change { return make([]*pb.Change, n) }
 	add := func(index uint64, changes []*pb.Change) { r.add(index, changes, make([]*pb.Segment, len(changes))) }
 	if news, ok := r.since(0); !ok || len(news) != 0 {

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// eventChanges is the maximum number of changes in one watch event. It is exceeded only if a
+	// maxChangesPerEvent is the maximum number of changes in one watch event. It is exceeded only if a
 	// single command made more changes.
-	eventChanges = 512
+	maxChangesPerEvent = 512
 	// batchDelay is how long a watcher batches changes when there are more than fewWatchers, so
 	// that not every command wakes every watcher.
 	batchDelay  = 5 * time.Millisecond
@@ -96,7 +96,7 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	}
 	var changes []*pb.Change
 	for _, e := range news {
-		if len(changes) > 0 && len(changes)+len(e.changes) > eventChanges {
+		if len(changes) > 0 && len(changes)+len(e.changes) > maxChangesPerEvent {
 			if err := w.sendEvent(changes); err != nil {
 				return nil, err
 			}
@@ -123,7 +123,7 @@ func (w *watcher) sendToBroker(st *state.State, changes []*pb.Change) (err error
 	ok := w.of.Broker.SyncTables(st, time.Now(), lingerTime(st), func(c *pb.Change) bool {
 		// Never end an event at a table definition, because the two tables of a hybrid table must
 		// arrive in the same event.
-		if changes = append(changes, c); len(changes) >= eventChanges && c.GetTable() == nil {
+		if changes = append(changes, c); len(changes) >= maxChangesPerEvent && c.GetTable() == nil {
 			err = w.sendEvent(changes)
 			changes = nil
 		}
@@ -160,10 +160,10 @@ func (w *watcher) sendEvent(changes []*pb.Change) error {
 	})
 }
 
-// watchCatchUp is how long this node may take to catch up with a watcher that has already seen a
+// watchCatchUpTimeout is how long this node may take to catch up with a watcher that has already seen a
 // later index, before it rejects the watch. The watcher receives no changes in the meantime, so the
 // limit must let it switch to another controller before its queries time out.
-const watchCatchUp = time.Second
+const watchCatchUpTimeout = time.Second
 
 // watchFrom returns the index at which to start. If the watcher is ahead, a follower waits to catch
 // up. A leader that has applied all commits concludes that the index is from another cluster, and
@@ -172,7 +172,7 @@ func (n *Node) watchFrom(ctx context.Context, from uint64) (uint64, error) {
 	if from <= n.State().Index {
 		return from, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, watchCatchUp)
+	ctx, cancel := context.WithTimeout(ctx, watchCatchUpTimeout)
 	defer cancel()
 	if n.IsLeader() && n.Barrier(ctx) == nil {
 		if from > n.State().Index {
@@ -191,7 +191,7 @@ func sendSnapshot(st *state.State, of watchfilter.Interest, send func(*pb.WatchE
 	var err error
 	of.Entities(st, func(c *pb.Change) bool {
 		ev.Changes = append(ev.Changes, c)
-		if len(ev.Changes) == eventChanges {
+		if len(ev.Changes) == maxChangesPerEvent {
 			err = send(ev)
 			ev = &pb.WatchEvent{Index: st.Index, Snapshot: true, ClusterId: st.ClusterID}
 		}

@@ -226,9 +226,9 @@ func (t *tx) runTask(cmd *pb.Command) (proto.Message, error) {
 func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_TuneInstances:
-		return t.tuneInstances(b.TuneInstances)
+		return t.updateInstances(b.TuneInstances)
 	case *pb.Command_DivideInstances:
-		return t.divideInstances(b.DivideInstances)
+		return t.setInstancePartitions(b.DivideInstances)
 	case *pb.Command_MoveBoundary:
 		return t.moveBoundary(b.MoveBoundary)
 	case *pb.Command_CommitWrites:
@@ -238,7 +238,7 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_UpdateLocks:
 		return t.locks.Update(t.entry(), b.UpdateLocks, t.checkRowsExist)
 	case *pb.Command_KeepWrites:
-		return nil, t.keepWrites(b.KeepWrites)
+		return nil, t.recordPersistedWrites(b.KeepWrites)
 	case *pb.Command_ArchiveCommits:
 		return t.commits.Archive(t.entry(), b.ArchiveCommits)
 	case *pb.Command_PutObject:
@@ -246,7 +246,7 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_DeleteObject:
 		return t.objects.Delete(t.entry(), b.DeleteObject)
 	case *pb.Command_DrawNumbers:
-		return t.drawNumbers(b.DrawNumbers)
+		return t.allocateSequenceValues(b.DrawNumbers)
 	case *pb.Command_RecordUsage:
 		return nil, t.usage.Record(t.entry(), b.RecordUsage)
 	case *pb.Command_RecordAudit:

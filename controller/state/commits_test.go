@@ -169,8 +169,8 @@ func TestTokenOfMixedCommit(t *testing.T) {
 	}
 }
 
-// TestHistoryStays checks that only retired or lost segments of a temporal table can be deleted.
-func TestHistoryStays(t *testing.T) {
+// TestTemporalSegmentsCannotBeDeleted checks that only retired or lost segments of a temporal table can be deleted.
+func TestTemporalSegmentsCannotBeDeleted(t *testing.T) {
 	h := newHistory(t)
 	sealed := &pb.Segment{Name: "old", TableId: h.a, Partition: clusterstate.WritePartition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Rows: 5, Records: 5}
 	merged := &pb.Segment{Name: "merged", TableId: h.a, Partition: clusterstate.WritePartition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Sequence: 1, RetiredMicros: 1}

@@ -100,7 +100,7 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 			if b.Id != d.Segment || b.TimeMicros != t.cmd.TimeMicros {
 				continue
 			}
-			rows, err := clusterstate.ParseDead(d.Rows)
+			rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
 			seg := segmentAt(t.PartitionSegments(tab.Id, schema.Bucket(b.Bucket).Partition()), b.FirstSeq)
 			if err != nil || seg == nil {
 				break // leave the entry unresolved; markDeleted rejects it
@@ -127,7 +127,7 @@ func segmentAt(bucket iter.Seq[*pb.Segment], seq uint64) (found *pb.Segment) {
 func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
 	for _, d := range dead {
 		seg := t.writeSegment(tab.Id, schema.BucketOfSeq(d.firstSeq))
-		rows, err := clusterstate.ParseDead(d.rows.Rows)
+		rows, err := clusterstate.ParseDeleteBitmap(d.rows.Rows)
 		if err != nil || seg == nil {
 			return apierr.Invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
 		}
@@ -139,7 +139,7 @@ func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
 // checkLive parses the bitmap in d, and returns a conflict if any of its rows was deleted after
 // d.Version.
 func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
-	rows, err := clusterstate.ParseDead(d.Rows)
+	rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
 	switch {
 	case err != nil:
 		return nil, apierr.Invalid("segment %s: invalid delete bitmap: %v", seg.Name, err)
@@ -157,7 +157,7 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 		if old.Index <= d.Version {
 			continue // already in the transaction's snapshot
 		}
-		gone, err := clusterstate.ParseDead(old.Rows)
+		gone, err := clusterstate.ParseDeleteBitmap(old.Rows)
 		if err != nil {
 			return nil, err
 		}
@@ -223,7 +223,7 @@ func deadSet(rows *roaring.Bitmap, at *pb.DeadSet) *pb.DeadSet {
 
 // unionOf returns the union of stored bitmaps, which are known to be valid.
 func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
-	out, err := clusterstate.UnionOfDead(sets)
+	out, err := clusterstate.UnionDeleteBitmaps(sets)
 	if err != nil {
 		return roaring.New()
 	}

@@ -30,7 +30,7 @@ func deleteRows(table uint32, segment string, version uint64, rows ...uint32) *p
 // deadIn formats the delete bitmaps of a segment.
 func (m *machine) deadIn(segment string) (out string) {
 	for _, d := range m.st.Segment(segment).Dead {
-		rows, err := clusterstate.ParseDead(d.Rows)
+		rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
 		if err != nil || rows.GetCardinality() != d.Count {
 			m.t.Fatalf("delete bitmap at index %d: %v rows, %v", d.Index, d.Count, err)
 		}

@@ -121,9 +121,9 @@ func TestPastCommit(t *testing.T) {
 	}
 }
 
-// TestEraseKnowsHolds checks that an erasure fails if a legal hold exists that the erasure was not
+// TestEraseFailsOnUncheckedLegalHold checks that an erasure fails if a legal hold exists that the erasure was not
 // checked against, regardless of clock skew.
-func TestEraseKnowsHolds(t *testing.T) {
+func TestEraseFailsOnUncheckedLegalHold(t *testing.T) {
 	h := newHistory(t)
 	h.commit(1, nil, h.writes(h.a, 3, "x"))
 	raw, err := json.Marshal(map[string]any{"hold": clusterstate.Hold{Table: h.a}})

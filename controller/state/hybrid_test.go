@@ -125,8 +125,8 @@ func TestBoundaryGoesWithTheOtherHalf(t *testing.T) {
 	m.rejected(api.ErrNotFound, "t_REALTIME", deleteHalf("t", "REALTIME"))
 }
 
-// TestMarksGoWithTheOtherHalf checks that dropping the OFFLINE table resets the task watermarks.
-func TestMarksGoWithTheOtherHalf(t *testing.T) {
+// TestDroppingOfflineTableResetsWatermarks checks that dropping the OFFLINE table resets the task watermarks.
+func TestDroppingOfflineTableResetsWatermarks(t *testing.T) {
 	m, _, real := hybrid(t)
 	m.must(&pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: real, Type: "T", Value: "5"}}})
 	m.must(deleteHalf("t", "OFFLINE"))

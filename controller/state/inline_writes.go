@@ -14,8 +14,8 @@ import (
 // of two. Servers later write them to files and report that, and the state then drops the data.
 // Brokers stop inlining while too much is pending (clusterstate.MaxInlineTableBytes).
 
-// keepWrites records which inline rows a server has persisted. It is idempotent.
-func (t *tx) keepWrites(k *pb.KeepWrites) error {
+// recordPersistedWrites records which inline rows a server has persisted. It is idempotent.
+func (t *tx) recordPersistedWrites(k *pb.KeepWrites) error {
 	for _, in := range k.Kept {
 		p := t.Partition(in.TableId, schema.BucketOfSeq(in.Below).Partition())
 		if p.GetHeldBytes() == 0 {

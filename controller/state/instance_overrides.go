@@ -20,8 +20,8 @@ func keepOverrides(next, old *pb.Instance) {
 	}
 }
 
-// tuneInstances sets the tags, pool, and draining and removed flags of instances.
-func (t *tx) tuneInstances(c *pb.TuneInstances) (proto.Message, error) {
+// updateInstances sets the tags, pool, and draining and removed flags of instances.
+func (t *tx) updateInstances(c *pb.TuneInstances) (proto.Message, error) {
 	for _, one := range c.Instances {
 		if err := t.tuneInstance(one); err != nil {
 			return nil, err
@@ -54,9 +54,9 @@ func (t *tx) tuneInstance(c *pb.TuneInstance) error {
 	return nil
 }
 
-// divideInstances replaces a table's instance partitions (its assignment of servers to replica
+// setInstancePartitions replaces a table's instance partitions (its assignment of servers to replica
 // groups) for the given placement classes.
-func (t *tx) divideInstances(c *pb.DivideInstances) (proto.Message, error) {
+func (t *tx) setInstancePartitions(c *pb.DivideInstances) (proto.Message, error) {
 	old := t.Table(c.TableId)
 	if old == nil {
 		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)

@@ -114,7 +114,7 @@ func (s *State) WithSecrets(f func(string) string) *State {
 // assigned.
 func (s *State) ForNewCluster(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
-	t.succeed(clusterID)
+	t.prepareSuccessor(clusterID)
 	t.instances = sortedmap.Map[*pb.Instance]{}
 	// Without this setting, servers of an earlier cluster cannot join with their existing data.
 	t.settings.Delete(clusterstate.SettingRecoveredFrom)

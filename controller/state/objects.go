@@ -77,8 +77,8 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	return next, nil
 }
 
-// drawNumbers allocates sequence values. Watchers are not notified.
-func (t *tx) drawNumbers(c *pb.DrawNumbers) (proto.Message, error) {
+// allocateSequenceValues allocates sequence values. Watchers are not notified.
+func (t *tx) allocateSequenceValues(c *pb.DrawNumbers) (proto.Message, error) {
 	if c.ObjectId == 0 { // reserve an object ID for an open transaction
 		t.nextTableID++
 		return &pb.SQLObject{Id: t.nextTableID - 1}, nil

@@ -22,8 +22,8 @@ func (t *tx) renameCluster(clusterID string) {
 	t.ClusterID = clusterID
 }
 
-// succeed prepares the state for a new cluster whose servers start with empty disks.
-func (t *tx) succeed(clusterID string) {
+// prepareSuccessor prepares the state for a new cluster whose servers start with empty disks.
+func (t *tx) prepareSuccessor(clusterID string) {
 	t.renameCluster(clusterID)
 	// A new server can have the ID of an old one, and must not be credited with its block files.
 	for tab := range t.Tables() {

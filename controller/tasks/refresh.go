@@ -73,7 +73,7 @@ func borrowedKey(seg *pb.Segment, e schema.Encryption) bool {
 func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []Subtask) {
 	for i, seg := range segs {
 		n := len(out)
-		if n == 0 || ofOtherSource(segs[i-1], seg) || len(out[n-1].Replaces) == maxRewriteInputs || out[n-1].Bytes+seg.Bytes > rewriteBytes {
+		if n == 0 || haveDifferentSources(segs[i-1], seg) || len(out[n-1].Replaces) == maxRewriteInputs || out[n-1].Bytes+seg.Bytes > rewriteBytes {
 			out = append(out, Subtask{Table: table, Settings: settings})
 			n++
 		}
@@ -83,9 +83,9 @@ func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []
 	return out
 }
 
-// ofOtherSource reports whether segments a and b are in different partitions, at least one of which
+// haveDifferentSources reports whether segments a and b are in different partitions, at least one of which
 // holds SQL writes or batch loads instead of stream records.
-func ofOtherSource(a, b *pb.Segment) bool {
+func haveDifferentSources(a, b *pb.Segment) bool {
 	return a.Partition != b.Partition && max(a.Partition, b.Partition) >= clusterstate.WritePartition
 }
 

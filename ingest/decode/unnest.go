@@ -165,11 +165,11 @@ func (l *level) rowsIn(from int, below []uint32) []uint32 {
 	return sums
 }
 
-// The values that unnesting repeats for one record may use at most maxRepeated + repeatedTimes ×
+// The values that unnesting repeats for one record may use at most repeatedBytesAllowance + maxRepeatFactor ×
 // (record size) bytes.
 const (
-	maxRepeated   = 16 << 20
-	repeatedTimes = 16
+	repeatedBytesAllowance = 16 << 20
+	maxRepeatFactor        = 16
 )
 
 // checkExpansion returns a rejection reason if unnesting the last record would use too much memory,
@@ -177,7 +177,7 @@ const (
 func (d *jsonDecoder) checkExpansion(record int) string {
 	last := len(d.levels) - 1
 	rows := d.levels[last]
-	limit := maxRepeated + repeatedTimes*record
+	limit := repeatedBytesAllowance + maxRepeatFactor*record
 	if last == 0 || (rows.row-rows.mark)*(record+8*len(d.targets)) <= limit {
 		return ""
 	}

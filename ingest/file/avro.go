@@ -280,7 +280,7 @@ func (r *avroReader) next() (*column.Batch, error) {
 			}
 		}
 		r.rows.row++
-		if err := r.record(r.root, &r.plan, 0); err != nil {
+		if err := r.readRecord(r.root, &r.plan, 0); err != nil {
 			return nil, err
 		}
 		if err := r.fillMissing(); err != nil {
@@ -350,13 +350,13 @@ func (r *avroReader) unpack(b []byte) ([]byte, error) {
 		if err := r.memory.Reserve(filemem.Page, limit); err != nil {
 			return nil, err
 		}
-		if out, err := r.unpackWithin(b, limit); !errors.Is(err, fileerr.ErrTooLarge) || limit == r.in.recordLimit() {
+		if out, err := r.decompressWithin(b, limit); !errors.Is(err, fileerr.ErrTooLarge) || limit == r.in.recordLimit() {
 			return out, err
 		}
 	}
 }
 
-func (r *avroReader) unpackWithin(b []byte, limit int) ([]byte, error) {
+func (r *avroReader) decompressWithin(b []byte, limit int) ([]byte, error) {
 	switch r.codec {
 	case "deflate":
 		out, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), int64(limit)+1))
@@ -407,8 +407,8 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 	return out, nil
 }
 
-// record decodes one Avro record and appends its values to the table fields that n maps them to.
-func (r *avroReader) record(t *avroschema.Type, n *avroNode, depth int) error {
+// readRecord decodes one Avro record and appends its values to the table fields that n maps them to.
+func (r *avroReader) readRecord(t *avroschema.Type, n *avroNode, depth int) error {
 	for i := range t.Fields {
 		kid := n.children[t.Fields[i].Name]
 		if kid == nil { // a field of another union branch
@@ -447,7 +447,7 @@ func (r *avroReader) value(t *avroschema.Type, n *avroNode, depth int) error {
 		r.block = before // rewind for the other fields that read the value
 	}
 	if inside {
-		return r.record(t, n, depth)
+		return r.readRecord(t, n, depth)
 	}
 	if err := r.block.Skip(t, depth); err != nil {
 		return fileerr.Corrupt(err)

@@ -68,7 +68,7 @@ func find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
 	f := &finder{opt: opt, seen: map[string]bool{}}
 	for _, p := range paths {
 		before := len(f.list)
-		if err := f.path(ctx, p, true); err != nil {
+		if err := f.addPath(ctx, p, true); err != nil {
 			return nil, err
 		}
 		if len(f.list) == before && !f.seen[p] {
@@ -127,11 +127,11 @@ func (f *finder) skipArchives(from int) {
 	f.list = f.list[:from+len(kept)]
 }
 
-// path adds the inputs that the path or glob p matches. If named is true, a file of unknown format
+// addPath adds the inputs that the path or glob p matches. If named is true, a file of unknown format
 // is an error instead of being skipped.
-func (f *finder) path(ctx context.Context, p string, named bool) error {
+func (f *finder) addPath(ctx context.Context, p string, named bool) error {
 	if strings.HasPrefix(p, "s3://") {
-		return f.bucket(ctx, p)
+		return f.addS3(ctx, p)
 	}
 	st, err := os.Stat(p)
 	switch {
@@ -150,7 +150,7 @@ func (f *finder) path(ctx context.Context, p string, named bool) error {
 		if hiddenMatch(filepath.ToSlash(p), filepath.ToSlash(n)) {
 			continue
 		}
-		if err := f.path(ctx, n, !anyDepth(p)); err != nil {
+		if err := f.addPath(ctx, n, !anyDepth(p)); err != nil {
 			return err
 		}
 	}
@@ -249,8 +249,8 @@ func (f *finder) add(in Input, named bool) error {
 	return nil
 }
 
-// bucket adds the S3 objects that uri matches. The URI can be a single key, a glob or a prefix.
-func (f *finder) bucket(ctx context.Context, uri string) error {
+// addS3 adds the S3 objects that uri matches. The URI can be a single key, a glob or a prefix.
+func (f *finder) addS3(ctx context.Context, uri string) error {
 	base, key, err := splitURI(uri)
 	if err != nil {
 		return err

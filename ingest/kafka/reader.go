@@ -207,14 +207,14 @@ func (r *reader) awaitTopic(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err := r.retryPause(ctx, err); err != nil {
+		if err := r.backOff(ctx, err); err != nil {
 			return err
 		}
 	}
 }
 
-// retryPause reports an error and sleeps with exponential backoff.
-func (r *reader) retryPause(ctx context.Context, fault error) error {
+// backOff reports an error and sleeps with exponential backoff.
+func (r *reader) backOff(ctx context.Context, fault error) error {
 	attempt := r.report(fault)
 	return retry.Wait(ctx, retry.Delay(attempt, 50*time.Millisecond, maxBackoff))
 }
@@ -236,7 +236,7 @@ func (r *reader) recover(ctx context.Context, err error) error {
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return r.outOfRange(ctx)
 	}
-	if err := r.retryPause(ctx, err); err != nil {
+	if err := r.backOff(ctx, err); err != nil {
 		return err
 	}
 	if kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicID) {

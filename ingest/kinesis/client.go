@@ -82,16 +82,16 @@ func (c *client) close() {
 	c.pushes.CloseIdleConnections()
 }
 
-// done records a finished API call in the usage meter and converts its error to an actionable
+// recordCall records a finished API call in the usage meter and converts its error to an actionable
 // message.
-func (c *client) done(err error, resource string) error {
+func (c *client) recordCall(err error, resource string) error {
 	c.meter.called(isThrottle(err))
 	return awsconf.Explain(err, resource)
 }
 
 func (c *client) describeStreamSummary(ctx context.Context) (*types.StreamDescriptionSummary, error) {
 	out, err := c.api.DescribeStreamSummary(ctx, &kinesis.DescribeStreamSummaryInput{StreamName: c.byName, StreamARN: c.byARN})
-	if err = c.done(err, c.name); err != nil {
+	if err = c.recordCall(err, c.name); err != nil {
 		return nil, err
 	}
 	return out.StreamDescriptionSummary, nil
@@ -102,7 +102,7 @@ func (c *client) listShards(ctx context.Context) ([]types.Shard, error) {
 	in := &kinesis.ListShardsInput{StreamName: c.byName, StreamARN: c.byARN}
 	for {
 		page, err := c.api.ListShards(ctx, in)
-		if err = c.done(err, c.name); err != nil {
+		if err = c.recordCall(err, c.name); err != nil {
 			return nil, err
 		}
 		out = append(out, page.Shards...)
@@ -117,7 +117,7 @@ func (c *client) getShardIterator(ctx context.Context, shard string, at position
 	start := at.start()
 	out, err := c.api.GetShardIterator(ctx, &kinesis.GetShardIteratorInput{StreamName: c.byName, StreamARN: c.byARN, ShardId: &shard,
 		ShardIteratorType: start.Type, StartingSequenceNumber: start.SequenceNumber, Timestamp: start.Timestamp})
-	if err = c.done(err, c.name); err != nil {
+	if err = c.recordCall(err, c.name); err != nil {
 		return nil, err
 	}
 	return out.ShardIterator, nil
@@ -125,7 +125,7 @@ func (c *client) getShardIterator(ctx context.Context, shard string, at position
 
 func (c *client) getRecords(ctx context.Context, iterator *string, limit int32) (*kinesis.GetRecordsOutput, error) {
 	out, err := c.api.GetRecords(ctx, &kinesis.GetRecordsInput{StreamARN: c.byARN, ShardIterator: iterator, Limit: &limit})
-	if err = c.done(err, c.name); err != nil {
+	if err = c.recordCall(err, c.name); err != nil {
 		return nil, err
 	}
 	c.meter.polled(sizeOf(out.Records))
@@ -134,7 +134,7 @@ func (c *client) getRecords(ctx context.Context, iterator *string, limit int32) 
 
 func (c *client) describeStreamConsumer(ctx context.Context, streamARN, name string) (*types.ConsumerDescription, error) {
 	out, err := c.api.DescribeStreamConsumer(ctx, &kinesis.DescribeStreamConsumerInput{StreamARN: &streamARN, ConsumerName: &name})
-	if err = c.done(err, streamARN+"/consumer/"+name+":*"); err != nil {
+	if err = c.recordCall(err, streamARN+"/consumer/"+name+":*"); err != nil {
 		return nil, err
 	}
 	return out.ConsumerDescription, nil
@@ -142,12 +142,12 @@ func (c *client) describeStreamConsumer(ctx context.Context, streamARN, name str
 
 func (c *client) registerStreamConsumer(ctx context.Context, streamARN, name string) error {
 	_, err := c.api.RegisterStreamConsumer(ctx, &kinesis.RegisterStreamConsumerInput{StreamARN: &streamARN, ConsumerName: &name})
-	return c.done(err, streamARN)
+	return c.recordCall(err, streamARN)
 }
 
 func (c *client) deregisterStreamConsumer(ctx context.Context, streamARN, name string) error {
 	_, err := c.api.DeregisterStreamConsumer(ctx, &kinesis.DeregisterStreamConsumerInput{StreamARN: &streamARN, ConsumerName: &name})
-	return c.done(err, streamARN+"/consumer/"+name+":*")
+	return c.recordCall(err, streamARN+"/consumer/"+name+":*")
 }
 
 // subscribeToShard opens an event stream, which the caller must close.
@@ -162,7 +162,7 @@ func (c *client) subscribeToShard(ctx context.Context, consumerARN, shard string
 			k.Protocol = noInitialResponse{k.Protocol}
 		}
 	})
-	if err = c.done(err, consumerARN); err != nil {
+	if err = c.recordCall(err, consumerARN); err != nil {
 		return nil, err
 	}
 	return out.GetStream(), nil

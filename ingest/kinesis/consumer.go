@@ -33,8 +33,8 @@ type consumer struct {
 	fanOuts map[string]*fanOut // by shard
 }
 
-// searchEvery is how long a failed consumer lookup is cached.
-const searchEvery = 2 * time.Second
+// lookupRetryInterval is how long a failed consumer lookup is cached.
+const lookupRetryInterval = 2 * time.Second
 
 // errNotActive is returned while Kinesis is creating the consumer, which takes seconds.
 var errNotActive = errors.New("the consumer is not active yet")
@@ -70,7 +70,7 @@ func (c *consumer) find(ctx context.Context, identity string) (string, error) {
 		return "", err
 	}
 	defer c.lock.unlock()
-	if c.identity == identity && (c.arn != "" || time.Since(c.searched) < searchEvery) {
+	if c.identity == identity && (c.arn != "" || time.Since(c.searched) < lookupRetryInterval) {
 		return c.arn, c.err
 	}
 	found, err := c.search(ctx, identity)

@@ -52,8 +52,8 @@ const (
 )
 
 var (
-	errTaken = errors.New("another server holds this consumer's subscription")
-	errEnded = errors.New("the subscription ended prematurely")
+	errTakenOver = errors.New("another server holds this consumer's subscription")
+	errEnded     = errors.New("the subscription ended prematurely")
 )
 
 // join returns a cursor that covers all records after at, or nil if the reader must poll for now.
@@ -127,7 +127,7 @@ func (t *fanOut) mayRenew(lasted time.Duration) error {
 	switch {
 	case t.short > 1:
 		t.short = 0
-		return errTaken
+		return errTakenOver
 	case time.Now().Before(t.notBefore):
 		return errEnded
 	}
@@ -167,7 +167,7 @@ func streamError(err error, consumerARN string) error {
 	case err == nil:
 		return nil
 	case hasCode(err, codeInUse):
-		return errTaken
+		return errTakenOver
 	}
 	return awsconf.Explain(&smithy.OperationError{ServiceID: kinesis.ServiceID, OperationName: "SubscribeToShard", Err: err}, consumerARN)
 }
@@ -214,14 +214,14 @@ func (t *fanOut) end(s *subscription, err error) {
 	switch {
 	case err == nil:
 		return
-	case errors.Is(err, errTaken):
+	case errors.Is(err, errTakenOver):
 		wait = yieldFor + rand.N(yieldFor/5)
 	case hasCode(err, codeInUse):
 		// Retry soon, because the conflicting subscription may be this server's own from before a
 		// restart.
-		err, wait = errTaken, subscribeEvery
+		err, wait = errTakenOver, subscribeEvery
 	case errors.Is(err, errNotActive), errors.Is(err, errEnded):
-		wait = searchEvery
+		wait = lookupRetryInterval
 	default:
 		t.failures++
 		// Skip the shortest delays, because Kinesis allows only one SubscribeToShard call per

@@ -37,7 +37,7 @@ func (h *Hub) Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.
 		return nil, nil, err
 	}
 	s := newSource(h, events, opt)
-	if s.stream, err = h.enter(ctx, opt, s); err != nil {
+	if s.stream, err = h.register(ctx, opt, s); err != nil {
 		return nil, nil, err
 	}
 	// Outside a cluster there is no default fan-out consumer, so that previewing a stream leaves no
@@ -112,8 +112,8 @@ func (h *Hub) Usage() []ingest.Usage {
 	return out
 }
 
-// enter registers s with its shared stream, creating the stream if necessary.
-func (h *Hub) enter(ctx context.Context, opt options, s *Source) (*stream, error) {
+// register registers s with its shared stream, creating the stream if necessary.
+func (h *Hub) register(ctx context.Context, opt options, s *Source) (*stream, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	st := h.streams[opt.access]
@@ -129,8 +129,8 @@ func (h *Hub) enter(ctx context.Context, opt options, s *Source) (*stream, error
 	return st, nil
 }
 
-// leave unregisters s and closes its stream if no other source uses it.
-func (h *Hub) leave(s *Source) {
+// unregister unregisters s and closes its stream if no other source uses it.
+func (h *Hub) unregister(s *Source) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if s.stream.leave(s) {

@@ -56,7 +56,7 @@ func newSource(h *Hub, events ingest.Events, opt options) *Source {
 
 // Close releases the source. Close its readers first.
 func (s *Source) Close() error {
-	s.hub.leave(s)
+	s.hub.unregister(s)
 	return nil
 }
 

@@ -140,14 +140,14 @@ func (p *poller) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 
 const (
 	minPause = 100 * time.Millisecond
-	// maxPause caps the retry backoff. It is short so that a persistent error is reported
+	// maxBackoff caps the retry backoff. It is short so that a persistent error is reported
 	// continuously.
-	maxPause = 4 * time.Second
+	maxBackoff = 4 * time.Second
 )
 
 // backoff returns an exponential delay with jitter, so that shards do not retry in lockstep.
 func backoff(attempt int) time.Duration {
-	d := retry.Delay(attempt-1, minPause, maxPause)
+	d := retry.Delay(attempt-1, minPause, maxBackoff)
 	return d*3/4 + rand.N(d/2)
 }
 

@@ -13,8 +13,8 @@ type Past struct {
 	// Cut maps each partition whose segments may contain later rows to the first sequence number to
 	// exclude.
 	Cut map[uint32]uint64
-	// Dead is the log index of the last delete at or before the requested index, or 0.
-	Dead uint64
+	// DeleteIndex is the log index of the last delete at or before the requested index, or 0.
+	DeleteIndex uint64
 }
 
 // History returns the oldest readable point of the table, or nil if nothing has expired.
@@ -37,7 +37,7 @@ func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 		}
 		for _, d := range seg.Dead {
 			if d.Index <= index {
-				p.Dead = max(p.Dead, d.Index)
+				p.DeleteIndex = max(p.DeleteIndex, d.Index)
 			}
 		}
 		if end, ok := ends[seg.Partition]; ok && seg.Load == 0 && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.FirstSeq+clusterstate.SeqCount(seg) > end) {

@@ -37,8 +37,8 @@ func TestAsOf(t *testing.T) {
 			names = append(names, s.Name)
 		}
 		slices.Sort(names)
-		if got := fmt.Sprint(names); got != want || fmt.Sprint(p.Cut) != cut || p.Dead != dead {
-			t.Errorf("as of entry %d and row %d there are %s, cut at %v, with dead rows of %d", index, rows, got, p.Cut, p.Dead)
+		if got := fmt.Sprint(names); got != want || fmt.Sprint(p.Cut) != cut || p.DeleteIndex != dead {
+			t.Errorf("as of entry %d and row %d there are %s, cut at %v, with dead rows of %d", index, rows, got, p.Cut, p.DeleteIndex)
 		}
 	}
 	f(10, 70, "[a]", "map[1:70]", 0)

@@ -5,10 +5,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// NameShared fixes up the metadata of a newly opened segment file. If seg reuses the file of
-// another segment (seg.FileOf), the file contains that segment's name and table ID, and NameShared
+// RelabelSharedFile fixes up the metadata of a newly opened segment file. If seg reuses the file of
+// another segment (seg.FileOf), the file contains that segment's name and table ID, and RelabelSharedFile
 // replaces them with seg's.
-func NameShared(m *segment.Metadata, seg *pb.Segment) {
+func RelabelSharedFile(m *segment.Metadata, seg *pb.Segment) {
 	if seg.FileOf != "" && m.Name == seg.FileOf {
 		m.Name, m.TableID = seg.Name, seg.TableId
 	}

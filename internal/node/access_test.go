@@ -40,11 +40,11 @@ var openAtController = map[string]bool{"GET /pinot-controller/admin": true, "GET
 
 var pathParam = regexp.MustCompile(`\{\w+\}`)
 
-// TestNothingWithoutCredentials checks authentication on every route of every role.
-func TestNothingWithoutCredentials(t *testing.T) {
+// TestAllRoutesRequireCredentials checks authentication on every route of every role.
+func TestAllRoutesRequireCredentials(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	var doc struct {
 		Paths map[string]map[string]any
 	}
@@ -99,7 +99,7 @@ func TestNothingWithoutCredentials(t *testing.T) {
 
 func TestProtectedMetrics(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, func(c *Config) { c.ProtectMetrics = true })
+	n := startSecuredNode(t, func(c *Config) { c.ProtectMetrics = true })
 	for _, flag := range httpFlags {
 		if status, _ := ask(t, n, flag, "GET /metrics", func(*http.Request) {}); status != 401 {
 			t.Errorf("metrics of %s: %d", flag, status)
@@ -110,8 +110,8 @@ func TestProtectedMetrics(t *testing.T) {
 	}
 }
 
-// TestRolesProveTheSecret calls the internal APIs without the correct cluster secret.
-func TestRolesProveTheSecret(t *testing.T) {
+// TestInternalAPIsRequireClusterSecret calls the internal APIs without the correct cluster secret.
+func TestInternalAPIsRequireClusterSecret(t *testing.T) {
 	n := sharedNode(t)
 	for _, secret := range []string{"", "guess"} {
 		c, err := api.Dial([]string{n.Addr("controller-grpc-addr")}, secret)
@@ -133,7 +133,7 @@ func TestRolesProveTheSecret(t *testing.T) {
 // clients. It asserts a deadline, so it does not run in parallel.
 func TestSilentConnections(t *testing.T) {
 	testutil.Slow(t)
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	for _, flag := range []string{"pg-addr", "controller-addr", "broker-addr", "controller-grpc-addr", "raft-addr"} {
 		for range 700 {
 			c, err := net.Dial("tcp", n.Addr(flag))
@@ -199,7 +199,7 @@ func TestStreamSecretsStaySecret(t *testing.T) {
 	const password = "hunter2-of-the-stream"
 	t.Setenv("KAFKA_TEST_PASSWORD", password)
 	var log syncBuffer
-	n := guarded(t, func(c *Config) {
+	n := startSecuredNode(t, func(c *Config) {
 		c.SecretEnv = []string{"KAFKA_"}
 		c.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})

@@ -211,7 +211,7 @@ func (c *copied) checkComplete(seq uint64) error {
 	return nil
 }
 
-func TestAuditIsSentOn(t *testing.T) {
+func TestAuditLogExport(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	s3 := s3test.Start(t, "logs")

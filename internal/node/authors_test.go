@@ -29,7 +29,7 @@ type accessFixture struct {
 func newAccessFixture(t *testing.T, change func(*Config)) *accessFixture {
 	testutil.Slow(t)
 	t.Parallel()
-	f := &accessFixture{T: t, n: guarded(t, change)}
+	f := &accessFixture{T: t, n: startSecuredNode(t, change)}
 	f.admin = login(t, f.n, "admin")
 	f.eve = f.newUser("eve", "")
 	run(t, f.admin, "CREATE SCHEMA AUTHORIZATION eve", "CREATE TABLE vault AS SELECT 4711 AS pin, 'a' AS tenant")

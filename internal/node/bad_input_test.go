@@ -26,5 +26,5 @@ func TestWideRecords(t *testing.T) {
 	c.eventually("SELECT sum(id) FROM wide", 3700)
 	c.eventually("SELECT count(*) FROM wide WHERE id = 100 AND s IS NULL", 1)
 	c.eventually(`SELECT count(*) FROM system.ingestion_errors WHERE offset_text = '9'`, 1)
-	c.audited("wide")
+	c.checkAudit("wide")
 }

@@ -12,7 +12,7 @@ import (
 func TestWritesToBuckets(t *testing.T) {
 	t.Parallel()
 	deep := "file://" + t.TempDir()
-	n := guarded(t, func(cfg *Config) { cfg.DeepStore = deep })
+	n := startSecuredNode(t, func(cfg *Config) { cfg.DeepStore = deep })
 	cfg := testConfig(t)
 	requirePassword(&cfg)
 	cfg.DeepStore, cfg.Controllers = deep, []string{n.Addr("controller-grpc-addr")}

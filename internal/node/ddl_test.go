@@ -45,7 +45,7 @@ func answer(conn *pgx.Conn, sql string) string {
 // results.
 func TestDefinitions(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	files, err := filepath.Glob("testdata/ddl/*.sql")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)

@@ -185,9 +185,9 @@ func TestEncryptedProcess(t *testing.T) {
 // replacedLater matches the plaintext files that are eventually replaced instead of being re-encrypted.
 var replacedLater = regexp.MustCompile(`^(controller/|deep-store/state/|server/blocks/|server/hot-columns.json)`)
 
-// TestEncryptedProcessFromClear enables encryption on a cluster with data, and then rotates the
+// TestEncryptedProcessFromPlaintext enables encryption on a cluster with data, and then rotates the
 // key.
-func TestEncryptedProcessFromClear(t *testing.T) {
+func TestEncryptedProcessFromPlaintext(t *testing.T) {
 	keys := t.TempDir()
 	for _, name := range []string{"a", "b"} {
 		if err := os.WriteFile(filepath.Join(keys, name), bytes.Repeat([]byte(name), 64), 0o600); err != nil {

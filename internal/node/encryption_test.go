@@ -270,7 +270,7 @@ func TestNoEncryption(t *testing.T) {
 func TestEncryptionRoles(t *testing.T) {
 	t.Parallel()
 	fake := keyfake.Start(t, "cluster", "k")
-	n := guarded(t, func(cfg *Config) {
+	n := startSecuredNode(t, func(cfg *Config) {
 		cfg.Encryption.Config = keyring.Config{ClusterKey: "aws-kms:cluster", KMSEndpoint: fake.URL}
 	})
 	run(t, login(t, n, "admin"), "CREATE TABLE t (a int)", "CREATE USER op PASSWORD '"+testPassword+"'", "CREATE USER keeper PASSWORD '"+testPassword+"'",

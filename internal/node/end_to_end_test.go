@@ -84,7 +84,7 @@ func TestStreamToSQLAcrossRestart(t *testing.T) {
 		durableRows = "SELECT count(*), sum(rows) FROM system.segments WHERE state = 'DURABLE'"
 	)
 	stream := newOrderStream(t)
-	c := &batchCluster{Node: guarded(t, nil), t: t}
+	c := &batchCluster{Node: startSecuredNode(t, nil), t: t}
 	deepStore := filepath.Join(c.cfg.DataDir, "deep-store")
 	conn := c.connect()
 	expect := func(sql, want string) {
@@ -159,5 +159,5 @@ func TestStreamToSQLAcrossRestart(t *testing.T) {
 	expectFiles(4)
 	expect(totals, of600)
 	expect("SELECT count(*) FROM system.ingestion_gaps", "0")
-	c.audited("orders")
+	c.checkAudit("orders")
 }

@@ -65,7 +65,7 @@ func TestFormatsOverKafka(t *testing.T) {
 	refused := func(name string, n int64) {
 		t.Helper()
 		c.eventually("SELECT count(*) FROM system.ingestion_errors WHERE table_name LIKE '"+name+"%'", n)
-		c.audited(name)
+		c.checkAudit(name)
 	}
 	framed := func(id uint32) []byte { return binary.BigEndian.AppendUint32([]byte{0}, id) }
 	registered := fmt.Sprintf(`"stream.kafka.decoder.prop.schema.registry.rest.url" = '%s'`, registry.URL)

@@ -115,8 +115,8 @@ func restart(t *testing.T, n *Node) *Node {
 	return start(t, n.cfg)
 }
 
-// guarded starts all roles with a password and a cluster secret, and waits until they are ready.
-func guarded(t testing.TB, change func(*Config)) *Node {
+// startSecuredNode starts all roles with a password and a cluster secret, and waits until they are ready.
+func startSecuredNode(t testing.TB, change func(*Config)) *Node {
 	t.Helper()
 	cfg := testConfig(t)
 	requirePassword(&cfg)

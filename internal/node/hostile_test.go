@@ -30,12 +30,12 @@ var bodies = []string{
 
 const oddQuery = "?type=%00&sql=select&queryOptions=x&timeout=x&crc=zz&segments=-1&override=5&verbose=%FF&size=x&jobId=..%2F.."
 
-// TestAnswersToNonsense sends malformed requests to every route as admin, and expects readable
+// TestMalformedRequests sends malformed requests to every route as admin, and expects readable
 // errors.
-func TestAnswersToNonsense(t *testing.T) {
+func TestMalformedRequests(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	admin := func(r *http.Request) { r.SetBasicAuth("admin", testPassword) }
 	var doc struct {
 		Paths map[string]map[string]any
@@ -67,11 +67,11 @@ func TestAnswersToNonsense(t *testing.T) {
 	f("server-http-addr", "GET /segments/x/%2e%2e%2fx", "")
 }
 
-// TestHostileStarts sends garbage to every port. The process must survive and leak no internals.
-func TestHostileStarts(t *testing.T) {
+// TestGarbageOnEveryPort sends garbage to every port. The process must survive and leak no internals.
+func TestGarbageOnEveryPort(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	rng := rand.New(rand.NewPCG(1, 2))
 	startup := func(code uint32, text string) string {
 		b := binary.BigEndian.AppendUint32(nil, uint32(len(text)+8))

@@ -40,7 +40,7 @@ func (r rowsRequest) expect(t *testing.T, n *Node, want ...string) {
 
 func TestHTTPIngestion(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	conn := login(t, n, "admin")
 	expect := func(sql, want string) {
 		t.Helper()
@@ -107,7 +107,7 @@ func TestHTTPIngestion(t *testing.T) {
 
 func TestHTTPIngestionIdempotency(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	script(t, login(t, n, "admin"), "CREATE TABLE plain (id int)", "CREATE TABLE keyed (id int PRIMARY KEY)",
 		"CREATE TABLE upserted (id int PRIMARY KEY, vf date) WITH (mode = upsert)", "CREATE TABLE deduped (id int PRIMARY KEY) WITH (mode = dedup)",
 		"CREATE TABLE versioned (id int, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING")

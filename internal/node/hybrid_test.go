@@ -155,7 +155,7 @@ func TestHybridTableIndexes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer kafka.Close()
-	c := &batchCluster{Node: guarded(t, nil), t: t}
+	c := &batchCluster{Node: startSecuredNode(t, nil), t: t}
 	admin, broker := c.connect(), kafka.ListenAddrs()[0]
 	scripted(t, admin, "CREATE ROLE analyst")
 	for _, order := range [][2]string{
@@ -192,7 +192,7 @@ func TestHybridTableNeedsSealedWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer kafka.Close()
-	c := &batchCluster{Node: guarded(t, nil), t: t}
+	c := &batchCluster{Node: startSecuredNode(t, nil), t: t}
 	admin, realtime := c.connect(), fmt.Appendf(nil, salesStream, kafka.ListenAddrs()[0])
 	scripted(t, admin, "CREATE TABLE sales (city text, shop text, ts timestamp) WITH (time_column = ts)")
 	scripted(t, admin, "INSERT INTO sales VALUES ('a', 'b', '2024-01-01')")

@@ -29,7 +29,7 @@ type authCluster struct {
 	nodes     map[string]*Node
 }
 
-func newVouched(t *testing.T) *authCluster {
+func newAuthCluster(t *testing.T) *authCluster {
 	v := &authCluster{pki: newPKI(t),
 		issuer: identitytest.NewIssuer(t, identitytest.Claims{"preferred_username": "admin", "groups": []string{"sales"}, "org": "acme"}),
 		directory: identitytest.NewDirectory(t, map[string]identitytest.Entry{
@@ -117,10 +117,10 @@ const (
 	whoAmIJSON = `{"sql":"` + whoAmI + `"}`
 )
 
-func TestWaysToLogIn(t *testing.T) {
+func TestAuthenticationMethods(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	v := newVouched(t)
+	v := newAuthCluster(t)
 	t.Run("OIDC", v.checkOIDC)
 	t.Run("LDAP", v.checkLDAP)
 	t.Run("certificates", v.checkCertificates)
@@ -150,8 +150,8 @@ func (v *authCluster) checkLDAP(t *testing.T) {
 	v.call(t, basicLogin("eve", "listed"), "POST /sql", whoAmIJSON, "I am ldap:eve.")
 	v.wire(t, v.pgURL("eve", "listed", ""), whoAmI, "I am ldap:eve.")
 	v.wire(t, v.pgURL("eve", "guessed", ""), whoAmI, "28P01")
-	v.directory.Away.Store(true)
-	defer v.directory.Away.Store(false)
+	v.directory.Unavailable.Store(true)
+	defer v.directory.Unavailable.Store(false)
 	v.call(t, basicLogin("eve", "guessed"), "GET /v1/session", "", "503")
 	v.wire(t, v.pgURL("eve", "guessed", ""), whoAmI, "08006")
 	v.wire(t, v.pgURL("admin", testPassword, ""), whoAmI, "I am admin.")

@@ -43,9 +43,9 @@ func topicsOf(t *testing.T, names ...string) (string, func(...*kgo.Record)) {
 	}
 }
 
-// audited runs the ingestion audit of a table, and fails the test if it reports errors or rows that
+// checkAudit runs the ingestion audit of a table, and fails the test if it reports errors or rows that
 // are unaccounted for.
-func (c *batchCluster) audited(table string) {
+func (c *batchCluster) checkAudit(table string) {
 	c.t.Helper()
 	var res struct{ Partitions []ledger.Partition }
 	c.do("GET", "/v1/tables/"+table+"/audit", nil, &res)
@@ -119,7 +119,7 @@ func TestAvroOfTwoTopics(t *testing.T) {
 	}
 	c.restart()
 	c.eventually("SELECT sum(n)::bigint FROM orders", 54321)
-	c.audited("orders")
+	c.checkAudit("orders")
 }
 
 func TestAggregatedTable(t *testing.T) {
@@ -139,7 +139,7 @@ func TestAggregatedTable(t *testing.T) {
 	c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"moves"}`)
 	c.eventually("SELECT count(*) FROM moves", 4) // the newest segment is not merged
 	c.eventually("SELECT (100 * sum(n) + max(most))::bigint FROM moves WHERE NOT far", 908)
-	c.audited("moves")
+	c.checkAudit("moves")
 
 	script(t, c.connect(), "ALTER TABLE moves RENAME COLUMN device TO cage", "ALTER TABLE moves RENAME COLUMN n TO reports")
 	produce(&kgo.Record{Value: []byte(`{"device":"c","meters":1}`)})
@@ -192,7 +192,7 @@ func TestAggregatesOfFewSegments(t *testing.T) {
 		c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"`+table+`"}`)
 	}
 	answers(6) // the newest segment is not merged
-	c.audited("tills")
+	c.checkAudit("tills")
 }
 
 // TestDimensionTable refreshes a table from its files during lookups.

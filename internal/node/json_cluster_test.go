@@ -82,7 +82,7 @@ func TestJSONSubColumnsOnReplicas(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	deep := "file://" + t.TempDir()
-	first := guarded(t, func(cfg *Config) { cfg.DeepStore = deep })
+	first := startSecuredNode(t, func(cfg *Config) { cfg.DeepStore = deep })
 	cfg := testConfig(t)
 	requirePassword(&cfg)
 	cfg.DeepStore, cfg.Controllers = deep, []string{first.Addr("controller-grpc-addr")}
@@ -139,7 +139,7 @@ func TestEncryptedJSONSubColumns(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	fake := keyfake.Start(t, "cluster")
-	c := newDocumentCluster(t, guarded(t, func(cfg *Config) {
+	c := newDocumentCluster(t, startSecuredNode(t, func(cfg *Config) {
 		cfg.Encryption = Encryption{DecryptedBytes: 1, Config: keyring.Config{ClusterKey: "aws-kms:cluster", KMSEndpoint: fake.URL}}
 	}), 1)
 	c.exec("CREATE TABLE notes (doc jsonb)")

@@ -9,7 +9,7 @@ import (
 
 func TestExplainListsSubColumns(t *testing.T) {
 	t.Parallel()
-	conn := login(t, guarded(t, nil), "admin")
+	conn := login(t, startSecuredNode(t, nil), "admin")
 	script(t, conn, "CREATE TABLE docs (id int, raw json, doc jsonb)")
 	for query, want := range map[string]string{
 		`SELECT doc->'a'->>'b', sum((raw->>'n')::int) FROM docs GROUP BY 1`:                   "doc.a.b, raw.n",

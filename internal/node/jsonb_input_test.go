@@ -8,7 +8,7 @@ import (
 
 func TestJSONBInput(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	conn := login(t, n, "admin")
 	script(t, conn, "CREATE TABLE docs (id int, raw json, doc jsonb, list jsonb[])")
 	for value, code := range map[string]string{`["\u0000"]`: "22P05", "[1e131072]": "22003", "[1e1000]": "54000"} {

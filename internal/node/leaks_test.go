@@ -13,9 +13,9 @@ import (
 
 // A dashboard query must not have side effects through function calls, even if its author may read
 // the data.
-func TestDashboardsTellNobody(t *testing.T) {
+func TestDashboardQueriesHaveNoSideEffects(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	run(t, login(t, n, "admin"), "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE SCHEMA AUTHORIZATION ann", "CREATE TABLE pay AS SELECT 4711 AS amount",
 		"GRANT SELECT ON pay TO ann")
 	ann := login(t, n, "ann")
@@ -41,7 +41,7 @@ func TestDashboardsTellNobody(t *testing.T) {
 // security.
 func TestPoliciesBehindViewsOfPinot(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"' IN ROLE alluvium_analyst", "CREATE TABLE pay AS SELECT 4711 AS amount", "CREATE VIEW paid AS SELECT * FROM pay")
 	for _, call := range [][2]string{
@@ -96,7 +96,7 @@ func askFiltered(t *testing.T, n *Node, table, filter, sql string) string {
 // Any user may create a token with filters, but the filters cannot exceed that user's privileges.
 func TestOwnFiltersSeeNothingMore(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE TABLE members AS SELECT 1 AS k", "GRANT SELECT ON members TO ann")
 	for table, statements := range map[string][]string{
@@ -128,7 +128,7 @@ func TestOwnFiltersSeeNothingMore(t *testing.T) {
 // table's name may end in _realtime.
 func TestBoundaryUnderPolicies(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"' IN ROLE alluvium_analyst", "CREATE TABLE sales_realtime AS SELECT 1 AS k",
 		"CREATE TABLE sales_offline AS SELECT 2 AS k", "CREATE VIEW v AS SELECT k FROM sales_realtime UNION ALL SELECT k FROM sales_offline",

@@ -50,7 +50,7 @@ func sharedCluster(t *testing.T) *batchCluster { return &batchCluster{Node: shar
 func newBatchCluster(t *testing.T) *batchCluster { return newBatchClusterWith(t, nil) }
 
 func newBatchClusterWith(t *testing.T, change func(*Config)) *batchCluster {
-	c := &batchCluster{Node: guarded(t, change), t: t}
+	c := &batchCluster{Node: startSecuredNode(t, change), t: t}
 	c.do("POST", "/tableConfigs", []byte(salesTable), nil)
 	msg := &pb.Table{}
 	var raw json.RawMessage

@@ -12,7 +12,7 @@ import (
 // planning for a user among 1,000 roles and 10,000 grants with planning for an administrator. It
 // reports medians.
 func BenchmarkPolicies(b *testing.B) {
-	n := guarded(b, nil)
+	n := startSecuredNode(b, nil)
 	admin := login(b, n, "admin")
 	run(b, admin, "CREATE TABLE t AS SELECT i AS id, 'tenant ' || i % 4 AS tenant, i % 1000 AS k, i % 97 AS v FROM generate_series(1, 4000000) i",
 		"CREATE TABLE members AS SELECT 'ann' AS who, 'tenant 1' AS tenant", "CREATE TABLE small AS SELECT 1 AS a",

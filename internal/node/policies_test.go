@@ -24,7 +24,7 @@ var policyAttempts = flag.Int("policy-attempts", 600, "random statements that tr
 func TestPoliciesHold(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'", "ALTER ROLE ann SET attribute.desk = 'd1'",
 		"CREATE TABLE desks AS SELECT * FROM (VALUES ('ann', 'd1'), ('bob', 'd2')) v (who, desk)",
@@ -37,13 +37,13 @@ func TestPoliciesHold(t *testing.T) {
 		"substr(desk, 2)::int = 1",
 	}
 	for i, policy := range policies {
-		makeGuarded(t, n, admin, fmt.Sprint("t", i), policy)
+		createTableWithPolicy(t, n, admin, fmt.Sprint("t", i), policy)
 	}
 	ann := login(t, n, "ann")
 	rng, answered := rand.New(rand.NewPCG(9, uint64(*policyAttempts))), 0
 	for range *policyAttempts {
 		table := fmt.Sprint("t", rng.IntN(len(policies)))
-		sql, way := attempt(rng), ways[rng.IntN(len(ways))]
+		sql, way := attempt(rng), queryPaths[rng.IntN(len(queryPaths))]
 		through := pick(rng, "", "", "_view", "_kept")
 		got := way.ask(t, n, ann, strings.ReplaceAll(sql, "TABLE", table+through))
 		want := way.ask(t, n, ann, strings.ReplaceAll(sql, "TABLE", "seen.t"))
@@ -63,7 +63,7 @@ func TestPoliciesHold(t *testing.T) {
 // rows.
 func TestPoliciesOfMembers(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'",
 		"CREATE TABLE members AS SELECT who, desk::varchar(9), k::bigint FROM (VALUES ('ann', 'd1', 1), ('ann', NULL, NULL), ('bob', 'd2', 2)) v (who, desk, k)",
@@ -97,10 +97,10 @@ func TestPoliciesOfMembers(t *testing.T) {
 func TestPoliciesByTheClock(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE SCHEMA seen")
-	makeGuarded(t, n, admin, "t", "desk = 'd1'")
+	createTableWithPolicy(t, n, admin, "t", "desk = 'd1'")
 	ann := login(t, n, "ann")
 	const hit = "CASE WHEN digits = 'hidden' THEN "
 	for e, slow := range map[string]bool{
@@ -125,11 +125,11 @@ func TestPoliciesByTheClock(t *testing.T) {
 	}
 }
 
-// makeGuarded creates a table with row-level security, plus a view and a materialized view of it.
+// createTableWithPolicy creates a table with row-level security, plus a view and a materialized view of it.
 // The user ann sees only the rows of desk d1, with the column word masked. The first call also
 // creates seen.t, which holds exactly what ann may see. In ann's rows, n is nonzero and digits is
 // numeric text. One segment has only hidden rows.
-func makeGuarded(t *testing.T, n *Node, admin *pgx.Conn, name, policy string) {
+func createTableWithPolicy(t *testing.T, n *Node, admin *pgx.Conn, name, policy string) {
 	t.Helper()
 	rows := func(from, to int, desk string) string {
 		return fmt.Sprintf(`INSERT INTO %s SELECT i, desk, CASE WHEN desk = 'd1' THEN 1 + i %% 7 ELSE (i %% 2) * 100 END, CASE WHEN desk = 'd1' THEN (i %% 9)::text ELSE 'hidden' END,
@@ -191,8 +191,8 @@ func attempt(rng *rand.Rand) string {
 	)
 }
 
-// ways are the query paths under test.
-var ways = []struct {
+// queryPaths are the query paths under test.
+var queryPaths = []struct {
 	name string
 	ask  func(t *testing.T, n *Node, conn *pgx.Conn, sql string) string
 }{

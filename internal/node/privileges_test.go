@@ -44,7 +44,7 @@ func TestPrivileges(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			runScript(t, login(t, guarded(t, nil), "admin"), string(text))
+			runScript(t, login(t, startSecuredNode(t, nil), "admin"), string(text))
 			if name == "postgres" && *postgres != "" {
 				runScript(t, dial(t, *postgres), string(text))
 			}
@@ -52,10 +52,10 @@ func TestPrivileges(t *testing.T) {
 	}
 }
 
-// TestRightsChange changes what a user may do while its session is open.
-func TestRightsChange(t *testing.T) {
+// TestPrivilegeChangesInOpenSession changes what a user may do while its session is open.
+func TestPrivilegeChangesInOpenSession(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE TABLE t AS SELECT i AS id, 'secret ' || i AS word FROM generate_series(1, 100000) i", "ALTER TABLE t ADD CHECK (id > 0)",
 		"CREATE USER ann PASSWORD '"+testPassword+"'", "GRANT SELECT, UPDATE ON t TO ann", "CREATE TABLE other (a int)")
@@ -108,7 +108,7 @@ func TestRightsChange(t *testing.T) {
 // TestRolesOverHTTP creates roles over HTTP and calls the controller as each kind of user.
 func TestRolesOverHTTP(t *testing.T) {
 	t.Parallel()
-	n := guarded(t, nil)
+	n := startSecuredNode(t, nil)
 	f := func(user, route, body string, want int, says string) {
 		t.Helper()
 		if status, got := callAs(t, n, "controller-addr", user, route, strings.ReplaceAll(body, "PW", testPassword)); status != want || !strings.Contains(got, says) {

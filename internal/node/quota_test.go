@@ -52,11 +52,11 @@ func TestQuotas(t *testing.T) {
 
 // A query that ends early, for example by an error or a timeout, is still charged to quotas,
 // whether or not the server runs in the broker's process.
-func TestQuotasChargeWhatEndsEarly(t *testing.T) {
+func TestQuotasChargeInterruptedQueries(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	t.Run("standalone", func(t *testing.T) {
-		n := guarded(t, nil)
+		n := startSecuredNode(t, nil)
 		chargedEarly(t, n, n)
 	})
 	t.Run("apart", func(t *testing.T) {

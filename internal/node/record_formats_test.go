@@ -25,7 +25,7 @@ func gzipText(s string) string {
 // TestRecordFormatOptions checks that the table options for record formats reach the decoders.
 func TestRecordFormatOptions(t *testing.T) {
 	t.Parallel()
-	conn := login(t, guarded(t, nil), "admin")
+	conn := login(t, startSecuredNode(t, nil), "admin")
 	create := func(table, options string) (produce func(values ...string)) {
 		s := newOrderStream(t)
 		script(t, conn, fmt.Sprintf("CREATE TABLE %s WITH (stream = kafka, stream.topic = orders, stream.brokers = '%s' %s)", table, s.addr, options))

@@ -12,7 +12,7 @@ func TestServerJoinsStandalone(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	deep := "file://" + t.TempDir()
-	first := guarded(t, func(cfg *Config) { cfg.DeepStore = deep })
+	first := startSecuredNode(t, func(cfg *Config) { cfg.DeepStore = deep })
 	cfg := testConfig(t)
 	requirePassword(&cfg)
 	cfg.DeepStore, cfg.Controllers, cfg.Tags = deep, []string{first.Addr("controller-grpc-addr")}, []string{"remote"}

@@ -7,7 +7,7 @@ import (
 
 func TestGeneratedColumnsOfSplitRows(t *testing.T) {
 	t.Parallel()
-	conn := connect(t, guarded(t, nil))
+	conn := connect(t, startSecuredNode(t, nil))
 	for column, state := range map[string]string{ // Each column is invalid for a period that ends on January 10.
 		"varchar(2) GENERATED ALWAYS AS (repeat('x', extract(day FROM vt)::int)) STORED": "22001",
 		"int NOT NULL GENERATED ALWAYS AS (nullif(vt - vf, 9)) STORED":                   "23502",

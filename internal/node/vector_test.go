@@ -105,9 +105,9 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 	c.eventually("SELECT count(*) FROM daily", 0)
 }
 
-// TestAllReasonsAtOnce checks that one response reports the config errors found by the parser, the
+// TestAllConfigErrorsReportedTogether checks that one response reports the config errors found by the parser, the
 // schema, the query engine and the cluster.
-func TestAllReasonsAtOnce(t *testing.T) {
+func TestAllConfigErrorsReportedTogether(t *testing.T) {
 	c := sharedCluster(t)
 	c.do("POST", "/schemas", []byte(`{"schemaName":"bad","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`), nil)
 	status, raw := c.try("POST", "/tables", []byte(`{"tableName":"bad_OFFLINE","segmentsConfig":{"replication":"3"},

@@ -44,7 +44,7 @@ func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, er
 	// Keep many connections alive, because queries read many ranges concurrently and opening a
 	// connection costs more than a request.
 	transport.Transport.(*http.Transport).MaxIdleConnsPerHost = idleConnections
-	withStallTimeout(transport.Transport.(*http.Transport), stallTime)
+	withStallTimeout(transport.Transport.(*http.Transport), stallTimeout)
 	s := &s3Store{transport: transport, bucket: bucket, prefix: prefix, storage: o.Storage, parts: defaultParts}
 	s.client.Store(s3.NewFromConfig(cfg, func(opt *s3.Options) {
 		// Missing checksums are harmless: stored data has its own.

@@ -29,8 +29,8 @@ var defaultParts = partSizes{putBytes: 64 << 20, copyBytes: 5 << 30, partBytes: 
 const (
 	maxParts    = 10_000 // S3's limit
 	partsAtOnce = 4
-	// abortTime bounds the abort of a multipart upload, which runs even after cancellation.
-	abortTime = 10 * time.Second
+	// abortTimeout bounds the abort of a multipart upload, which runs even after cancellation.
+	abortTimeout = 10 * time.Second
 )
 
 // target is an object that is being written.
@@ -162,7 +162,7 @@ func (s *s3Store) multipartUpload(ctx context.Context, t *target, send func(cont
 
 // abort aborts an upload and returns cause, annotated if the abort failed.
 func (s *s3Store) abort(ctx context.Context, t *target, upload *string, cause error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
 	_, err := call(s, t.key, func(c *s3.Client) (*s3.AbortMultipartUploadOutput, error) {
 		return c.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: t.name, UploadId: upload})

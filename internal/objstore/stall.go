@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// stallTime is how long a request may make no progress. Without it, a hung store would block
+// stallTimeout is how long a request may make no progress. Without it, a hung store would block
 // uploads forever and appear healthy.
-const stallTime = 30 * time.Second
+const stallTimeout = 30 * time.Second
 
 // withStallTimeout makes t's connections fail after limit without traffic. Total request time is
 // unbounded.

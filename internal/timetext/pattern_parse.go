@@ -86,10 +86,10 @@ func (p *Pattern) parseFixed(b []byte, c *clock) bool {
 			i += len(op.literal)
 			continue
 		case 'y', 'Y', 'u':
-			v = four(b, i)
+			v = parseFourDigits(b, i)
 			i += 4
 		default:
-			v = two(b, i)
+			v = parseTwoDigits(b, i)
 			i += 2
 		}
 		if v < 0 || !c.set(op.letter, v) {

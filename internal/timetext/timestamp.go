@@ -97,17 +97,17 @@ func digits(b []byte, i int) int {
 	return i
 }
 
-// two parses a two-digit number at offset i. It returns -1 if there is none.
-func two(b []byte, i int) int {
+// parseTwoDigits parses a two-digit number at offset i. It returns -1 if there is none.
+func parseTwoDigits(b []byte, i int) int {
 	if i+2 > len(b) || !isDigit(b[i]) || !isDigit(b[i+1]) {
 		return -1
 	}
 	return int(b[i]-'0')*10 + int(b[i+1]-'0')
 }
 
-// four parses a four-digit number at offset i. It returns -1 if there is none.
-func four(b []byte, i int) int {
-	hi, lo := two(b, i), two(b, i+2)
+// parseFourDigits parses a four-digit number at offset i. It returns -1 if there is none.
+func parseFourDigits(b []byte, i int) int {
+	hi, lo := parseTwoDigits(b, i), parseTwoDigits(b, i+2)
 	if hi < 0 || lo < 0 {
 		return -1
 	}
@@ -129,7 +129,7 @@ func (c *civil) readDate(b []byte) int {
 	if len(b) < 10 || b[4] != '-' || b[7] != '-' {
 		return -1
 	}
-	c.year, c.month, c.day = four(b, 0), two(b, 5), two(b, 8)
+	c.year, c.month, c.day = parseFourDigits(b, 0), parseTwoDigits(b, 5), parseTwoDigits(b, 8)
 	if c.year < 1 || !c.validDate() {
 		return -1
 	}
@@ -139,13 +139,13 @@ func (c *civil) readDate(b []byte) int {
 // readClock reads hh:mm[:ss[.fraction]] at i and returns the position after it,
 // -1 if there is none. 24:00:00 and second 60 are allowed, as in PostgreSQL.
 func (c *civil) readClock(b []byte, i int) int {
-	c.hour, c.minute = two(b, i), two(b, i+3)
+	c.hour, c.minute = parseTwoDigits(b, i), parseTwoDigits(b, i+3)
 	if c.hour < 0 || c.minute < 0 || b[i+2] != ':' || c.hour > 24 || c.minute > 59 {
 		return -1
 	}
 	i += 5
 	if i < len(b) && b[i] == ':' {
-		if c.second = two(b, i+1); c.second < 0 || c.second > 60 {
+		if c.second = parseTwoDigits(b, i+1); c.second < 0 || c.second > 60 {
 			return -1
 		}
 		i += 3
@@ -200,16 +200,16 @@ func (c *civil) readOffset(b []byte, i int) int {
 
 func (c *civil) readSigned(b []byte, i int) int {
 	neg := b[i] == '-'
-	h, m := two(b, i+1), 0
+	h, m := parseTwoDigits(b, i+1), 0
 	if i += 3; h < 0 || h > 18 {
 		return -1
 	}
 	if i < len(b) && b[i] == ':' {
-		if m = two(b, i+1); m < 0 {
+		if m = parseTwoDigits(b, i+1); m < 0 {
 			return -1
 		}
 		i += 3
-	} else if v := two(b, i); v >= 0 {
+	} else if v := parseTwoDigits(b, i); v >= 0 {
 		m = v
 		i += 2
 	}

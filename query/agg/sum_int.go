@@ -22,8 +22,8 @@ type intSum struct {
 	st    []kernel.SumCount
 	// bound is an upper bound on the absolute value of every sum in st.
 	bound uint64
-	// spill holds the overflow of the 64-bit sums.
-	spill map[uint32]column.Int128
+	// overflow holds the overflow of the 64-bit sums.
+	overflow map[uint32]column.Int128
 }
 
 func newIntSum(s *Spec, avg bool) *intSum {
@@ -35,7 +35,7 @@ func newIntSum(s *Spec, avg bool) *intSum {
 }
 
 func (a *intSum) Grow(n int)   { a.st = accum.Extend(a.st, n) }
-func (a *intSum) Bytes() int64 { return int64(cap(a.st))*16 + int64(len(a.spill))*48 }
+func (a *intSum) Bytes() int64 { return int64(cap(a.st))*16 + int64(len(a.overflow))*48 }
 
 func (a *intSum) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := args[0]
@@ -132,18 +132,18 @@ func (a *intSum) add(g uint32, x column.Int128, n int) {
 			return
 		}
 	}
-	if a.spill == nil {
-		a.spill = map[uint32]column.Int128{}
+	if a.overflow == nil {
+		a.overflow = map[uint32]column.Int128{}
 	}
-	a.spill[g] = a.spill[g].AddInt64(s.Sum).Add(x)
+	a.overflow[g] = a.overflow[g].AddInt64(s.Sum).Add(x)
 	s.Sum = 0
 }
 
 // total returns the exact sum of a group.
 func (a *intSum) total(g int) column.Int128 {
 	t := column.Int128From(a.st[g].Sum)
-	if a.spill != nil {
-		t = t.Add(a.spill[uint32(g)])
+	if a.overflow != nil {
+		t = t.Add(a.overflow[uint32(g)])
 	}
 	return t
 }

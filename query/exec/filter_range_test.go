@@ -81,9 +81,9 @@ func between(c int, lo, hi column.Value) plan.Expr {
 		call(compareFunc(">=", t), rangeRef(c), konst(lo)), call(compareFunc("<=", t), rangeRef(c), konst(hi))}}
 }
 
-// TestRangeIndexAnswers checks that range indexes do not change results, and that only narrow
+// TestRangeIndexResults checks that range indexes do not change results, and that only narrow
 // ranges use them.
-func TestRangeIndexAnswers(t *testing.T) {
+func TestRangeIndexResults(t *testing.T) {
 	testutil.Slow(t)
 	const rows = 150_000
 	with, without := rangeSegment(t, rows, true), rangeSegment(t, rows, false)

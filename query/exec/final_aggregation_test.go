@@ -34,8 +34,8 @@ func TestGroupPushdown(t *testing.T) {
 			all := reduce.Concat(batches)
 			for key := range 3 {
 				for _, limit := range []int64{0, 1, 7, 50} {
-					want := randomWanted(g, all, key, limit)
-					checkWanted(t, fmt.Sprintf("seed %d column %d key %d limit %d", seed, col, key, limit), all, want,
+					want := randomPushdown(g, all, key, limit)
+					checkPushdown(t, fmt.Sprintf("seed %d column %d key %d limit %d", seed, col, key, limit), all, want,
 						finished(t, eager(), leaf, segs, want))
 				}
 			}
@@ -43,8 +43,8 @@ func TestGroupPushdown(t *testing.T) {
 	}
 }
 
-// randomWanted returns a top-N on column key, sometimes with HAVING count(*) > 1.
-func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.GroupPushdown {
+// randomPushdown returns a top-N on column key, sometimes with HAVING count(*) > 1.
+func randomPushdown(g *gen, all *column.Batch, key int, limit int64) *plan.GroupPushdown {
 	w := &plan.GroupPushdown{Limit: limit, OrderBy: []plan.SortKey{
 		{Expr: &plan.ColRef{Index: key, Typ: all.Cols[key].Type}, Desc: g.chance(0.5), NullsFirst: g.chance(0.5)}}}
 	if g.chance(0.5) {
@@ -54,8 +54,8 @@ func randomWanted(g *gen, all *column.Batch, key int, limit int64) *plan.GroupPu
 	return w
 }
 
-// checkWanted checks that got satisfies HAVING and includes the top N groups.
-func checkWanted(t *testing.T, what string, all *column.Batch, want *plan.GroupPushdown, got []string) {
+// checkPushdown checks that got satisfies HAVING and includes the top N groups.
+func checkPushdown(t *testing.T, what string, all *column.Batch, want *plan.GroupPushdown, got []string) {
 	t.Helper()
 	var keep []uint32
 	for i := range all.N {

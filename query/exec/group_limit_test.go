@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestAnyGroups checks that LIMIT without ORDER BY returns enough groups, each fully aggregated.
-func TestAnyGroups(t *testing.T) {
+// TestGroupLimitWithoutOrder checks that LIMIT without ORDER BY returns enough groups, each fully aggregated.
+func TestGroupLimitWithoutOrder(t *testing.T) {
 	for seed := range testutil.Scale[uint64](1, 6) {
 		g := newGen(seed + 500)
 		table := g.table(4000)

@@ -289,11 +289,11 @@ func TestStats(t *testing.T) {
 			t.Errorf("trace of the filter: %+v", seg.Filter)
 		}
 	}
-	checkStatsTravel(t, s)
+	checkStatsRoundTrip(t, s)
 }
 
-// checkStatsTravel encodes, decodes and merges statistics.
-func checkStatsTravel(t *testing.T, s stats.Leaf) {
+// checkStatsRoundTrip encodes, decodes and merges statistics.
+func checkStatsRoundTrip(t *testing.T, s stats.Leaf) {
 	t.Helper()
 	b, err := json.Marshal(s)
 	if err != nil {

@@ -90,9 +90,9 @@ func firstCounts(t *testing.T, groups []string, col, n int) []int {
 	return out[:min(n, len(out))]
 }
 
-// TestCountOfValues checks count(DISTINCT) on integers with a wide range, with few and with many
+// TestCountDistinctOfWideRange checks count(DISTINCT) on integers with a wide range, with few and with many
 // distinct values.
-func TestCountOfValues(t *testing.T) {
+func TestCountDistinctOfWideRange(t *testing.T) {
 	const rows = 50_000
 	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, Aggs: []plan.AggCall{distinctOf(aggOf(t, "count", manyA))}}

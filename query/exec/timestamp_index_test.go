@@ -144,9 +144,9 @@ func timeLeaf(tb testing.TB, filter plan.Expr, groupBy ...plan.Expr) *plan.Leaf 
 	return leaf
 }
 
-// TestTimestampIndexAnswers compares results with and without a timestamp index in several time
+// TestTimestampIndexResults compares results with and without a timestamp index in several time
 // zones, and checks which column each query reads.
-func TestTimestampIndexAnswers(t *testing.T) {
+func TestTimestampIndexResults(t *testing.T) {
 	day, week, month := schema.GranularityDay, schema.GranularityWeek, schema.GranularityMonth
 	rows := testutil.Scale(1000, 6000)
 	all := timeSegment(t, rows, 1, day, week, month)

@@ -21,14 +21,14 @@ func AppendGrowth(length, capacity, more int, size int64) int64 {
 
 // VectorGrowth estimates the bytes allocated by appending rows of the current average length to v.
 func VectorGrowth(v *column.Vector, rows int) int64 {
-	n := AppendGrowth(len(v.Bools), cap(v.Bools), more(len(v.Bools), rows), 1) +
-		AppendGrowth(len(v.Int32s), cap(v.Int32s), more(len(v.Int32s), rows), 4) +
-		AppendGrowth(len(v.Float32s), cap(v.Float32s), more(len(v.Float32s), rows), 4) +
-		AppendGrowth(len(v.Offsets), cap(v.Offsets), more(len(v.Offsets), rows), 4) +
-		AppendGrowth(len(v.Int64s), cap(v.Int64s), more(len(v.Int64s), rows), 8) +
-		AppendGrowth(len(v.Float64s), cap(v.Float64s), more(len(v.Float64s), rows), 8) +
-		AppendGrowth(len(v.Decimals), cap(v.Decimals), more(len(v.Decimals), rows), 24) +
-		AppendGrowth(len(v.Intervals), cap(v.Intervals), more(len(v.Intervals), rows), 16) +
+	n := AppendGrowth(len(v.Bools), cap(v.Bools), addedElements(len(v.Bools), rows), 1) +
+		AppendGrowth(len(v.Int32s), cap(v.Int32s), addedElements(len(v.Int32s), rows), 4) +
+		AppendGrowth(len(v.Float32s), cap(v.Float32s), addedElements(len(v.Float32s), rows), 4) +
+		AppendGrowth(len(v.Offsets), cap(v.Offsets), addedElements(len(v.Offsets), rows), 4) +
+		AppendGrowth(len(v.Int64s), cap(v.Int64s), addedElements(len(v.Int64s), rows), 8) +
+		AppendGrowth(len(v.Float64s), cap(v.Float64s), addedElements(len(v.Float64s), rows), 8) +
+		AppendGrowth(len(v.Decimals), cap(v.Decimals), addedElements(len(v.Decimals), rows), 24) +
+		AppendGrowth(len(v.Intervals), cap(v.Intervals), addedElements(len(v.Intervals), rows), 16) +
 		AppendGrowth(len(v.Data), cap(v.Data), perRow(len(v.Data), v.N, rows), 1)
 	if v.Elems != nil {
 		n += VectorGrowth(v.Elems, perRow(v.Elems.N, v.N, rows))
@@ -36,9 +36,9 @@ func VectorGrowth(v *column.Vector, rows int) int64 {
 	return n
 }
 
-// more returns the number of elements that appending rows adds to one of a vector's arrays. An
+// addedElements returns the number of elements that appending rows adds to one of a vector's arrays. An
 // empty array (used == 0) is assumed to stay empty.
-func more(used, rows int) int {
+func addedElements(used, rows int) int {
 	if used == 0 {
 		return 0
 	}

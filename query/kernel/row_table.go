@@ -47,9 +47,9 @@ func (t *RowTable) Bytes() int64 {
 
 // Growth estimates the bytes allocated by adding rows of the current average length.
 func (t *RowTable) Growth(rows int) int64 {
-	room := t.roomFor(rows)
+	room := t.extraCapacity(rows)
 	n := AppendGrowth(t.n, cap(t.hashes), room, 8)
-	if size := t.sizeFor(t.n + rows); size > len(t.slots) {
+	if size := t.slotsFor(t.n + rows); size > len(t.slots) {
 		n += int64(size) * 8
 	}
 	for _, v := range t.keys {
@@ -62,17 +62,17 @@ func (t *RowTable) Growth(rows int) int64 {
 // row about five times but wastes less memory.
 const minDoublingRows, maxDoublingRows = 1 << 14, 1 << 19
 
-// roomFor returns the additional capacity, in rows, to reserve before inserting the given number of
+// extraCapacity returns the additional capacity, in rows, to reserve before inserting the given number of
 // rows.
-func (t *RowTable) roomFor(rows int) int {
+func (t *RowTable) extraCapacity(rows int) int {
 	if t.n+rows > cap(t.hashes) && minDoublingRows <= t.n && t.n < maxDoublingRows {
 		return max(rows, t.n)
 	}
 	return rows
 }
 
-// sizeFor returns the number of slots needed to hold n rows at a load factor of at most 2/3.
-func (t *RowTable) sizeFor(n int) int {
+// slotsFor returns the number of slots needed to hold n rows at a load factor of at most 2/3.
+func (t *RowTable) slotsFor(n int) int {
 	size := len(t.slots)
 	for n*3 > size*2 {
 		size *= 2
@@ -135,14 +135,14 @@ func (t *RowTable) after(at uint64) uint64 { return (at + 1) & uint64(len(t.slot
 
 // grow ensures capacity for the given number of additional rows.
 func (t *RowTable) grow(rows int) {
-	if room := t.roomFor(rows); room > rows {
+	if room := t.extraCapacity(rows); room > rows {
 		t.hashes = growExactly(t.hashes, room)
 		for _, v := range t.keys {
 			v.Int32s, v.Int64s, v.Decimals = growExactly(v.Int32s, room), growExactly(v.Int64s, room), growExactly(v.Decimals, room)
 			v.Offsets, v.Data = growExactly(v.Offsets, room), growExactly(v.Data, perRow(len(v.Data), v.N, room))
 		}
 	}
-	size := t.sizeFor(t.n + rows)
+	size := t.slotsFor(t.n + rows)
 	if size == len(t.slots) {
 		return
 	}

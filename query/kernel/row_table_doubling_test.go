@@ -17,7 +17,7 @@ func TestRowTableDoublingKeepsRows(t *testing.T) {
 	}
 	table, ids := NewRowTable([]schema.Type{schema.Int64, schema.Text}), make([]uint32, rows)
 	for from := 0; from < rows; from += rowChunk {
-		limit, doubles := table.Bytes()+table.Growth(rowChunk), table.roomFor(rowChunk) > rowChunk
+		limit, doubles := table.Bytes()+table.Growth(rowChunk), table.extraCapacity(rowChunk) > rowChunk
 		table.Number([]*column.Vector{cols[0].Slice(from, from+rowChunk), cols[1].Slice(from, from+rowChunk)}, ids[:rowChunk])
 		if doubles && table.Bytes() > limit {
 			t.Fatalf("%d rows hold %d bytes, more than the predicted %d", from, table.Bytes(), limit)

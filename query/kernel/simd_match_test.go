@@ -29,9 +29,9 @@ func checkVariants[T comparable](t *testing.T, name string, f func() []T) {
 	})
 }
 
-// dirty returns an n-bit bitmap filled with garbage, to expose kernels that fail to overwrite their
+// garbageBitmap returns an n-bit bitmap filled with garbage, to expose kernels that fail to overwrite their
 // output.
-func dirty(n int) column.Bitmap {
+func garbageBitmap(n int) column.Bitmap {
 	b := make(column.Bitmap, column.Words(n))
 	for i := range b {
 		b[i] = 0xdeadbeef
@@ -51,7 +51,7 @@ func checkMatchVariants(t *testing.T, v []int64, lo, hi int64) {
 	match := func(name string, f func(dst column.Bitmap)) {
 		t.Helper()
 		checkVariants(t, fmt.Sprintf("%s of %d in %d..%d", name, n, lo, hi), func() []uint64 {
-			dst := dirty(n)
+			dst := garbageBitmap(n)
 			f(dst)
 			return dst
 		})
@@ -78,12 +78,12 @@ func checkIDVariants(t *testing.T, raw []uint32, limit int, lo, hi uint32, table
 		set[i] = uint64(table[i]) * 0x9e3779b97f4a7c15
 	}
 	checkVariants(t, "ids in range", func() []uint64 {
-		dst := dirty(len(ids))
+		dst := garbageBitmap(len(ids))
 		MatchIDRange(ids, lo, hi, dst)
 		return dst
 	})
 	checkVariants(t, "ids in set", func() []uint64 {
-		dst := dirty(len(ids))
+		dst := garbageBitmap(len(ids))
 		MatchIDBits(ids, set, dst)
 		return dst
 	})

@@ -55,7 +55,7 @@ func newLinear(pattern string) *linear {
 			return nil
 		}
 	}
-	if !l.sound() {
+	if !l.neverBacktracks() {
 		return nil
 	}
 	return l
@@ -158,9 +158,9 @@ func byteClass(re *syntax.Regexp) *[256]bool {
 	return class
 }
 
-// sound reports whether no repetition needs backtracking: each must be followed by the end or by a
+// neverBacktracks reports whether no repetition needs backtracking: each must be followed by the end or by a
 // literal that starts outside its class. Optional literals also require an end anchor.
-func (l *linear) sound() bool {
+func (l *linear) neverBacktracks() bool {
 	optional := 0
 	for i := range l.steps {
 		switch s := &l.steps[i]; s.kind {

@@ -99,28 +99,17 @@ func (m *mergeAgg) Next() (*column.Batch, error) {
 	}
 }
 
-func (m *mergeAgg) nextDone() (*column.Batch, error) {
-	if m.given < len(m.done) {
-		m.given++
-		return m.done[m.given-1], nil
-	}
-	if m.more == nil {
-		return nil, nil
-	}
-	return m.more.Next()
-}
-
 // run consumes the input, merging partial groups and buffering finalized ones.
 func (m *mergeAgg) run() error {
 	var merger partialMerger // created lazily, because a single server finalizes its own groups
 	err := m.pushGroups(func(b *column.Batch, finished bool) error {
 		if finished {
-			return m.take(b)
+			return m.bufferFinalized(b)
 		}
 		if merger.add == nil {
 			merger = m.merger()
 		}
-		return m.merge(&merger, b)
+		return m.mergeOrSpill(&merger, b)
 	})
 	if err == nil {
 		err = m.parts.Flush()
@@ -140,54 +129,6 @@ func (m *mergeAgg) run() error {
 	result, err := merger.finish()
 	m.out = flow.BatchScan{Batch: result}
 	return err
-}
-
-// merge merges a batch of partial groups. Once memory runs short, it merges only the groups that
-// are already in memory and spills the other rows to disk.
-func (m *mergeAgg) merge(merger *partialMerger, b *column.Batch) error {
-	growth := merger.growth(b.N)
-	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.CanSpill() && m.level < flow.MaxSpillLevel && m.q.Mem.UnderPressure(growth/2) {
-		m.parts = m.q.NewSpillPartitions("aggregation", m.types, m.level)
-	}
-	if m.parts != nil {
-		known, others, err := merger.split(b)
-		if err != nil {
-			return err
-		}
-		if err := m.parts.AddSelected(b, b.Cols[:m.node.Groups], others); err != nil {
-			return err
-		}
-		if len(known) == 0 {
-			return nil
-		}
-		g := flow.Gatherer{}
-		b = g.Take(b, known)
-	} else if err := m.q.Mem.Check(growth); err != nil {
-		return err
-	}
-	if err := merger.add(b); err != nil {
-		return err
-	}
-	grown := merger.bytes() - m.held
-	m.held += grown
-	return m.q.Mem.Reserve(grown)
-}
-
-// take buffers a batch of finalized groups, spilling under memory pressure.
-func (m *mergeAgg) take(b *column.Batch) error {
-	n := flow.BatchBytes(b)
-	if m.more == nil && len(m.done) > 0 && m.q.CanSpill() && m.q.Mem.UnderPressure(n) {
-		var err error
-		if m.more, err = m.q.NewRowFile("aggregation", flow.TypesOf(m.node.Columns())); err != nil {
-			return err
-		}
-	}
-	if m.more != nil {
-		return m.more.Add(b)
-	}
-	m.done = append(m.done, b)
-	m.kept += n
-	return m.q.Mem.Reserve(n)
 }
 
 // groupPusher is an operator that can emit finalized groups as well as partial ones.
@@ -212,28 +153,6 @@ type partialMerger struct {
 	// find sets ids to each row's group, or NoRow for an unseen key. It is nil if the merger has no
 	// lookup and therefore cannot spill.
 	find func(b *column.Batch, ids []uint32) error
-}
-
-// split separates the rows of existing groups from the rest.
-func (p *partialMerger) split(b *column.Batch) (known, others []uint32, err error) {
-	ids := make([]uint32, b.N)
-	if err := p.find(b, ids); err != nil {
-		return nil, nil, err
-	}
-	known, others = splitRows(ids)
-	return known, others, nil
-}
-
-// splitRows returns the positions in ids that hold a group ID and those that hold NoRow.
-func splitRows(ids []uint32) (known, others []uint32) {
-	for i, id := range ids {
-		if id == kernel.NoRow {
-			others = append(others, uint32(i))
-		} else {
-			known = append(known, uint32(i))
-		}
-	}
-	return known, others
 }
 
 func (m *mergeAgg) merger() partialMerger {
@@ -391,28 +310,10 @@ func (a *aggregate) Next() (*column.Batch, error) {
 			a.rest.Close()
 			a.rest = nil
 		}
-		if more, err := a.nextPart(); !more {
+		if more, err := a.openSpilledPartition(); !more {
 			return nil, err
 		}
 	}
-}
-
-// nextPart opens the next spilled partition and reports whether there was one.
-func (a *aggregate) nextPart() (bool, error) {
-	for ; a.spilling && a.set < len(a.sets); a.set++ {
-		in := a.grouped[a.set].parts.Take()
-		if in == nil {
-			continue
-		}
-		a.dropGroups()
-		for _, g := range a.grouped {
-			g.table, g.accs = nil, nil
-		}
-		a.rest = &aggregate{q: a.q, sources: sources{input: in}, groupBy: a.groupBy, calls: a.calls, sets: a.sets[a.set : a.set+1],
-			number: a.number, first: a.first + a.set, partial: a.partial, types: a.types, inTypes: a.inTypes, level: a.level + 1}
-		return true, a.rest.Open()
-	}
-	return false, nil
 }
 
 // run reads all input and finishes the groups of each grouping set.
@@ -479,24 +380,6 @@ func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 	return nil
 }
 
-// add aggregates a batch into every grouping set. It switches to spilling to disk if the hash
-// tables would grow under memory pressure.
-func (a *aggregate) add(b *column.Batch) error {
-	if !a.spilling && a.held > 0 && a.q.CanSpill() && a.level < flow.MaxSpillLevel && len(a.groupBy) > 0 {
-		more := int64(0)
-		for _, g := range a.grouped {
-			// Count only half of the growth, because a resize frees the old arrays. Also leave
-			// memory for the final results.
-			more += g.growth(b.N)/2 + g.resultBytes()
-		}
-		a.spilling = a.q.Mem.UnderPressure(more)
-	}
-	if a.spilling {
-		return a.addKnown(b)
-	}
-	return a.fold(b, a.grouped)
-}
-
 // fold evaluates the keys and arguments for b, and updates the given grouping sets.
 func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	groups, err := flow.EvalAll(a.q.Ctx, a.groupBy, b)
@@ -529,40 +412,6 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	grown := total - a.held
 	a.held = total
 	return a.q.Mem.Reserve(grown)
-}
-
-// addKnown aggregates the rows of existing groups and spills the rest.
-func (a *aggregate) addKnown(b *column.Batch) error {
-	for i, g := range a.grouped {
-		if len(g.set) == 0 {
-			if err := a.fold(b, a.grouped[i:i+1]); err != nil {
-				return err
-			}
-			continue
-		}
-		// Re-evaluate the keys for each grouping set, because the call of fold below overwrites the
-		// vectors that EvalAll returned.
-		groups, err := flow.EvalAll(a.q.Ctx, a.groupBy, b)
-		if err != nil {
-			return err
-		}
-		ids := make([]uint32, b.N)
-		g.table.Find(g.columns(groups), ids)
-		known, others := splitRows(ids)
-		if g.parts == nil {
-			g.parts = a.q.NewSpillPartitions("aggregation", a.inTypes, a.level)
-		}
-		if err := g.parts.AddSelected(b, g.cols, others); err != nil {
-			return err
-		}
-		if len(known) > 0 {
-			some := flow.Gatherer{}
-			if err := a.fold(some.Take(b, known), a.grouped[i:i+1]); err != nil {
-				return err
-			}
-		}
-	}
-	return a.q.Check()
 }
 
 // aggInput holds one call's argument and sort key vectors for a batch, and the rows that pass its

@@ -236,7 +236,7 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 				return nil, err
 			}
 			if !more {
-				return j.rest(), nil
+				return j.remainingRightRows(), nil
 			}
 		}
 		out, err := j.step()
@@ -475,9 +475,9 @@ func (j *joiner) leftRows(b *column.Batch, pos []uint32) *column.Batch {
 	return out
 }
 
-// rest returns the right rows that can be emitted only after probing has finished: the unmatched
+// remainingRightRows returns the right rows that can be emitted only after probing has finished: the unmatched
 // rows of a RIGHT or FULL join, or the result of a right semi or anti join.
-func (j *joiner) rest() *column.Batch {
+func (j *joiner) remainingRightRows() *column.Batch {
 	n := j.side.rows.N
 	for j.marksRight() && j.tail < n {
 		end := min(j.tail+flow.BatchRows, n)

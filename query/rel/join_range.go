@@ -122,15 +122,15 @@ func (p *rangeMatcher) index() error {
 	words, _ := kernel.OrderWords(make([]uint64, 0, v.N), v, nil)
 	sorted := make([]uint64, len(p.sorted.rows))
 	for i, r := range p.sorted.rows {
-		sorted[i] = p.reach(words[r])
+		sorted[i] = p.treeKey(words[r])
 	}
 	p.jumps = newMaxTree(sorted)
 	return nil
 }
 
-// reach maps the order-preserving key w to the domain of the maxTree, which can only search for
+// treeKey maps the order-preserving key w to the domain of the maxTree, which can only search for
 // values above a threshold. For an upper bound it inverts w, which reverses the order.
-func (p *rangeMatcher) reach(w uint64) uint64 {
+func (p *rangeMatcher) treeKey(w uint64) uint64 {
 	if p.below {
 		return ^w
 	}
@@ -172,7 +172,7 @@ func (p *rangeMatcher) next(left, right []uint32) int {
 			p.enter()
 		}
 		if p.jumps != nil && p.at < p.to {
-			p.at = p.jumps.next(p.at, p.to, p.reach(p.least.words[p.l]))
+			p.at = p.jumps.next(p.at, p.to, p.treeKey(p.least.words[p.l]))
 		}
 		if p.at >= p.to {
 			p.l++

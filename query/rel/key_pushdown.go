@@ -251,8 +251,8 @@ func equalTo(c plan.Expr) (col int, value plan.Expr, list bool) {
 	return col, value, list
 }
 
-// wanted returns the scan's key filters: first from its predicates, then from joins.
-func (v *virtualScan) wanted() ([]keyLimit, error) {
+// keyFilters returns the scan's key filters: first from its predicates, then from joins.
+func (v *virtualScan) keyFilters() ([]keyLimit, error) {
 	var out []keyLimit
 	for _, o := range v.own {
 		x, err := o.value.Eval(v.q.Ctx, &column.Batch{N: 1}, nil)
@@ -308,7 +308,7 @@ func (v *virtualScan) pick(p keyPick) *column.Vector {
 // begin chooses the access path: key lookup, predicate pushdown, streaming scan or full scan.
 func (v *virtualScan) begin() (err error) {
 	if v.rel.Find != nil {
-		limits, err := v.wanted()
+		limits, err := v.keyFilters()
 		if err != nil {
 			return err
 		}

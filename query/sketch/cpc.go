@@ -89,8 +89,8 @@ func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 	return s, err
 }
 
-// rowsOf returns the bit matrix of s, with one word per row.
-func rowsOf(s *cpc.CpcSketch) ([]uint64, error) {
+// bitMatrix returns the bit matrix of s, with one word per row.
+func bitMatrix(s *cpc.CpcSketch) ([]uint64, error) {
 	u := NewCPC(s.GetLgK()).union
 	if err := u.Update(s); err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func rowsOf(s *cpc.CpcSketch) ([]uint64, error) {
 }
 
 func checkCoupons(s *cpc.CpcSketch, want int) error {
-	rows, err := rowsOf(s)
+	rows, err := bitMatrix(s)
 	for _, row := range rows {
 		want -= bits.OnesCount64(row)
 	}

@@ -68,7 +68,7 @@ func DescribeCPC(encoded []byte) ([]byte, error) {
 	var rows []uint64
 	err = safeDecode(encoded, cpcKind, func() error {
 		if state, err = cpc.NewCpcCompressedStateFromSketch(s); err == nil {
-			rows, err = rowsOf(s)
+			rows, err = bitMatrix(s)
 		}
 		return err
 	})

@@ -132,7 +132,7 @@ func (r *run) shift(direction int64) (*column.Vector, error) {
 				at-- // at already points to the next selected row
 			}
 			if at += far; at < first || at >= last {
-				rows[i] = r.missing(int(i))
+				rows[i] = r.defaultPosition(int(i))
 				continue
 			}
 			rows[i] = k.row(uint32(at))
@@ -156,7 +156,7 @@ func (r *run) shiftPartition(dst []uint32, from uint32, offset int64) {
 		if at := uint64(int64(i) + offset); at < uint64(len(dst)) {
 			dst[i] = from + uint32(at)
 		} else {
-			dst[i] = r.missing(int(from) + i)
+			dst[i] = r.defaultPosition(int(from) + i)
 		}
 	}
 }
@@ -169,9 +169,9 @@ func (r *run) distance(i int) (far int64, null bool) {
 	return int64(r.Args[1].Int32s[i]), r.Args[1].IsNull(i)
 }
 
-// missing returns the position of the lag or lead default for row i, in the vector that withDefault
+// defaultPosition returns the position of the lag or lead default for row i, in the vector that withDefault
 // builds. It returns none if the call has no default argument.
-func (r *run) missing(i int) uint32 {
+func (r *run) defaultPosition(i int) uint32 {
 	if len(r.Args) < 3 {
 		return none
 	}

@@ -54,7 +54,7 @@ func (b *builder) writeColumns() error {
 	pending, started := make([]*pendingColumn, len(b.plans)), 0
 	for i := range b.plans {
 		for ; started < min(i+maxPendingColumns, len(b.plans)); started++ {
-			if p := &b.plans[started]; b.cfg.Workers != nil && p.selfContained() {
+			if p := &b.plans[started]; b.cfg.Workers != nil && p.canEncodeInBackground() {
 				pending[started] = b.startColumn(ctx, &running, p)
 			}
 		}
@@ -66,10 +66,10 @@ func (b *builder) writeColumns() error {
 	return nil
 }
 
-// selfContained reports whether the column can be encoded in the background. That excludes columns
+// canEncodeInBackground reports whether the column can be encoded in the background. That excludes columns
 // with a timestamp or vector index, whose values are read again after encoding, and JSON columns,
 // which need the most memory.
-func (p *plan) selfContained() bool {
+func (p *plan) canEncodeInBackground() bool {
 	id := p.field.Type.ID
 	return len(p.granularities) == 0 && p.vector == nil && id != schema.TypeJSON && id != schema.TypeJSONB
 }

@@ -35,13 +35,13 @@ func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remo
 	if size < format.HeaderBytes+format.TrailerBytes {
 		return nil, segment.Corruptf("invalid file size of %d bytes", size)
 	}
-	f, err := footerOf(s.Cache().Tail(o), size)
+	f, err := decodeTail(s.Cache().Tail(o), size)
 	if err != nil {
 		tail, err := fetchTail(s, o, size)
 		if err != nil {
 			return nil, err
 		}
-		if f, err = footerOf(tail, size); err != nil {
+		if f, err = decodeTail(tail, size); err != nil {
 			return nil, err
 		}
 		s.Cache().StoreTail(o, tail)
@@ -75,8 +75,8 @@ func fetchTail(s *blockcache.Session, o *blockcache.Object, size uint64) ([]byte
 	return tail, s.ReadAt(o, int64(t.FooterOffset), tail[:lacking])
 }
 
-// footerOf verifies and decodes the footer in tail, which is the result of fetchTail.
-func footerOf(tail []byte, size uint64) (*format.Footer, error) {
+// decodeTail verifies and decodes the footer in tail, which is the result of fetchTail.
+func decodeTail(tail []byte, size uint64) (*format.Footer, error) {
 	if len(tail) < format.TrailerBytes {
 		return nil, segment.Corruptf("the file is too short to contain a trailer")
 	}
@@ -161,7 +161,7 @@ func newPieces(c *format.Column, rows uint32) *columnPieces {
 	case b == nil:
 		p.err = segment.Corruptf("the %v buffer is missing", format.RoleForward)
 	case c.Meta.Encoding != segment.EncodingSortedRuns && c.Meta.Encoding != segment.EncodingDerived:
-		p.err = p.divide(b, rows)
+		p.err = p.splitIntoStripes(b, rows)
 	}
 	return p
 }
@@ -183,9 +183,9 @@ func cover(p *blockcache.Piece, buffers []format.Buffer) {
 	p.Length = end - p.Offset
 }
 
-// divide creates one block cache piece for each stripe (independently fetchable row range) of the
+// splitIntoStripes creates one block cache piece for each stripe (independently fetchable row range) of the
 // forward buffer b.
-func (p *columnPieces) divide(b *format.Buffer, rows uint32) error {
+func (p *columnPieces) splitIntoStripes(b *format.Buffer, rows uint32) error {
 	head, stripes, err := b.Stripes(rows)
 	if err != nil {
 		return err

@@ -142,7 +142,7 @@ func (c *Column) openList() error {
 	if err != nil {
 		return err
 	}
-	if !startsBound(starts, int(c.rows)+1, int64(c.entry.ChildRows)) {
+	if !validListOffsets(starts, int(c.rows)+1, int64(c.entry.ChildRows)) {
 		return segment.Corruptf("list offsets extend beyond the elements")
 	}
 	child, err := c.seg.openColumn(c.entry.Child, c.entry.ChildRows)
@@ -153,8 +153,8 @@ func (c *Column) openList() error {
 	return nil
 }
 
-// startsBound reports whether the n list offsets in f start at 0, never decrease and end at limit.
-func startsBound(f *encoding.FOR[int64], n int, limit int64) bool {
+// validListOffsets reports whether the n list offsets in f start at 0, never decrease and end at limit.
+func validListOffsets(f *encoding.FOR[int64], n int, limit int64) bool {
 	buf := intPool.Get().(*[idStep]int64)
 	defer intPool.Put(buf)
 	prev := int64(0)

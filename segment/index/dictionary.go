@@ -94,7 +94,7 @@ func OpenDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	case schema.KindBytes:
 		v.Offsets = encoding.View[uint32](buf[:want])
 		v.Data = buf[want:]
-		if !offsetsBound(v.Offsets, len(v.Data)) {
+		if !validOffsets(v.Offsets, len(v.Data)) {
 			return nil, segment.Corruptf("invalid dictionary offsets")
 		}
 		return NewDictionary(v), nil
@@ -120,8 +120,8 @@ func dictionaryBytes(k schema.Kind, n int) (int, bool) {
 	return 0, false
 }
 
-// offsetsBound reports whether offsets start at 0, never decrease and end at size.
-func offsetsBound(offsets []uint32, size int) bool {
+// validOffsets reports whether offsets start at 0, never decrease and end at size.
+func validOffsets(offsets []uint32, size int) bool {
 	prev := uint32(0)
 	for _, o := range offsets {
 		if o < prev {

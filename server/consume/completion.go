@@ -29,11 +29,11 @@ func (c *Consumer) completeIfEnded() bool {
 	return end != nil && c.applyEnd(end, "observed")
 }
 
-// observedDurable completes the segment if the cluster view shows that it is already in the deep
+// completeIfDurable completes the segment if the cluster view shows that it is already in the deep
 // store, even if the reconcile loop has not notified the consumer yet. The cluster state drops the
 // write blocks of such a segment, so a view that catches up after a controller restart may never
 // see them. The missing blocks must not be mistaken for lost rows.
-func (c *Consumer) observedDurable() bool {
+func (c *Consumer) completeIfDurable() bool {
 	seg := c.env.View.State().Segment(c.seg.TableId, c.seg.Name)
 	if seg.GetStatus() != pb.SegmentStatus_SEGMENT_DURABLE {
 		return false

@@ -358,7 +358,7 @@ func (c *Consumer) connect(ctx context.Context) error {
 func (c *Consumer) fetchFailed(ctx context.Context, err error) (done bool, _ error) {
 	var out *ingest.OutOfRangeError
 	var other *ingest.ReplacedError
-	if !c.completion.catchingUp() && errors.As(err, &out) && c.observedDurable() {
+	if !c.completion.catchingUp() && errors.As(err, &out) && c.completeIfDurable() {
 		return true, nil
 	}
 	switch {

@@ -145,7 +145,7 @@ func (s *Service) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
 // checkIdentity verifies that the footer metadata m belongs to seg. If seg shares another segment's
 // file, it first updates m with seg's name.
 func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
-	clusterview.NameShared(m, seg)
+	clusterview.RelabelSharedFile(m, seg)
 	if m.Name != seg.Name || uint64(m.NumDocs) != seg.Rows {
 		return segment.Corruptf("file does not match the expected segment: it holds segment %s with %d rows", m.Name, m.NumDocs)
 	}

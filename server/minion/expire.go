@@ -46,7 +46,7 @@ func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.
 	if err != nil {
 		return err
 	}
-	pieces, err := w.pieces(ctx, w.Unit.Replaces)
+	pieces, err := w.openMergeInputs(ctx, w.Unit.Replaces)
 	defer release(pieces)
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ func merge(ctx context.Context, w *Work) error {
 	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
-	pieces, err := w.pieces(ctx, w.Unit.Replaces)
+	pieces, err := w.openMergeInputs(ctx, w.Unit.Replaces)
 	defer release(pieces)
 	if err != nil {
 		return err
@@ -83,12 +83,12 @@ func (w *Work) rollUp(ctx context.Context, path string, pieces []build.MergeInpu
 	return build.MergeRolledUp(ctx, w.m.fs, path, pieces, cfg, how)
 }
 
-// pieces opens segments as inputs for a merge. The caller must release the result, even after an
+// openMergeInputs opens segments as inputs for a merge. The caller must release the result, even after an
 // error.
-func (w *Work) pieces(ctx context.Context, segs []*pb.Segment) (out []build.MergeInput, err error) {
+func (w *Work) openMergeInputs(ctx context.Context, segs []*pb.Segment) (out []build.MergeInput, err error) {
 	for i, seg := range segs {
 		w.Progress(uint64(i), uint64(len(segs)), "reading "+seg.Name)
-		piece, err := w.piece(ctx, seg)
+		piece, err := w.openMergeInput(ctx, seg)
 		if err != nil {
 			return out, err
 		}
@@ -98,13 +98,13 @@ func (w *Work) pieces(ctx context.Context, segs []*pb.Segment) (out []build.Merg
 	return out, nil
 }
 
-// piece opens a segment as an input for a merge, excluding its deleted rows.
-func (w *Work) piece(ctx context.Context, seg *pb.Segment) (p build.MergeInput, err error) {
+// openMergeInput opens a segment as an input for a merge, excluding its deleted rows.
+func (w *Work) openMergeInput(ctx context.Context, seg *pb.Segment) (p build.MergeInput, err error) {
 	file, err := w.Open(ctx, seg)
 	if err != nil || len(seg.Dead) == 0 {
 		return build.MergeInput{Segment: file}, err
 	}
-	rows, err := clusterstate.UnionOfDead(seg.Dead)
+	rows, err := clusterstate.UnionDeleteBitmaps(seg.Dead)
 	if err == nil {
 		rows, err = segment.DocsOfRows(file, rows)
 	}
@@ -154,7 +154,7 @@ func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
 	late = make([]*roaring.Bitmap, len(w.Unit.Replaces))
 	for i, seg := range w.Unit.Replaces {
-		if late[i], err = clusterstate.UnionOfDead(seg.Dead); err != nil {
+		if late[i], err = clusterstate.UnionDeleteBitmaps(seg.Dead); err != nil {
 			return nil, fmt.Errorf("segment %s: could not decode the bitmap of its late rows: %w", seg.Name, err)
 		}
 	}

@@ -54,7 +54,7 @@ func purge(ctx context.Context, w *Work) error {
 // purgeKeys purges an upsert or dedup partition. The subtask includes all of its segments, because
 // the versions of a key can be in any of them.
 func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Condition) error {
-	pieces, err := w.pieces(ctx, w.Unit.Replaces)
+	pieces, err := w.openMergeInputs(ctx, w.Unit.Replaces)
 	defer release(pieces)
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func reencrypt(ctx context.Context, w *Work) error {
 // rewrite replaces one segment, using the given schema version. drop selects the rows to remove,
 // and the segment is skipped if there is nothing to remove. A nil drop forces a rewrite.
 func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, drop func(segment.Segment) (*roaring.Bitmap, error)) (purged uint64, err error) {
-	piece, err := w.piece(ctx, seg)
+	piece, err := w.openMergeInput(ctx, seg)
 	if err != nil {
 		return 0, err
 	}

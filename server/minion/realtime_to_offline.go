@@ -35,7 +35,7 @@ func move(ctx context.Context, w *Work) error {
 	var moved uint64
 	for i, seg := range w.Unit.Reads {
 		w.Progress(uint64(i), uint64(len(w.Unit.Reads)), "reading "+seg.Name)
-		piece, err := w.piece(ctx, seg)
+		piece, err := w.openMergeInput(ctx, seg)
 		if err != nil {
 			return err
 		}

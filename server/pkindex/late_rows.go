@@ -38,7 +38,7 @@ func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) er
 	if len(sets) == 0 {
 		return x.IndexRows(seg, at)
 	}
-	late, err := clusterstate.UnionOfDead(sets)
+	late, err := clusterstate.UnionDeleteBitmaps(sets)
 	if err != nil {
 		return fmt.Errorf("late rows of segment %s: %w", seg.Metadata().Name, err)
 	}
@@ -125,7 +125,7 @@ func (k *Partition) unrecorded(seg *pb.Segment, rows []uint64) (*roaring.Bitmap,
 			return nil, err
 		}
 	}
-	recorded, err := clusterstate.UnionOfDead(seg.Dead)
+	recorded, err := clusterstate.UnionDeleteBitmaps(seg.Dead)
 	if err != nil {
 		return nil, err
 	}

@@ -116,7 +116,7 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 		if err != nil {
 			return nil, err
 		}
-		rows, err := clusterstate.UnionOfDead(sets)
+		rows, err := clusterstate.UnionDeleteBitmaps(sets)
 		if err != nil {
 			return nil, fmt.Errorf("deleted rows of segment %s: %w", other.Name, err)
 		}
@@ -131,12 +131,12 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 
 // maskUncached hides the rows in sets and in own, such as one transaction's uncommitted deletes.
 func maskUncached(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (segment.Segment, error) {
-	dead, err := clusterstate.UnionOfDead(sets)
+	dead, err := clusterstate.UnionDeleteBitmaps(sets)
 	if err != nil {
 		return nil, err
 	}
 	for _, d := range own {
-		rows, bad := clusterstate.ParseDead(d.Rows)
+		rows, bad := clusterstate.ParseDeleteBitmap(d.Rows)
 		if bad != nil {
 			return nil, bad
 		}
@@ -167,7 +167,7 @@ func (s *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb.
 			return over(m), nil
 		}
 	}
-	dead, err := clusterstate.UnionOfDead(sets)
+	dead, err := clusterstate.UnionDeleteBitmaps(sets)
 	if err != nil {
 		return nil, fmt.Errorf("segment %s: %w", name, err)
 	}

@@ -184,7 +184,7 @@ func (r *uncommittedRows) withoutDeleted(dead []plan.DeadRows) (segment.Segment,
 		if i < 0 {
 			continue
 		}
-		rows, err := clusterstate.ParseDead(d.Rows)
+		rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
 		if err != nil {
 			return nil, fmt.Errorf("could not read the transaction's uncommitted deletes: %w", err)
 		}

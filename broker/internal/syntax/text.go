@@ -14,9 +14,9 @@ func Clip(s string) string {
 	return s
 }
 
-// maxShaped bounds the bytes of a statement that contribute to its fingerprint.
-const maxShaped = 10_000
+// maxFingerprintBytes bounds the bytes of a statement that contribute to its fingerprint.
+const maxFingerprintBytes = 10_000
 
 // ShapeOf returns the fingerprint of a statement: its truncated text without constants and
 // comments.
-func ShapeOf(text string) string { return Clip(sql.Shape(text[:min(len(text), maxShaped)])) }
+func ShapeOf(text string) string { return Clip(sql.Shape(text[:min(len(text), maxFingerprintBytes)])) }

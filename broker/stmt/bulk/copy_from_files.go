@@ -115,8 +115,8 @@ func (c *CopyIn) applyLinePartitions() {
 	c.parts = first
 }
 
-// copyPiece is the read buffer size in bytes.
-const copyPiece = 1 << 20
+// readBufferBytes is the read buffer size in bytes.
+const readBufferBytes = 1 << 20
 
 func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 	c.begin()
@@ -132,7 +132,7 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 			return err
 		}
 	}
-	buf := make([]byte, copyPiece)
+	buf := make([]byte, readBufferBytes)
 	for {
 		// Do not use io.ReadFull here. It returns the same error for a short final read as gzip
 		// does for a truncated stream.

@@ -62,8 +62,8 @@ func (v command) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 	return commandHandlers[v.Name](env, r, v.Command)
 }
 
-// commandNeeds lists the database privilege that each command requires.
-var commandNeeds = map[string]access.Privileges{
+// requiredPrivileges lists the database privilege that each command requires.
+var requiredPrivileges = map[string]access.Privileges{
 	"ALTER TABLE": access.Operate, "CREATE HOLD": access.Operate, "DROP HOLD": access.Operate, "CREATE TAG": access.Operate, "DROP TAG": access.Operate,
 	"EXPIRE": access.Erase, "ERASE": access.Erase, "ROLLBACK TABLE": access.Operate,
 	// A receipt reveals a commit hash, with which a user could confirm a guess about the contents
@@ -78,7 +78,7 @@ func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error 
 	if rights.Can(access.Administer) {
 		return nil
 	}
-	if need := commandNeeds[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
+	if need := requiredPrivileges[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
 		if err := env.Authz.Require(need); err != nil {
 			return err
 		}

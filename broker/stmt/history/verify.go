@@ -196,7 +196,7 @@ func (v *verification) run(env *stmt.Env, r *stmt.Execution, log txn.CommitLog, 
 			return err
 		}
 	}
-	v.checkRest(whole)
+	v.checkSurvivingRows(whole)
 	return nil
 }
 
@@ -211,7 +211,7 @@ func (v *verification) read(env *stmt.Env, r *stmt.Execution, log txn.CommitLog)
 	v.todo, v.first = v.todo[:n], v.todo[0].FirstSeq
 	defer func() { v.todo = rest }()
 	if v.first == v.todo[n-1].EndSeq {
-		v.reach(math.MaxUint64)
+		v.advanceTo(math.MaxUint64)
 		return nil
 	}
 	parsed, err := v.query(env, log)
@@ -231,7 +231,7 @@ func (v *verification) read(env *stmt.Env, r *stmt.Execution, log txn.CommitLog)
 	if err != nil {
 		return err
 	}
-	v.reach(math.MaxUint64)
+	v.advanceTo(math.MaxUint64)
 	return nil
 }
 
@@ -259,8 +259,8 @@ func (v *verification) query(env *stmt.Env, log txn.CommitLog) (*sql.Statement, 
 	return syntax.Unguarded(b.Statement(q.Node())), nil
 }
 
-// reach finishes verifying all blocks and commits that end at or before sequence number seq.
-func (v *verification) reach(seq uint64) {
+// advanceTo finishes verifying all blocks and commits that end at or before sequence number seq.
+func (v *verification) advanceTo(seq uint64) {
 	for len(v.todo) > 0 {
 		c := &v.todo[0]
 		if v.block == len(c.Blocks) {
@@ -295,10 +295,10 @@ func (v *verification) compare(b *pb.CommitBlock) {
 	}
 }
 
-// checkRest verifies the commits from which some rows were removed. It compares their surviving
+// checkSurvivingRows verifies the commits from which some rows were removed. It compares their surviving
 // rows with the digest recorded at removal time. That digest spans commits, so the comparison is
 // possible only if whole is true, meaning that all commits were read.
-func (v *verification) checkRest(whole bool) {
+func (v *verification) checkSurvivingRows(whole bool) {
 	v.proven = !whole || bytes.Equal(v.rest, v.removal.GetRest())
 	for i := range v.results {
 		switch x := &v.results[i]; {
@@ -319,7 +319,7 @@ func (v *verification) take(b *column.Batch, from int) int {
 	values := len(b.Cols) - 1
 	numbers := b.Cols[values]
 	seq := func(i int) uint64 { return uint64(numbers.Value(i).I) }
-	v.reach(seq(from))
+	v.advanceTo(seq(from))
 	if len(v.todo) == 0 {
 		return b.N - from
 	}

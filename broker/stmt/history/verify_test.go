@@ -39,7 +39,7 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 		for from := 0; from < found.N; {
 			from += v.take(found, from)
 		}
-		v.reach(math.MaxUint64)
+		v.advanceTo(math.MaxUint64)
 		var got []string
 		for _, x := range v.results {
 			got = append(got, x.state)
@@ -58,7 +58,7 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 	f(other, verified, otherRows, verified)
 	f(rows(), otherRows, otherRows, otherRows)
 	// With a recorded removal, rows below sequence number 5 may be missing. Whether the right rows
-	// were removed is left to checkRest.
+	// were removed is left to checkSurvivingRows.
 	removal = &pb.Removal{Rows: 2, End: 5}
 	f(rows(0, 1, 4, 5, 6, 7, 8, 9, 10, 11), verified, verified, verified)
 	f(rows(0, 1, 5, 6, 7, 8, 9), verified, verified, otherRows)

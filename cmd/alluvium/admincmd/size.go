@@ -116,12 +116,12 @@ func (w *workload) check() error {
 	return errors.Join(errs...)
 }
 
-// sheet prints the steps of a calculation as aligned rows.
-type sheet struct{ *tabwriter.Writer }
+// worksheet prints the steps of a calculation as aligned rows.
+type worksheet struct{ *tabwriter.Writer }
 
 // step prints a result with its unit and formula, and returns the result. Each %s in formula stands
 // for one of numbers.
-func (s sheet) step(name string, result float64, unit, formula string, numbers ...float64) float64 {
+func (s worksheet) step(name string, result float64, unit, formula string, numbers ...float64) float64 {
 	texts := make([]any, len(numbers))
 	for i, n := range numbers {
 		texts[i] = rounded(n)
@@ -150,7 +150,7 @@ func (w *workload) size(out io.Writer) error {
 	if err := errors.Join(w.check(), badRetention, badCovers); err != nil {
 		return err
 	}
-	s, copies := sheet{tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}, float64(w.replicas)
+	s, copies := worksheet{tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}, float64(w.replicas)
 	fmt.Fprintln(s, "CPU")
 	cores := w.totalCores(s, min(covers, retention))
 	fmt.Fprintln(s, "Storage")
@@ -170,7 +170,7 @@ func (w *workload) size(out io.Writer) error {
 
 // totalCores returns the CPU cores needed across all servers. covers is the time range, in seconds,
 // that a query scans.
-func (w *workload) totalCores(s sheet, covers float64) float64 {
+func (w *workload) totalCores(s worksheet, covers float64) float64 {
 	wide := s.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1", w.recordBytes, demoRecordBytes)
 	copies := float64(w.replicas)
 	ingest := s.step("ingestion", w.rows*wide*copies/ingestedRows, "cores", "%s rows/s × %s × %s replicas / %s rows/s per core", w.rows, wide, copies, ingestedRows)
@@ -190,7 +190,7 @@ func (w *workload) totalCores(s sheet, covers float64) float64 {
 
 // storage returns the size in GB of the deep store and of all server disks, for a retention period
 // in seconds.
-func (w *workload) storage(s sheet, retention float64) (deep, disks float64) {
+func (w *workload) storage(s worksheet, retention float64) (deep, disks float64) {
 	row, copies := w.storedBytes, float64(w.replicas)
 	if row == 0 {
 		row = s.step("stored row size", w.recordBytes/4, "B", "%s B / 4 (estimate; override with --stored-bytes)", w.recordBytes)

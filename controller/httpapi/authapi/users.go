@@ -121,9 +121,9 @@ func (u *userDoc) grants(st *state.State) (out []authz.GrantDoc) {
 	return out
 }
 
-// limit returns the commands that store the user next, restricted to the tables and permissions
+// restrictionCommands returns the commands that store the user next, restricted to the tables and permissions
 // listed in u.
-func (u *userDoc) limit(s authz.RoleState, old, next *pb.User) ([]*pb.Command, error) {
+func (u *userDoc) restrictionCommands(s authz.RoleState, old, next *pb.User) ([]*pb.Command, error) {
 	next = access.Editable(next)
 	access.Leave(next, access.Analyst)
 	access.Leave(next, access.WriteAll)
@@ -226,7 +226,7 @@ func (h *Handlers) putUser(r *http.Request) (any, error) {
 	if !admin && auth.PrincipalOf(r.Context()).Token {
 		return nil, api.Errorf(http.StatusForbidden, "cannot change a password when authenticated with a token")
 	}
-	if !admin && (h.Authz.Privileges(r.Context()).Name() != r.PathValue("user") || doc.Role != "" || doc.limits()) {
+	if !admin && (h.Authz.Privileges(r.Context()).Name() != r.PathValue("user") || doc.Role != "" || doc.hasRestrictions()) {
 		return nil, api.Errorf(http.StatusForbidden, "permission denied: user %q can change only their own password", auth.User(r.Context()))
 	}
 	old, err := h.userOf(r)
@@ -248,17 +248,19 @@ func (h *Handlers) putUser(r *http.Request) (any, error) {
 	return h.storeUser(r, doc, old, u, "User "+u.Name+" has been successfully updated", nil)
 }
 
-// limits reports whether the document sets tables or permissions.
-func (u *userDoc) limits() bool { return u.Tables != nil || u.Excluded != nil || u.Permissions != nil }
+// hasRestrictions reports whether the document sets tables or permissions.
+func (u *userDoc) hasRestrictions() bool {
+	return u.Tables != nil || u.Excluded != nil || u.Permissions != nil
+}
 
 func (h *Handlers) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, status string, warnings []string) (any, error) {
 	var err error
 	switch plain := !u.Limited && doc.allTables() && doc.privileges() == access.Select; {
 	case u.Admin && !doc.allTables():
 		err = apierr.Invalid("cannot restrict an administrator to specific tables: use role %s with permissions instead", roleUser)
-	case doc.limits() && !plain && !u.Admin:
+	case doc.hasRestrictions() && !plain && !u.Admin:
 		var cmds []*pb.Command
-		if cmds, err = doc.limit(h.Authz.RoleState(h.Cluster.State()), old, u); err == nil {
+		if cmds, err = doc.restrictionCommands(h.Authz.RoleState(h.Cluster.State()), old, u); err == nil {
 			err = h.Cluster.ProposeBatch(r.Context(), cmds)
 		}
 	case u.Limited:

@@ -36,7 +36,7 @@ type handlers struct {
 
 // New returns the handlers for cfg. It starts no goroutines.
 func New(cfg Config) *handlers {
-	return &handlers{Config: cfg, linkSlots: make(chan struct{}, linkQueries)}
+	return &handlers{Config: cfg, linkSlots: make(chan struct{}, maxConcurrentLinkQueries)}
 }
 
 // Routes returns the routes of this package.

@@ -69,12 +69,12 @@ func (h *handlers) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *d
 const (
 	maxLinkHours = 366 * 24
 	// Links are public, so their queries have a timeout and a concurrency limit per controller.
-	linkTime    = 30 * time.Second
-	linkQueries = 8
-	// linkRows is the Accept header for queries from share links. It makes the broker limit the
+	linkQueryTimeout         = 30 * time.Second
+	maxConcurrentLinkQueries = 8
+	// linkAcceptHeader is the Accept header for queries from share links. It makes the broker limit the
 	// number of rows and omit the SQL text from errors. application/json is the fallback for older
 	// brokers.
-	linkRows = "application/vnd.alluvium.rows; rows=20000; statement=hidden, application/json"
+	linkAcceptHeader = "application/vnd.alluvium.rows; rows=20000; statement=hidden, application/json"
 )
 
 type linkRequest struct {
@@ -207,11 +207,11 @@ func (h *handlers) runShared(w http.ResponseWriter, r *http.Request) {
 		httpapi.WriteError(w, api.Errorf(http.StatusTooManyRequests, "too many concurrent requests for shared dashboards: try again shortly"))
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), linkTime)
+	ctx, cancel := context.WithTimeout(r.Context(), linkQueryTimeout)
 	defer cancel()
 	r = r.WithContext(ctx)
 	r.Header.Set("Authorization", h.credentialsOf(g))
-	r.Header.Set("Accept", linkRows)
+	r.Header.Set("Accept", linkAcceptHeader)
 	h.SQL.Serve(w, r)
 }
 

@@ -155,11 +155,11 @@ func anyConflict(held, wanted []*pb.Lock) bool {
 // rowsOverlap reports whether two serialized sets of row numbers intersect. A damaged set is
 // rejected elsewhere, and overlaps nothing.
 func rowsOverlap(a, b []byte) bool {
-	x, err := clusterstate.ParseDead(a)
+	x, err := clusterstate.ParseDeleteBitmap(a)
 	if err != nil {
 		return false
 	}
-	y, err := clusterstate.ParseDead(b)
+	y, err := clusterstate.ParseDeleteBitmap(b)
 	return err == nil && x.Intersects(y)
 }
 

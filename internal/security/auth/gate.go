@@ -124,7 +124,7 @@ func (g *Gate) CancelOnRevoke(next http.Handler, cause func(why error) error) ht
 		defer cancel(nil)
 		l, c := LoginOf(ctx), clientOf(r)
 		// Start lazily: most requests finish before the first check.
-		defer time.AfterFunc(watchTime/2, func() { g.Watch(ctx, c, l, func(why error) { cancel(cause(why)) }) }).Stop()
+		defer time.AfterFunc(revalidateInterval/2, func() { g.Watch(ctx, c, l, func(why error) { cancel(cause(why)) }) }).Stop()
 		next.ServeHTTP(w, r.WithContext(ctx))
 	})
 }

@@ -252,8 +252,8 @@ func TestOpenSessionsEnd(t *testing.T) {
 	f("maker has another password", token, func(b *gateFixture) { b.setPassword("ann") }, soon)
 	f("emergency closed", (*gateFixture).emergency, func(b *gateFixture) { os.Remove(b.gate.providers().EmergencyFile) }, soon)
 	f("emergency opened anew", (*gateFixture).emergency, func(b *gateFixture) { b.emergency() }, soon)
-	f("out of the directory", eve, func(b *gateFixture) { b.change(func() { clear(b.listed) }) }, lookupTime)
-	f("other groups", eve, func(b *gateFixture) { b.change(func() { b.listed["ldap:eve"] = []string{"other"} }) }, lookupTime)
+	f("out of the directory", eve, func(b *gateFixture) { b.change(func() { clear(b.listed) }) }, ldapLookupInterval)
+	f("other groups", eve, func(b *gateFixture) { b.change(func() { b.listed["ldap:eve"] = []string{"other"} }) }, ldapLookupInterval)
 	f("directory away", eve, func(b *gateFixture) { b.change(func() { b.away = true }) }, 0)
 }
 

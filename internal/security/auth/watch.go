@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// watchTime is the interval between validations of a session's login.
-	watchTime = 400 * time.Millisecond
-	// lookupTime is the interval between LDAP lookups of a session's user.
-	lookupTime = time.Minute
+	// revalidateInterval is the interval between validations of a session's login.
+	revalidateInterval = 400 * time.Millisecond
+	// ldapLookupInterval is the interval between LDAP lookups of a session's user.
+	ldapLookupInterval = time.Minute
 )
 
 // validate returns an error if a login is no longer valid.
@@ -59,7 +59,7 @@ func (g *Gate) currentVerifier(l *Login) (verifier string, err error) {
 }
 
 // Watch calls end once, within half a second of the user being dropped or disabled or the
-// credentials expiring. LDAP entries are rechecked only every lookupTime, and logins by cluster
+// credentials expiring. LDAP entries are rechecked only every ldapLookupInterval, and logins by cluster
 // secret or loopback are not watched. A password change does not end password logins. Watch uses
 // timers rather than a goroutine, and stops with ctx.
 func (g *Gate) Watch(ctx context.Context, c Client, l *Login, end func(error)) {
@@ -71,9 +71,9 @@ func (g *Gate) Watch(ctx context.Context, c Client, l *Login, end func(error)) {
 		_ = g.notify(Attempt{Client: c, User: l.Principal.User, Method: l.Method, Ended: true, Err: err}) // the session ends regardless
 		end(err)
 	}}
-	w.every(watchTime, func() error { return g.validate(l) })
+	w.every(revalidateInterval, func() error { return g.validate(l) })
 	if l.Method == ByLDAP && g.providers().Directory != nil {
-		w.every(lookupTime, func() error { return g.recheckDirectory(ctx, l.Principal) })
+		w.every(ldapLookupInterval, func() error { return g.recheckDirectory(ctx, l.Principal) })
 	}
 }
 

@@ -224,12 +224,12 @@ func (t *TLS) PeerDialConfig() *tls.Config {
 // Dialer connects to peers with transparent TLS. A nil Dialer uses plain TCP.
 type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 
-// dialTime bounds the dial and handshake, which would hang for minutes on a dead host.
-const dialTime = 3 * time.Second
+// dialTimeout bounds the dial and handshake, which would hang for minutes on a dead host.
+const dialTimeout = 3 * time.Second
 
 // DialContext has the signature of http.Transport.DialContext.
 func (d Dialer) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if d == nil {
 		return new(net.Dialer).DialContext(ctx, network, addr)

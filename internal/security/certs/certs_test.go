@@ -142,7 +142,7 @@ func TestExpiryAndRenewal(t *testing.T) {
 	}
 
 	w.issue("short", time.Hour)
-	w.ahead.Add(int64(reloadTime))
+	w.ahead.Add(int64(reloadInterval))
 	expect(t, long, short, "tls")
 	expect(t, short, long, "tls")
 	if e := short.Expiries()[0]; !e.At.After(w.now()) {
@@ -155,7 +155,7 @@ func TestExpiryAndRenewal(t *testing.T) {
 		if err := os.Rename(filepath.Join(foreign, name), filepath.Join(short.cfg.Dir, name)); err != nil {
 			t.Fatal(err)
 		}
-		w.ahead.Add(int64(reloadTime))
+		w.ahead.Add(int64(reloadInterval))
 		expect(t, long, short, "tls")
 	}
 }
@@ -172,7 +172,7 @@ func TestCARotationWithoutRestart(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(to.cfg.Dir, name), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		w.ahead.Add(int64(reloadTime))
+		w.ahead.Add(int64(reloadInterval))
 		expect(t, a, b, "tls")
 		expect(t, b, a, "tls")
 	}

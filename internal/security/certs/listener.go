@@ -116,15 +116,15 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.stream.Write(p)
 }
 
-// closeTime bounds the write of close_notify, which defaults to 5 s.
-const closeTime = 100 * time.Millisecond
+// closeTimeout bounds the write of close_notify, which defaults to 5 s.
+const closeTimeout = 100 * time.Millisecond
 
 // Close implements net.Conn.
 func (c *Conn) Close() error {
 	if !c.secure.Load() {
 		return c.Conn.Close()
 	}
-	defer time.AfterFunc(closeTime, func() { c.Conn.Close() }).Stop()
+	defer time.AfterFunc(closeTimeout, func() { c.Conn.Close() }).Stop()
 	return c.tls.Close()
 }
 

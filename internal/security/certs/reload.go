@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// reloadTime is the minimum interval between checks for changed files.
-const reloadTime = time.Second
+// reloadInterval is the minimum interval between checks for changed files.
+const reloadInterval = time.Second
 
 // watched is a value parsed from files and reloaded on access. It compares contents, because
 // Kubernetes swaps symlinks and copies may preserve mtimes. If parsing fails, such as halfway
@@ -43,7 +43,7 @@ func (w *watched[T]) get() T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := w.now()
-	if now.Sub(w.lastCheck).Abs() < reloadTime {
+	if now.Sub(w.lastCheck).Abs() < reloadInterval {
 		return w.value
 	}
 	w.lastCheck = now

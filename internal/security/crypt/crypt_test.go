@@ -314,7 +314,7 @@ func TestBrokenStream(t *testing.T) {
 	}
 }
 
-func TestBox(t *testing.T) {
+func TestLogCipher(t *testing.T) {
 	ring, dir := keysIn(t)
 	box := must(NewLogCipher(t.Context(), ring))
 	first := must(box.Encrypt(text(40), []byte("1")))

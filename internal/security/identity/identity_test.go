@@ -98,9 +98,9 @@ func TestKeysOfTheProvider(t *testing.T) {
 	o.now = func() time.Time { return now }
 	const isAway = "is unavailable"
 	first := i.Token(nil)
-	i.Away.Store(true)
+	i.Unavailable.Store(true)
 	verify(t, o, first, isAway)
-	i.Away.Store(false)
+	i.Unavailable.Store(false)
 	now = now.Add(minFetchInterval)
 	verify(t, o, first, "oidc:ann")
 
@@ -116,18 +116,18 @@ func TestKeysOfTheProvider(t *testing.T) {
 	verify(t, o, second, "oidc:ann")
 	verify(t, o, first, "not signed by")
 
-	i.Away.Store(true)
-	now = now.Add(keysTime)
+	i.Unavailable.Store(true)
+	now = now.Add(keyRefreshInterval)
 	verify(t, o, second, "oidc:ann")
 	verify(t, o, first, isAway)
 	now = now.Add(staleTime)
 	verify(t, o, second, isAway)
 
-	i.Away.Store(false)
+	i.Unavailable.Store(false)
 	now = now.Add(minFetchInterval)
 	verify(t, o, second, "oidc:ann")
 	i.Rotate() // revokes the key; no token uses the new one
-	now = now.Add(keysTime)
+	now = now.Add(keyRefreshInterval)
 	verify(t, o, second, "not signed by")
 }
 
@@ -244,7 +244,7 @@ func TestLDAP(t *testing.T) {
 	if _, err := d.Lookup(t.Context(), was); !auth.IsRejection(err) || errors.Is(err, auth.ErrProviderUnavailable) {
 		t.Errorf("out of the group: %v", err)
 	}
-	dir.Away.Store(true)
+	dir.Unavailable.Store(true)
 	f(d, "ann", "pw", "is unavailable")
 }
 

@@ -45,10 +45,10 @@ type OIDCConfig struct {
 const (
 	// oidcPrefix is prepended to the names of OIDC users.
 	oidcPrefix = "oidc:"
-	// keysTime is the JWKS refresh interval. staleTime bounds the use of cached keys during an
+	// keyRefreshInterval is the JWKS refresh interval. staleTime bounds the use of cached keys during an
 	// outage, so that revoked keys eventually stop working.
-	keysTime  = 5 * time.Minute
-	staleTime = 24 * time.Hour
+	keyRefreshInterval = 5 * time.Minute
+	staleTime          = 24 * time.Hour
 	// minFetchInterval rate-limits fetches, which any client can trigger with an unknown key ID.
 	minFetchInterval = 5 * time.Second
 	// clockSkew is how far ahead the provider's clock may be. Expiry has no leeway.
@@ -112,7 +112,7 @@ func (o *OIDC) current(ctx context.Context, lacks func(*providerMetadata) bool) 
 		defer o.mu.Unlock()
 		err := o.refresh(ctx)
 		return o.cached.Load(), err
-	case o.now().Sub(p.at) >= keysTime && o.mu.TryLock():
+	case o.now().Sub(p.at) >= keyRefreshInterval && o.mu.TryLock():
 		defer o.mu.Unlock()
 		o.refresh(ctx) // errors are logged; the cache stays valid
 	}

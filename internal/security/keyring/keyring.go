@@ -37,9 +37,9 @@ const (
 	dataKeyLife = 24 * time.Hour
 	// idleLife is how long an unused master key's data keys stay cached.
 	idleLife = 10 * time.Minute
-	// callTime bounds a provider call. errorTTL is how long a failure is cached.
-	callTime = 10 * time.Second
-	errorTTL = time.Second
+	// callTimeout bounds a provider call. errorTTL is how long a failure is cached.
+	callTimeout = 10 * time.Second
+	errorTTL    = time.Second
 )
 
 // Config configures a Ring.
@@ -253,7 +253,7 @@ func (k *key) serialized(ctx context.Context, call func(context.Context)) error 
 		return ctx.Err()
 	}
 	defer func() { <-k.callSlot }()
-	limited, cancel := context.WithTimeoutCause(ctx, callTime, errSlow)
+	limited, cancel := context.WithTimeoutCause(ctx, callTimeout, errSlow)
 	defer cancel()
 	call(limited)
 	return ctx.Err()

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// slowest is the maximum allowed ratio of a kernel's time to that of its scalar version.
-const slowest = 1.5
+// maxSlowdown is the maximum allowed ratio of a kernel's time to that of its scalar version.
+const maxSlowdown = 1.5
 
 // CheckInPlace fails the test if the active variant of a registered kernel is much slower than its
 // scalar version. If names are given, it checks only those kernels. It is skipped with -short.
@@ -37,7 +37,7 @@ func CheckInPlace(t *testing.T, names ...string) {
 			}
 		}
 		t.Logf("%-18s %s: %.2f of the plain version's time", k.Name, c.Level, least)
-		if least > slowest {
+		if least > maxSlowdown {
 			t.Errorf("%s: the version for %s takes %.1f times as long as the plain one", k.Name, c.Level, least)
 		}
 	}

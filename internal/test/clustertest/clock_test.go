@@ -14,9 +14,9 @@ import (
 	"time"
 )
 
-// clocksOf is the environment variable for the directory of clock offsets: one file per PID, in
+// clockDirEnv is the environment variable for the directory of clock offsets: one file per PID, in
 // seconds.
-const clocksOf = "ALLUVIUM_TEST_CLOCKS"
+const clockDirEnv = "ALLUVIUM_TEST_CLOCKS"
 
 // steppable is source code that tracks the clock offset file of its process. It is compiled into
 // the binary with a patched time package that adds time.WallShift seconds to the wall clock.
@@ -30,7 +30,7 @@ import (
 )
 
 func init() {
-	name := os.Getenv("` + clocksOf + `") + "/" + strconv.Itoa(os.Getpid())
+	name := os.Getenv("` + clockDirEnv + `") + "/" + strconv.Itoa(os.Getpid())
 	go func() {
 		for ; ; time.Sleep(50 * time.Millisecond) {
 			raw, _ := os.ReadFile(name)
@@ -81,7 +81,7 @@ func SteppableClocks(t *testing.T) []string {
 	for d := clocks; d != os.TempDir() && d != "/"; d = filepath.Dir(d) {
 		must(t, os.Chmod(d, 0o755))
 	}
-	return []string{"ALLUVIUM_BIN=" + program, clocksOf + "=" + clocks}
+	return []string{"ALLUVIUM_BIN=" + program, clockDirEnv + "=" + clocks}
 }
 
 // StepClock sets the wall clock offset of a process; 0 resets it.
@@ -89,7 +89,7 @@ func (c *Cluster) StepClock(t *testing.T, name string, by time.Duration) {
 	t.Helper()
 	dir := ""
 	for _, e := range c.env {
-		if v, ok := strings.CutPrefix(e, clocksOf+"="); ok {
+		if v, ok := strings.CutPrefix(e, clockDirEnv+"="); ok {
 			dir = v
 		}
 	}

@@ -50,7 +50,7 @@ func TestExamplesThroughKills(t *testing.T) {
 					s.killWhileConsuming(c.table)
 				}
 			}
-			questions := s.stillRight(blocks)
+			questions := s.repeatableQueries(blocks)
 			s.kill()
 			s.start()
 			for _, b := range questions {
@@ -127,9 +127,9 @@ func (s *standalone) sh(ctx context.Context, text string) (string, error) {
 	return string(out), err
 }
 
-// stillRight returns the queries of a documentation page that still produce their documented result
+// repeatableQueries returns the queries of a documentation page that still produce their documented result
 // after all of the page's code blocks have run.
-func (s *standalone) stillRight(blocks []pages.Block) (out []*pages.Block) {
+func (s *standalone) repeatableQueries(blocks []pages.Block) (out []*pages.Block) {
 	for i := range blocks {
 		b := &blocks[i]
 		if b.HasWant && (strings.HasPrefix(b.Text, "SELECT") || strings.HasPrefix(b.Text, "SET SESSION")) {

@@ -58,8 +58,8 @@ func TestLoads(t *testing.T) {
 	must(t, c.Call(t.Context(), "POST", "/tables", fmt.Appendf(nil, ordersTable, ""), nil))
 	must(t, c.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.retired.keep":"2s"}`), nil))
 	l.allow(Content{})
-	l.settled(Content{})
-	for _, step := range []func(){l.killLoop, l.liveIndexes, l.nothingLeft} {
+	l.awaitContent(Content{})
+	for _, step := range []func(){l.killLoop, l.liveIndexes, l.checkGarbageCollection} {
 		began := time.Now()
 		step()
 		t.Logf("took %v", time.Since(began))
@@ -92,7 +92,7 @@ func (l *loads) killLoop() {
 		l.allow(now, next)
 		k, r := l.load(args)
 		kills, runs = kills+k, runs+r
-		l.settled(next)
+		l.awaitContent(next)
 		l.allow(next)
 		now = next
 	}
@@ -132,8 +132,8 @@ func (l *loads) watch(ctx context.Context, pg string) {
 	}
 }
 
-// settled waits until every broker reports the expected fingerprint for the table "orders".
-func (l *loads) settled(want Content) {
+// awaitContent waits until every broker reports the expected fingerprint for the table "orders".
+func (l *loads) awaitContent(want Content) {
 	l.t.Helper()
 	for _, pg := range l.brokers {
 		untilWithin(l.t, 30*time.Second, fmt.Sprintf("broker %s shows %+v", pg, want), func() error {
@@ -147,9 +147,9 @@ func (l *loads) settled(want Content) {
 	}
 }
 
-// command starts `alluvium ingest` with additional arguments, and returns the process and its
+// startIngest starts `alluvium ingest` with additional arguments, and returns the process and its
 // combined output.
-func (l *loads) command(args ...string) (*exec.Cmd, *bytes.Buffer) {
+func (l *loads) startIngest(args ...string) (*exec.Cmd, *bytes.Buffer) {
 	cmd := exec.Command(filepath.Join(l.Root, "bin/alluvium"), append([]string{"ingest", "--controller", l.urls, "--table", "orders",
 		"--rows-per-segment", "1000", "--workers", "1", "--temp-dir", l.Dir}, args...)...)
 	cmd.Env = append(os.Environ(), "ALLUVIUM_PASSWORD="+Password)
@@ -165,7 +165,7 @@ func (l *loads) load(args []string) (kills, runs int) {
 	const most = 10
 	for runs < most {
 		runs++
-		cmd, out := l.command(args...)
+		cmd, out := l.startIngest(args...)
 		ended := make(chan error, 1)
 		go func() { ended <- cmd.Wait() }()
 		if runs < 4 { // later attempts run undisturbed
@@ -207,15 +207,15 @@ func (l *loads) liveIndexes() {
 	dir := l.t.TempDir()
 	// Use large segments, because on a small segment an index is no cheaper than a scan.
 	large := NewOrders(3).Write(l.t, dir, 3, 100_000)
-	cmd, out := l.command("--replace", "--yes", "--rows-per-segment", "100000", dir)
+	cmd, out := l.startIngest("--replace", "--yes", "--rows-per-segment", "100000", dir)
 	if err := cmd.Wait(); err != nil {
 		l.t.Fatalf("%v\n%s", err, out)
 	}
-	l.settled(large)
+	l.awaitContent(large)
 	pg := l.brokers[0]
 	var want int64
 	must(l.t, queryOne(ctx, pg, byCity, &want))
-	l.uses(byCity, "by inverted", false)
+	l.checkAccessMethod(byCity, "by inverted", false)
 
 	stop := background(l.t, func(qctx context.Context) {
 		for qctx.Err() == nil {
@@ -248,15 +248,15 @@ func (l *loads) liveIndexes() {
 	})
 	stop()
 	// Query a different city, because the result for city 7 is cached.
-	l.uses("SELECT count(*) FROM orders WHERE city = 'city 8'", "by inverted", true)
-	l.uses("SELECT count(*) FROM orders WHERE price BETWEEN 1000000 AND 100000000", "by range index", true)
-	l.uses("SELECT count(*) FROM orders WHERE city = 'city 35x'", "pruned by bloom filter", true)
+	l.checkAccessMethod("SELECT count(*) FROM orders WHERE city = 'city 8'", "by inverted", true)
+	l.checkAccessMethod("SELECT count(*) FROM orders WHERE price BETWEEN 1000000 AND 100000000", "by range index", true)
+	l.checkAccessMethod("SELECT count(*) FROM orders WHERE city = 'city 35x'", "pruned by bloom filter", true)
 	var got int64
 	must(l.t, queryOne(ctx, pg, byCity, &got))
 	if got != want {
 		l.t.Errorf("%d rows of the city with indexes, %d without", got, want)
 	}
-	l.settled(large)
+	l.awaitContent(large)
 }
 
 // reload starts a job that reports the progress of the index builds.
@@ -270,9 +270,9 @@ func (l *loads) reload() string {
 	return tables["orders_OFFLINE"].Job
 }
 
-// uses checks that the EXPLAIN ANALYZE output of a query mentions an access method, such as "by
+// checkAccessMethod checks that the EXPLAIN ANALYZE output of a query mentions an access method, such as "by
 // range index", exactly if want is true.
-func (l *loads) uses(sql, method string, want bool) {
+func (l *loads) checkAccessMethod(sql, method string, want bool) {
 	l.t.Helper()
 	lines, err := Texts(l.t.Context(), l.brokers[0], "EXPLAIN ANALYZE "+sql)
 	must(l.t, err)
@@ -281,13 +281,13 @@ func (l *loads) uses(sql, method string, want bool) {
 	}
 }
 
-// nothingLeft abandons a load halfway, and waits until its segments and all replaced segments are
+// checkGarbageCollection abandons a load halfway, and waits until its segments and all replaced segments are
 // deleted from the deep store and the servers.
-func (l *loads) nothingLeft() {
+func (l *loads) checkGarbageCollection() {
 	ctx := l.t.Context()
 	dir := l.t.TempDir()
 	NewOrders(2).Write(l.t, dir, 30, 3000)
-	cmd, _ := l.command("--key", "abandoned", dir)
+	cmd, _ := l.startIngest("--key", "abandoned", dir)
 	untilWithin(l.t, 20*time.Second, "a segment is staged", func() error {
 		if status, staged := l.loads(); staged == 0 {
 			return fmt.Errorf("the loads are %v", status)

@@ -73,7 +73,7 @@ func TestRecoverQuorum(t *testing.T) {
 	c.destroy(t, survivor)
 	t.Log(c.recoverQuorum(t, survivor, fromDeepStore...))
 	c.restartAfterRecovery(t, survivor)
-	c.startGuest(t, c.Role("controller")[1])
+	c.joinNewController(t, c.Role("controller")[1])
 	c.expectIDs(t, "t", 40000)
 	c.expectIDs(t, "lost", 2)
 }

@@ -188,7 +188,7 @@ func (c *Cluster) wipeAndRestore(t *testing.T) {
 	t.Logf("restore:\n%s", c.restore(t, "--data-dir", filepath.Join(c.Dir, first.Name, "data")))
 	c.Start(t, first.Name)
 	for _, p := range c.Role("controller")[1:] {
-		c.startGuest(t, p)
+		c.joinNewController(t, p)
 	}
 	for _, p := range c.Processes() {
 		if p.Role == "broker" || p.Role == "server" {
@@ -197,8 +197,8 @@ func (c *Cluster) wipeAndRestore(t *testing.T) {
 	}
 }
 
-// startGuest starts a new controller with an empty disk and adds it to the cluster.
-func (c *Cluster) startGuest(t *testing.T, p Process) {
+// joinNewController starts a new controller with an empty disk and adds it to the cluster.
+func (c *Cluster) joinNewController(t *testing.T, p Process) {
 	t.Helper()
 	started := make(chan error, 1)
 	// Start the controller in the background, because it becomes ready only after it has been

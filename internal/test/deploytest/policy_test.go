@@ -28,17 +28,17 @@ var iamActions = map[string][]string{
 	"sqs:DeleteMessageBatch":     {"sqs:DeleteMessage"},
 }
 
-// helpers lists the IAM actions of libraries that call AWS on our behalf, keyed by import path
+// libraryActions lists the IAM actions of libraries that call AWS on our behalf, keyed by import path
 // suffix.
-var helpers = map[string][]string{
+var libraryActions = map[string][]string{
 	"/credentials/stscreds": {"sts:AssumeRole"},
 	// franz-go needs these actions to read partitions without a consumer group.
 	"/franz-go/pkg/sasl/aws": {"kafka-cluster:Connect", "kafka-cluster:DescribeTopic", "kafka-cluster:DescribeTopicDynamicConfiguration", "kafka-cluster:ReadData"},
 }
 
-// notRoles lists directories whose code only produces records to streams. Cluster nodes never run
+// producerDirs lists directories whose code only produces records to streams. Cluster nodes never run
 // that code, so the IAM policy need not allow its AWS calls.
-var notRoles = []string{"bench", "examples", "internal/demo", "internal/test/clustertest"}
+var producerDirs = []string{"bench", "examples", "internal/demo", "internal/test/clustertest"}
 
 // TestPolicy checks that deploy/aws/policy.json allows exactly the AWS SDK calls in the source.
 func TestPolicy(t *testing.T) {
@@ -72,7 +72,7 @@ func neededActions(t *testing.T) map[string]string {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && name != "." && (slices.Contains(notRoles, name) || d.Name()[0] == '.' || d.Name() == "node_modules" || d.Name() == "testdata"):
+		case d.IsDir() && name != "." && (slices.Contains(producerDirs, name) || d.Name()[0] == '.' || d.Name() == "node_modules" || d.Name() == "testdata"):
 			return fs.SkipDir
 		case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 			return nil
@@ -95,7 +95,7 @@ func actionsOf(t *testing.T, name, text string) (actions []string) {
 	services := map[string]string{} // AWS services by their import name in this file
 	for _, spec := range file.Imports {
 		imported := strings.Trim(spec.Path.Value, `"`)
-		for end, its := range helpers {
+		for end, its := range libraryActions {
 			if strings.HasSuffix(imported, end) {
 				actions = append(actions, its...)
 			}

@@ -36,7 +36,7 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 	plan.ReplaceExprs(l, f.forcePerRow)
 	for _, c := range plan.Conjuncts(filter) {
 		switch {
-		case soundSimilarity(c):
+		case isValidSimilarity(c):
 			// Keep VECTOR_SIMILARITY as a separate conjunct. It cannot leak hidden rows, because
 			// servers search only among the rows that pass all other predicates.
 			last = append(last, c)
@@ -53,8 +53,8 @@ func (f *finalizer) protectPolicy(l *plan.Leaf) {
 	l.Filter = plan.Conjoin(slices.Concat(safe, leaky, last))
 }
 
-// soundSimilarity reports whether e is a VECTOR_SIMILARITY call with valid arguments.
-func soundSimilarity(e plan.Expr) bool {
+// isValidSimilarity reports whether e is a VECTOR_SIMILARITY call with valid arguments.
+func isValidSimilarity(e plan.Expr) bool {
 	if !plan.IsSimilarity(e) {
 		return false
 	}

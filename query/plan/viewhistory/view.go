@@ -47,20 +47,20 @@ func Inspect(bind scoping.BindFunc, name *pg.RangeVar) (*View, error) {
 	}
 	for i, c := range q.VisibleCols() {
 		v.columns = append(v.columns, c.Name)
-		if identifies(q, i) {
+		if isKeyLike(q, i) {
 			v.key = append(v.key, c.Name)
 		}
 	}
 	return v, nil
 }
 
-// identifies reports whether output col of q is key-like, such as a group key, as opposed to a
+// isKeyLike reports whether output col of q is key-like, such as a group key, as opposed to a
 // measure such as a sum. It is a heuristic: the resulting key only decides which removed and added
 // rows Diff pairs up as one change, and need not be unique.
-func identifies(q *logical.Query, col int) bool {
+func isKeyLike(q *logical.Query, col int) bool {
 	switch b := q.Body.(type) {
 	case *logical.SetBody:
-		return identifies(b.Left, col)
+		return isKeyLike(b.Left, col)
 	case *logical.SelectBody:
 		e := b.Targets[col].Expr
 		same := func(o plan.Expr) bool { return plan.SameExpr(e, o) }
@@ -83,9 +83,9 @@ func identifies(q *logical.Query, col int) bool {
 func isKeyColumn(r *logical.Relation, col int) bool {
 	switch c := r.Cols[col]; {
 	case r.Query != nil:
-		return identifies(r.Query, col)
+		return isKeyLike(r.Query, col)
 	case r.CTE != nil:
-		return identifies(r.CTE.Query, col)
+		return isKeyLike(r.CTE.Query, col)
 	case r.Table == nil || r.Table.Table == nil:
 		return r.Call != nil
 	case c.Source < 0:

@@ -247,7 +247,7 @@ func (x *intersect) nextRows() (*column.Batch, error) {
 		}
 		x.pos = x.pos[:0]
 		for i, id := range x.ids {
-			if x.wanted(id) {
+			if x.shouldEmit(id) {
 				x.pos = append(x.pos, uint32(i))
 			}
 		}
@@ -284,8 +284,8 @@ func (x *intersect) nextPart() (*column.Batch, error) {
 	}
 }
 
-// wanted consumes a left row with ID k and reports whether to emit it.
-func (x *intersect) wanted(k uint32) bool {
+// shouldEmit consumes a left row with ID k and reports whether to emit it.
+func (x *intersect) shouldEmit(k uint32) bool {
 	if k == kernel.NoRow {
 		// The row is not in the table, so only EXCEPT emits it. If it was spilled, it is handled
 		// later with its partition.

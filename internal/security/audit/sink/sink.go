@@ -80,7 +80,7 @@ func (t Target) Open(ctx context.Context, cluster string, o Options) (Sink, erro
 	switch t.u.Scheme {
 	case "s3":
 		store, err := objstore.Open(ctx, t.u.String(), o.S3)
-		return objects{store, cluster}, err
+		return s3Sink{store, cluster}, err
 	case "kafka":
 		if o.Kafka == nil {
 			return nil, fmt.Errorf("this controller cannot write to Kafka")
@@ -90,32 +90,32 @@ func (t Target) Open(ctx context.Context, cluster string, o Options) (Sink, erro
 			properties[name] = values[0]
 		}
 		p, err := o.Kafka(ctx, t.u.Path[1:], properties)
-		return topic{p, cluster}, err
+		return kafkaSink{p, cluster}, err
 	}
 	return syslog{t.u, cluster}, nil
 }
 
-// objects is a Sink that writes one S3 object per Send. The object names sort by the sequence
+// s3Sink is a Sink that writes one S3 object per Send. The object names sort by the sequence
 // number of their first line.
-type objects struct {
+type s3Sink struct {
 	objstore.Store
 	cluster string
 }
 
 // Send implements Sink.
-func (o objects) Send(ctx context.Context, first uint64, lines [][]byte) error {
+func (o s3Sink) Send(ctx context.Context, first uint64, lines [][]byte) error {
 	text := append(bytes.Join(lines, []byte{'\n'}), '\n')
 	key := fmt.Sprintf("%s/%020d-%020d.jsonl", o.cluster, first, first+uint64(len(lines))-1)
 	return o.Put(ctx, key, bytes.NewReader(text), int64(len(text)))
 }
 
-// topic writes one record per line, keyed by cluster so that they stay ordered in one partition.
-type topic struct {
+// kafkaSink writes one record per line, keyed by cluster so that they stay ordered in one partition.
+type kafkaSink struct {
 	Producer
 	cluster string
 }
 
 // Send implements Sink.
-func (t topic) Send(ctx context.Context, _ uint64, lines [][]byte) error {
+func (t kafkaSink) Send(ctx context.Context, _ uint64, lines [][]byte) error {
 	return t.Produce(ctx, []byte(t.cluster), lines)
 }

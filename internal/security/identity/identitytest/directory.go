@@ -26,8 +26,8 @@ type Directory struct {
 	// URL is the server's address, and CA is the path of the CA certificate that verifies the
 	// server.
 	URL, CA string
-	// Away simulates an outage by closing connections.
-	Away atomic.Bool
+	// Unavailable simulates an outage by closing connections.
+	Unavailable atomic.Bool
 
 	mu      sync.Mutex
 	entries map[string]Entry // by DN
@@ -74,7 +74,7 @@ func (d *Directory) Set(dn string, e Entry) {
 
 func (d *Directory) serve(c net.Conn) {
 	defer c.Close()
-	for !d.Away.Load() {
+	for !d.Unavailable.Load() {
 		request, err := ber.ReadPacket(c)
 		if err != nil {
 			return

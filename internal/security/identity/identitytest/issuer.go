@@ -29,8 +29,8 @@ type Claims = map[string]any
 // Issuer is a fake OIDC provider with one logged-in user. It requires PKCE.
 type Issuer struct {
 	URL string
-	// Away simulates an outage by responding with 503.
-	Away atomic.Bool
+	// Unavailable simulates an outage by responding with 503.
+	Unavailable atomic.Bool
 	// Fetches counts JWKS requests and Devices counts device code requests.
 	Fetches, Devices atomic.Int64
 
@@ -93,7 +93,7 @@ func (i *Issuer) SignedBy(key jose.SigningKey, changed Claims) string {
 
 // ServeHTTP implements http.Handler.
 func (i *Issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if i.Away.Load() || r.ParseForm() != nil {
+	if i.Unavailable.Load() || r.ParseForm() != nil {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}

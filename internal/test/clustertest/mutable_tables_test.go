@@ -47,7 +47,7 @@ func TestChangingRows(t *testing.T) {
 			h.Keys = max(h.Keys, buckets)
 			tables, histories = append(tables, h.Name), append(histories, h)
 		}
-		for _, upset := range upsets(t, c, round, tables) {
+		for _, upset := range disruptions(t, c, round, tables) {
 			since = time.Now()
 			upset()
 			orders.send(t)
@@ -63,8 +63,8 @@ func TestChangingRows(t *testing.T) {
 	}
 }
 
-// upsets returns the asynchronous disruptions to run between the steps of a round.
-func upsets(t *testing.T, c *Cluster, round int, tables []string) []func() {
+// disruptions returns the asynchronous disruptions to run between the steps of a round.
+func disruptions(t *testing.T, c *Cluster, round int, tables []string) []func() {
 	servers := c.Role("server")
 	killed, drained := servers[round%len(servers)], servers[(round+1)%len(servers)]
 	call := func(method, path string, body []byte) {

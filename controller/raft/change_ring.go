@@ -25,8 +25,8 @@ type entry struct {
 	before  []*pb.Segment // previous version of each updated segment, indexed like changes
 }
 
-// ring buffers all changes after index floor, in order.
-type ring struct {
+// changeRing buffers all changes after index floor, in order.
+type changeRing struct {
 	floor   uint64
 	entries []entry
 	changes int // total weight of entries
@@ -34,12 +34,12 @@ type ring struct {
 
 // add appends a command's changes and evicts the oldest entries that exceed the limits. The newest
 // entry is never evicted for exceeding them.
-func (r *ring) add(index uint64, changes []*pb.Change, before []*pb.Segment) {
+func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segment) {
 	if len(changes) == 0 {
 		return
 	}
 	// A command's changes must fit in one message. Otherwise watchers reload the whole state.
-	if len(changes) > eventChanges && proto.Size(&pb.WatchEvent{Changes: changes}) > api.MaxMessageBytes/2 {
+	if len(changes) > maxChangesPerEvent && proto.Size(&pb.WatchEvent{Changes: changes}) > api.MaxMessageBytes/2 {
 		r.reset(index)
 		return
 	}
@@ -64,11 +64,11 @@ func weight(changes []*pb.Change) int {
 }
 
 // reset empties the ring and sets its floor.
-func (r *ring) reset(index uint64) { *r = ring{floor: index} }
+func (r *changeRing) reset(index uint64) { *r = changeRing{floor: index} }
 
 // since returns the entries after index, which are immutable. ok is false if some have been
 // evicted.
-func (r *ring) since(index uint64) (news []entry, ok bool) {
+func (r *changeRing) since(index uint64) (news []entry, ok bool) {
 	if index < r.floor {
 		return nil, false
 	}

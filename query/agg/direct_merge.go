@@ -20,7 +20,7 @@ var (
 func (a *count) Reset() { a.n = a.n[:0] }
 
 // Reset implements Resetter.
-func (a *intSum) Reset() { a.st, a.bound, a.spill = a.st[:0], 0, nil }
+func (a *intSum) Reset() { a.st, a.bound, a.overflow = a.st[:0], 0, nil }
 
 // Reset implements Resetter.
 func (a *floatSum) Reset() { a.st = a.st[:0] }
@@ -63,7 +63,7 @@ func (a *intSum) Absorb(groups []uint32, other accum.Accumulator) error {
 	o := other.(*intSum)
 	for i, g := range groups {
 		sum := column.Int128From(o.st[i].Sum)
-		if o.spill != nil {
+		if o.overflow != nil {
 			sum = o.total(i)
 		}
 		a.add(g, sum, int(o.st[i].Count))

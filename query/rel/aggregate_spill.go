@@ -1,0 +1,158 @@
+package rel
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/rel/flow"
+)
+
+func (m *mergeAgg) nextDone() (*column.Batch, error) {
+	if m.given < len(m.done) {
+		m.given++
+		return m.done[m.given-1], nil
+	}
+	if m.more == nil {
+		return nil, nil
+	}
+	return m.more.Next()
+}
+
+// mergeOrSpill merges a batch of partial groups. Once memory runs short, it merges only the groups that
+// are already in memory and spills the other rows to disk.
+func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
+	growth := merger.growth(b.N)
+	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.CanSpill() && m.level < flow.MaxSpillLevel && m.q.Mem.UnderPressure(growth/2) {
+		m.parts = m.q.NewSpillPartitions("aggregation", m.types, m.level)
+	}
+	if m.parts != nil {
+		known, others, err := merger.split(b)
+		if err != nil {
+			return err
+		}
+		if err := m.parts.AddSelected(b, b.Cols[:m.node.Groups], others); err != nil {
+			return err
+		}
+		if len(known) == 0 {
+			return nil
+		}
+		g := flow.Gatherer{}
+		b = g.Take(b, known)
+	} else if err := m.q.Mem.Check(growth); err != nil {
+		return err
+	}
+	if err := merger.add(b); err != nil {
+		return err
+	}
+	grown := merger.bytes() - m.held
+	m.held += grown
+	return m.q.Mem.Reserve(grown)
+}
+
+// bufferFinalized buffers a batch of finalized groups, spilling under memory pressure.
+func (m *mergeAgg) bufferFinalized(b *column.Batch) error {
+	n := flow.BatchBytes(b)
+	if m.more == nil && len(m.done) > 0 && m.q.CanSpill() && m.q.Mem.UnderPressure(n) {
+		var err error
+		if m.more, err = m.q.NewRowFile("aggregation", flow.TypesOf(m.node.Columns())); err != nil {
+			return err
+		}
+	}
+	if m.more != nil {
+		return m.more.Add(b)
+	}
+	m.done = append(m.done, b)
+	m.kept += n
+	return m.q.Mem.Reserve(n)
+}
+
+// split separates the rows of existing groups from the rest.
+func (p *partialMerger) split(b *column.Batch) (known, others []uint32, err error) {
+	ids := make([]uint32, b.N)
+	if err := p.find(b, ids); err != nil {
+		return nil, nil, err
+	}
+	known, others = splitRows(ids)
+	return known, others, nil
+}
+
+// splitRows returns the positions in ids that hold a group ID and those that hold NoRow.
+func splitRows(ids []uint32) (known, others []uint32) {
+	for i, id := range ids {
+		if id == kernel.NoRow {
+			others = append(others, uint32(i))
+		} else {
+			known = append(known, uint32(i))
+		}
+	}
+	return known, others
+}
+
+// openSpilledPartition opens the next spilled partition and reports whether there was one.
+func (a *aggregate) openSpilledPartition() (bool, error) {
+	for ; a.spilling && a.set < len(a.sets); a.set++ {
+		in := a.grouped[a.set].parts.Take()
+		if in == nil {
+			continue
+		}
+		a.dropGroups()
+		for _, g := range a.grouped {
+			g.table, g.accs = nil, nil
+		}
+		a.rest = &aggregate{q: a.q, sources: sources{input: in}, groupBy: a.groupBy, calls: a.calls, sets: a.sets[a.set : a.set+1],
+			number: a.number, first: a.first + a.set, partial: a.partial, types: a.types, inTypes: a.inTypes, level: a.level + 1}
+		return true, a.rest.Open()
+	}
+	return false, nil
+}
+
+// add aggregates a batch into every grouping set. It switches to spilling to disk if the hash
+// tables would grow under memory pressure.
+func (a *aggregate) add(b *column.Batch) error {
+	if !a.spilling && a.held > 0 && a.q.CanSpill() && a.level < flow.MaxSpillLevel && len(a.groupBy) > 0 {
+		more := int64(0)
+		for _, g := range a.grouped {
+			// Count only half of the growth, because a resize frees the old arrays. Also leave
+			// memory for the final results.
+			more += g.growth(b.N)/2 + g.resultBytes()
+		}
+		a.spilling = a.q.Mem.UnderPressure(more)
+	}
+	if a.spilling {
+		return a.addOrSpill(b)
+	}
+	return a.fold(b, a.grouped)
+}
+
+// addOrSpill aggregates the rows of existing groups and spills the rest.
+func (a *aggregate) addOrSpill(b *column.Batch) error {
+	for i, g := range a.grouped {
+		if len(g.set) == 0 {
+			if err := a.fold(b, a.grouped[i:i+1]); err != nil {
+				return err
+			}
+			continue
+		}
+		// Re-evaluate the keys for each grouping set, because the call of fold below overwrites the
+		// vectors that EvalAll returned.
+		groups, err := flow.EvalAll(a.q.Ctx, a.groupBy, b)
+		if err != nil {
+			return err
+		}
+		ids := make([]uint32, b.N)
+		g.table.Find(g.columns(groups), ids)
+		known, others := splitRows(ids)
+		if g.parts == nil {
+			g.parts = a.q.NewSpillPartitions("aggregation", a.inTypes, a.level)
+		}
+		if err := g.parts.AddSelected(b, g.cols, others); err != nil {
+			return err
+		}
+		if len(known) > 0 {
+			some := flow.Gatherer{}
+			if err := a.fold(some.Take(b, known), a.grouped[i:i+1]); err != nil {
+				return err
+			}
+		}
+	}
+	return a.q.Check()
+}

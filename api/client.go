@@ -339,7 +339,7 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		case silent.Load():
 			return Errorf(http.StatusServiceUnavailable, "the controller stopped responding")
 		case errors.Is(err, io.EOF):
-			return Errorf(http.StatusServiceUnavailable, "the controller closed the watch")
+			return Errorf(http.StatusServiceUnavailable, "the controller closed the cluster state watch")
 		}
 		return FromStatus(err)
 	}
@@ -373,7 +373,7 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		// healthy watch moves too: only the controller that answered LatestIndex knows that the
 		// caller awaits that index, and sends it without delay.
 		if !ev.Snapshot && c.failedOverFrom(n) {
-			return Errorf(http.StatusServiceUnavailable, "requests have failed over to another controller")
+			return Errorf(http.StatusServiceUnavailable, "the cluster state watch was closed because the client failed over to another controller")
 		}
 		if ev.WithinMillis > 0 {
 			silence.Reset(time.Duration(ev.WithinMillis)*time.Millisecond + watchGrace)

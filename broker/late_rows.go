@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-const lateRowsWarning = "has late rows: the segment was sealed after the OFFLINE table had covered its earliest timestamp, " +
+const lateRowsWarning = "has late rows: the OFFLINE table already covered the start of the segment's time range when the segment was sealed, " +
 	"so queries on the hybrid table may not see all of its rows"
 
 // offlineCoverage records when the OFFLINE table of a hybrid table first reached each point in time.

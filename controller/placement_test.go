@@ -192,7 +192,7 @@ func testTenants(t *testing.T) {
 		return strings.Replace(strings.Replace(testTable, `"tableType"`, `"tenants":{"server":"`+tenant+`"},"tableType"`, 1), `"replication":"1"`, `"replication":"`+replication+`"`, 1)
 	}
 	f("POST", "/tables", on("y", "1"), 422, "no server has tag y_REALTIME")
-	f("POST", "/tables", on("x", "3"), 422, "replication 3 requires at least as many servers with tag x_REALTIME, but the cluster has 2")
+	f("POST", "/tables", on("x", "3"), 422, "replication factor 3 exceeds the number of servers with tag x_REALTIME (2)")
 	f("POST", "/tables", on("x", "2"), 200)
 	tab := n.State().TableByName("events")
 	propose(t, n, tab.Id, 0, 1)
@@ -200,7 +200,7 @@ func testTenants(t *testing.T) {
 		t.Error("the table is on another tenant's server")
 	}
 	f("POST", "/instances/updateTags/validate", `[{"instanceName":"Server_b_1","newTags":["DefaultTenant"]}]`, 200, `"isSafe":false`,
-		"replication 2 requires at least as many servers with tag x_REALTIME, but the cluster has 1")
+		"replication factor 2 exceeds the number of servers with tag x_REALTIME (1)")
 	f("GET", "/tenants/x/tables", "", 200, "events_REALTIME")
 	f("DELETE", "/tenants/x?type=server", "", 409, "has 1 tables")
 	f("GET", "/tables/events/instancePartitions", "", 200, `"0_0":["Server_b_1","Server_c_1"]`)

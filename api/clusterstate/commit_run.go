@@ -142,7 +142,7 @@ func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 		before = c.Hash
 	}
 	if n := len(packed.Commits); n == 0 || packed.Commits[0].Number != r.GetFirst() || packed.Commits[n-1].Number != r.GetLast() || !bytes.Equal(before, r.GetHash()) {
-		return nil, fmt.Errorf("%w: they do not match commits %d to %d", ErrCommitRecords, r.GetFirst(), r.GetLast())
+		return nil, fmt.Errorf("%w: the commit numbers or hash do not match those expected for commits %d to %d", ErrCommitRecords, r.GetFirst(), r.GetLast())
 	}
 	return packed.Commits, nil
 }

@@ -53,7 +53,7 @@ func ClusterKey(all iter.Seq[*pb.Instance]) (key string, err error) {
 	})
 	for _, i := range writers {
 		if i.ClusterKey != last.ClusterKey {
-			return last.ClusterKey, fmt.Errorf("%s uses cluster key %q but %s uses %q: restart it with the same key, or remove it", last.Id, last.ClusterKey, i.Id, i.ClusterKey)
+			return last.ClusterKey, fmt.Errorf("%s uses cluster key %q but %s uses %q: restart the second instance with the same key as the first, or remove it from the cluster", last.Id, last.ClusterKey, i.Id, i.ClusterKey)
 		}
 	}
 	return last.ClusterKey, nil

@@ -38,15 +38,15 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	}
 	sch, _, err := pinotconf.ParsePinotSchema(doc)
 	if err != nil {
-		return nil, fmt.Errorf("schema of table %q: %w", t.GetName(), err)
+		return nil, fmt.Errorf("invalid schema of table %q: %w", t.GetName(), err)
 	}
 	config, err := fullConfig(t)
 	if err != nil {
-		return nil, fmt.Errorf("config of table %q: %w", t.GetName(), err)
+		return nil, fmt.Errorf("could not read the config of table %q: %w", t.GetName(), err)
 	}
 	cfg, name, typ, _, err := pinotconf.ParsePinotTable(config)
 	if err != nil {
-		return nil, fmt.Errorf("config of table %q: %s", t.GetName(), redact.Secrets(t.GetSecrets()).Redact(err.Error()))
+		return nil, fmt.Errorf("invalid config of table %q: %s", t.GetName(), redact.Secrets(t.GetSecrets()).Redact(err.Error()))
 	}
 	sch.Version = version
 	sch.NextColumnID = t.GetNextColumnId()
@@ -75,7 +75,7 @@ func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 		}
 		old, _, _, _, err := pinotconf.ParsePinotTable(h.GetConfigJson())
 		if err != nil {
-			return fmt.Errorf("config of table %q at schema version %d: %w", t.GetName(), h.GetVersion(), err)
+			return fmt.Errorf("invalid config of table %q at schema version %d: %w", t.GetName(), h.GetVersion(), err)
 		}
 		was, names := map[uint32]string{}, map[string]string{}
 		for _, c := range ColumnIDsAt(t, h.GetVersion()) {

@@ -204,7 +204,7 @@ func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []str
 		case err != nil:
 			return nil, err
 		case k == nil || k.Table == nil:
-			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the token has a row filter for %q, which is not a table", name)
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a row filter in the access token refers to %q, which is not a table", name)
 		case k.ID == o.ID:
 			out = append(out, cond)
 		}

@@ -180,7 +180,7 @@ func (az *Checker) checkPutObject(cmd *pb.Command, o *pb.SQLObject) error {
 func (az *Checker) checkModify(o *pb.SQLObject) error {
 	switch o.GetKind() {
 	case "":
-		return sqlerr.New(sqlerr.SerializationFailure, "an object was concurrently dropped")
+		return sqlerr.New(sqlerr.SerializationFailure, "the object to be modified was concurrently dropped")
 	case access.KindACL, catalog.KindSettings: // package grant authorizes these
 		return nil
 	case catalog.KindTag, catalog.KindHold:

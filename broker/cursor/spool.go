@@ -38,7 +38,7 @@ type spoolBlock struct {
 const spoolMemoryBytes = 256 << 10
 
 // errSpoolFull is returned when a memory-only spool is full.
-var errSpoolFull = errors.New("session: the rows of the cursor have been released")
+var errSpoolFull = errors.New("the in-memory row buffer of the cursor is full")
 
 // add appends a batch that starts at row number first.
 func (k *spool) add(b *column.Batch, first int64) error {

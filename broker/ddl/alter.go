@@ -303,17 +303,17 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 		}
 		if t.config["temporalConfig"] != nil {
 			// The converted values would form a new column, which is NULL in every earlier commit.
-			return sqlerr.Unsupported("changing a column of a temporal table to a type that requires a rewrite").
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: a temporal table cannot be rewritten").
 				WithDetail("The history of column %q cannot be converted.", f.Name).
 				WithHint("Add a column of the new type and fill it with UPDATE.")
 		}
 		if t.Type == schema.Realtime || t.section("segmentsConfig")["timeColumnName"] == f.Name {
-			return sqlerr.Unsupported("changing the time column, or any column of a stream table, to a type that requires a rewrite").
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: time columns and columns of stream tables cannot be rewritten").
 				WithDetail("The values of column %q would have to be converted to type %s.", f.Name, next.Type).
 				WithHint("Create a new table from a query that casts the column, then rename the new table.")
 		}
 		if t.isKeyColumn(f.Name) {
-			return sqlerr.Unsupported("a type change that rewrites a key column").
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: a key column cannot be rewritten").
 				WithHint("Drop the constraint first, and add it again afterwards.")
 		}
 		return t.rewrite(f, &next, def.RawDefault)

@@ -166,8 +166,8 @@ func (t *Table) checkRules() error {
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
 		if (!t.exists || slices.Contains(t.changed, f.Name)) && t.computedOnRead(f) && (f.NotNull || f.Type.Length > 0) {
-			return sqlerr.Unsupported("NOT NULL or a length limit on a generated column that depends on the period of a stream table").
-				WithDetail("Stream ingestion cannot check column %q in the rows that a record splits.", f.Name)
+			return sqlerr.New(sqlerr.FeatureNotSupported, "in a stream table, a column generated from period columns cannot have NOT NULL or a length limit").
+				WithDetail("Stream ingestion cannot check column %q when a new record splits the period of an existing row.", f.Name)
 		}
 		if f.Computed != "" && !Generated(f) {
 			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").WithHint("To compute column %s from other columns, use GENERATED ALWAYS AS (…) STORED.", f.Name)

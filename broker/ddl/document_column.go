@@ -25,5 +25,5 @@ func (t *Table) mapDocumentColumn() {
 		return
 	}
 	f.Path = schema.WholeRecordPath
-	t.notice(fmt.Sprintf("column %q stores each whole record; set the option paths to read a single field instead", f.Name))
+	t.notice(fmt.Sprintf("column %q will store the entire stream record; use the \"paths\" option to store a single field instead", f.Name))
 }

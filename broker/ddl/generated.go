@@ -81,7 +81,7 @@ func (t *Table) dropGenerated(column string, cascade bool) error {
 func (t *Table) dropExpression(c *pg.AlterTableCmd, f *schema.Field) error {
 	switch {
 	case t.computedOnRead(f):
-		return sqlerr.Unsupported("DROP EXPRESSION of a column that is computed from valid time or system time")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use DROP EXPRESSION on a column that is computed from valid time or system time")
 	case Generated(f):
 		f.Identity, f.Computed = "", ""
 	case c.MissingOk:

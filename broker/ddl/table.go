@@ -400,7 +400,7 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	if c.WithoutOverlaps && (t.Versioning == nil || c.Contype != pg.ConstrType_CONSTR_PRIMARY) {
-		return sqlerr.Unsupported("WITHOUT OVERLAPS outside the PRIMARY KEY of a new table with PERIOD FOR").At(loc)
+		return sqlerr.New(sqlerr.FeatureNotSupported, "WITHOUT OVERLAPS is supported only in the PRIMARY KEY of a CREATE TABLE that has a PERIOD FOR clause").At(loc)
 	}
 	switch c.Contype {
 	case pg.ConstrType_CONSTR_NULL:

@@ -70,7 +70,7 @@ func (t *Table) makeTemporal() error {
 			return err
 		}
 		if slices.Contains(t.unpadded, found) {
-			return sqlerr.Unsupported("bpchar without a length in the key of a temporal table").
+			return sqlerr.New(sqlerr.FeatureNotSupported, "a key column of a temporal table cannot have type bpchar without a length").
 				WithDetail("Column %q would be stored as varchar, in which trailing spaces are significant.", found).WithHint("Use char(n) or text.")
 		}
 		key = append(key, found)

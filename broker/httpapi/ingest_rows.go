@@ -139,7 +139,7 @@ func (q *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
 		case name == "on_error" && (value == "skip" || value == "abort"):
 			in.AbortOnError = value == "abort"
 		default:
-			return in, "", &statusError{http.StatusBadRequest, fmt.Sprintf("invalid parameter %s=%s; use columns, on_error=skip or on_error=abort", name, value)}
+			return in, "", &statusError{http.StatusBadRequest, fmt.Sprintf("invalid parameter %s=%s; valid parameters are columns=LIST, on_error=skip and on_error=abort", name, value)}
 		}
 	}
 	return in, "COPY " + quoteNames(q.r.PathValue("table"), ".") + columns + " FROM STDIN", nil

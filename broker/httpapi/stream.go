@@ -393,19 +393,19 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage) ([]c
 		case len(text) > 0 && text[0] == '"':
 			var s string
 			if err := json.Unmarshal(text, &s); err != nil {
-				return nil, &optionError{fmt.Sprintf("parameter $%d: %v", i+1, err)}
+				return nil, &optionError{fmt.Sprintf("invalid value for parameter $%d: %v", i+1, err)}
 			}
 			text = []byte(s)
 		case len(text) > 0 && text[0] == '[' && t.List:
 			list, err := listText(text)
 			if err != nil {
-				return nil, &optionError{fmt.Sprintf("parameter $%d: %v", i+1, err)}
+				return nil, &optionError{fmt.Sprintf("invalid value for parameter $%d: %v", i+1, err)}
 			}
 			text = list
 		}
 		v, err := textio.ParseText(ctx, text, t)
 		if err != nil {
-			return nil, sqlerr.New(sqlerr.Code(err), "parameter $%d: %w", i+1, err)
+			return nil, sqlerr.New(sqlerr.Code(err), "invalid value for parameter $%d: %w", i+1, err)
 		}
 		out[i] = v
 	}

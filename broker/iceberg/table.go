@@ -69,7 +69,7 @@ func (t *Table) load(ctx context.Context) error {
 		t.version, err = t.newest(ctx)
 	case err == nil:
 		if t.hint, err = strconv.Atoi(strings.TrimSpace(string(text))); err != nil {
-			return sqlerr.New(sqlerr.DataCorrupted, "%s does not contain a version number", t.store.URI(t.prefix+hintFile))
+			return sqlerr.New(sqlerr.DataCorrupted, "Iceberg version hint file %s does not contain a version number", t.store.URI(t.prefix+hintFile))
 		}
 		t.version = max(t.version, t.hint)
 	}

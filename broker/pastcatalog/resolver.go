@@ -121,7 +121,7 @@ func idOf(rel *plan.Relation) uint32 {
 func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation, error) {
 	name, ok := ref.Tag.(*plan.Const)
 	if !ok && r.pinned != nil { // checkNeverChanged could reject the query when it is recomputed
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the tag of %q must be a constant", ref.Name)
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the tag name used to read %q must be a constant", ref.Name)
 	}
 	if !ok {
 		return ref.Current, r.checkNeverChanged(ref)
@@ -206,7 +206,7 @@ func (r *Resolver) checkNeverChanged(ref plan.RelationRef) error {
 	if reused || now.anyDependency(id, map[uint32]bool{}, func(d *pb.Definition) bool {
 		return slices.ContainsFunc(history, func(old *pb.Definition) bool { return old.Id == d.Id && string(old.Body) != string(d.Body) })
 	}) {
-		return sqlerr.Unsupported(fmt.Sprintf("a parameter, column or subquery as the tag of %q, whose definition depends on the tag,", ref.Name)).WithHint("Write the name of the tag as a literal.")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "the tag name used to read %q must be a constant because the relation's definition has changed over time", ref.Name).WithHint("Write the name of the tag as a literal.")
 	}
 	return nil
 }
@@ -223,7 +223,7 @@ func (r *Resolver) recorded(id uint32) bool {
 
 func (r *Resolver) checkCovered(found *plan.Relation, ref plan.RelationRef) error {
 	if found.Virtual != nil || !r.recorded(idOf(found)) {
-		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the hash chain does not cover %q as of commit %d", ref.Name, r.pinned.commit).
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: relation %q is not recorded in the hash chain as of commit %d", ref.Name, r.pinned.commit).
 			WithHint("The query can read only temporal tables and views of temporal tables.")
 	}
 	if found.Table != nil && !slices.Contains(r.Tables, found.Table.ID) {
@@ -298,7 +298,7 @@ func (g guard) SideEffect(call *plan.Call, within []uint32) error {
 		return false
 	}
 	if g.r.pinned != nil || slices.ContainsFunc(within, past) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "function %s has side effects and cannot be called by a past definition or for a receipt", call.Fn.Name)
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "function %s has side effects and cannot be called from a historical version of a view or function, or in a RECEIPT query", call.Fn.Name)
 	}
 	return g.Guard.SideEffect(call, within)
 }

@@ -114,7 +114,7 @@ func decodeBinaryRare(b []byte, t schema.Type) (v column.Value, ok bool, err err
 	text := ""
 	switch t.ID {
 	case schema.TypeRecord:
-		return column.Value{}, true, sqlerr.Unsupported("a row as a parameter")
+		return column.Value{}, true, sqlerr.Unsupported("binary format for a parameter of type record")
 	case schema.TypeTimeTZ:
 		if len(b) != 12 {
 			return bad(true)

@@ -187,7 +187,7 @@ func (t *sampledStatistics) sample(ctx context.Context, id uint32) *plan.Distrib
 	size := 0
 	add := func(b *column.Batch, _ bool) error {
 		if size += len(b.Cols[0].Data); size > sampleMemory {
-			return errors.New("the sample is too large")
+			return errors.New("the sample for column statistics exceeds its memory limit")
 		}
 		builder.Add(b.Cols[0])
 		return nil

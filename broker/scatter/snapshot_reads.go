@@ -137,7 +137,7 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 	if tab := st.Tables[t.ID]; tab != nil && len(tab.Partitions) == 0 {
 		return &snapshot.Table{ID: t.ID, Index: snap.Index()}, nil
 	}
-	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q: the statement that took the snapshot did not read that table", t.Name).
+	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q: a snapshot includes only the tables that were read when it was taken", t.Name).
 		WithHint("Use a snapshot from a statement or REPEATABLE READ transaction that read all of the required tables.")
 }
 

@@ -143,7 +143,7 @@ func (r *runner) noteErased(t *schema.Table, st *clusterview.State, commit uint6
 	if len(by) == 0 {
 		return
 	}
-	note := fmt.Sprintf("table %q as of commit %d may be missing rows that ERASE removed in or before commit %d", t.Name, commit, by[len(by)-1])
+	note := fmt.Sprintf("table %q as of commit %d may be missing rows: they were later removed by ERASE, most recently in commit %d", t.Name, commit, by[len(by)-1])
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.Contains(r.erased, note) {
@@ -306,7 +306,7 @@ func (m *timeResolver) value(p plan.TimePoint, t schema.Type) (int64, error) {
 	c, ok := p.Expr.(*plan.Const)
 	switch {
 	case !ok:
-		return 0, sqlerr.Unsupported("a FOR SYSTEM_TIME or FOR VALID_TIME expression that varies by row")
+		return 0, sqlerr.New(sqlerr.FeatureNotSupported, "the FOR SYSTEM_TIME or FOR VALID_TIME expression must be a constant in this context")
 	case c.Value.Null:
 		return 0, sqlerr.New(sqlerr.InvalidParameter, "the time in a FOR SYSTEM_TIME or FOR VALID_TIME clause must not be null")
 	case c.Value.Type == t:
@@ -326,7 +326,7 @@ func (m *timeResolver) value(p plan.TimePoint, t schema.Type) (int64, error) {
 func (m *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
 	c, ok := p.Expr.(*plan.Const)
 	if !ok || c.Value.Null {
-		return nil, sqlerr.Unsupported("a tag name that varies by row")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "the tag name must be a non-null constant in this context")
 	}
 	name := string(c.Value.B)
 	if m.now < m.st.Head() { // the tag may have been dropped or recreated since

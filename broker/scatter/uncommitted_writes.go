@@ -75,7 +75,7 @@ func (l *leafRun) checkOwnDeletes() error {
 	for _, d := range own.Dead {
 		if !blocks[d.Segment] && rowsMoved(table.Segment(d.Segment), d) {
 			return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent compaction of table %q", l.leaf.Table.Name).
-				WithDetail("Segment %s, in which the transaction has changed rows, was sealed, replaced or deleted.", d.Segment)
+				WithDetail("Segment %s was sealed, replaced or deleted after this transaction changed rows in it.", d.Segment)
 		}
 	}
 	return nil

@@ -91,7 +91,7 @@ func (s *Session) planPattern(ctx context.Context, p *stmt.Prepared, parsed *sql
 }
 
 // errCustomPlan is returned if a constant cannot be replaced by a parameter.
-var errCustomPlan = errors.New("session: the constant requires a custom plan")
+var errCustomPlan = errors.New("cannot replace the constant with a parameter: the plan depends on its value")
 
 // constants converts extracted constants to parameter values.
 func (s *Session) constants(ctx context.Context, list []sql.Constant, types []schema.Type) ([]column.Value, error) {

@@ -116,7 +116,7 @@ func (x repeatAudit) parameters(ctx *fn.Context) (out []column.Value, err error)
 	for i, p := range x.Context.Parameters {
 		t, ok := pgtype.ParseTypeName(p.Type)
 		if !ok {
-			return nil, sqlerr.Unsupported(fmt.Sprintf("repeating a statement whose parameter $%d is of type %s", i+1, p.Type))
+			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot repeat the statement: parameter $%d has unsupported type %s", i+1, p.Type)
 		}
 		v := column.NullValue(t)
 		if p.Value != nil {

@@ -18,5 +18,5 @@ func (s *Session) explainRowType(ctx context.Context, err error) error {
 	if k, _ := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), "", undefined.Name); k == nil {
 		return err
 	}
-	return sqlerr.New(sqlerr.FeatureNotSupported, "using the row type of %q here is not supported", undefined.Name)
+	return sqlerr.New(sqlerr.FeatureNotSupported, "using relation %q as a data type is not supported in this context", undefined.Name)
 }

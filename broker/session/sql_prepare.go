@@ -37,7 +37,7 @@ func (s *Session) storeNamed(ctx context.Context, p *stmt.Prepared, n *pg.Prepar
 func (s *Session) executed(e *pg.ExecuteStmt) (*stmt.Prepared, error) {
 	p, err := s.Stored(e.Name)
 	if err == nil && p.Parsed != nil && p.Parsed.Node.GetExecuteStmt() != nil {
-		return nil, sqlerr.Unsupported("EXECUTE of a prepared EXECUTE") // it could name itself
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute a prepared statement that is itself an EXECUTE statement") // it could name itself
 	}
 	return p, err
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // errMisestimated aborts a plan that adaptiveRows is going to replace. Clients never see it.
-var errMisestimated = errors.New("the build side of a join exceeds its estimate")
+var errMisestimated = errors.New("the build side of a join is larger than the planner estimated")
 
 // startAdaptive starts a query, which is re-planned once if a build side outgrows its estimate
 // (Markl et al., "Robust Query Processing through Progressive Optimization", 2004).

@@ -190,7 +190,7 @@ func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *sna
 func (env *Env) watchPrivileges(r *Execution, q *compiler.Query) error {
 	k := env.Settings.Parsed()
 	if q.PolicyReads && (k.Snapshot != "" || k.SystemTime != nil || k.ValidTime != nil) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: snapshot, system_time or valid_time is set, and this query is subject to a policy that reads other tables").
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: cannot apply a policy that reads other tables while snapshot, system_time or valid_time is set").
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	r.Hides = r.Hides || q.Hides
@@ -244,7 +244,7 @@ func (env *Env) Evaluate(ctx context.Context, parsed *sql.Statement, exprs []*pg
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
 	}
 	if q.ReadsTables() {
-		return nil, sqlerr.Unsupported("an EXECUTE parameter whose subquery reads a table")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "a subquery in an EXECUTE parameter cannot read tables")
 	}
 	r := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
 	root, err := q.Bind(r.FnCtx, nil)

@@ -308,7 +308,7 @@ func (env *Env) PrepareLockingPart(ctx context.Context, parsed *sql.Statement, g
 	case p.locking.unlockable != "":
 		return nil, sqlerr.Unsupported("FOR UPDATE or FOR SHARE of " + p.locking.unlockable)
 	case len(p.locking.temporal) > 0:
-		return nil, sqlerr.Unsupported("FOR UPDATE or FOR SHARE of a temporal table in a data-modifying statement")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "FOR UPDATE and FOR SHARE cannot lock rows of a temporal table in a data-modifying statement")
 	}
 	return p, nil
 }
@@ -318,6 +318,6 @@ func (p *Prepared) checkLocksTaken() error {
 	if !p.Query.NestedLocking && (p.locking != nil || p.Parsed == nil || !syntax.HasLockingClause(p.Parsed.Node)) {
 		return nil
 	}
-	return sqlerr.Unsupported("FOR UPDATE or FOR SHARE at this position in a data-modifying statement").
+	return sqlerr.New(sqlerr.FeatureNotSupported, "FOR UPDATE or FOR SHARE is not supported in this part of a data-modifying statement").
 		WithHint("Move the locking query into the WITH clause of an INSERT, UPDATE or DELETE. It cannot refer to columns of the outer statement.")
 }

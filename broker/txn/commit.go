@@ -140,7 +140,7 @@ func (tx *Txn) sendCommit(ctx context.Context, t *WriteSet) error {
 	}
 	_, err := tx.Definer.Define(ctx, tx.DefineRequest(cmds...))
 	if errors.Is(err, api.ErrUnavailable) {
-		return sqlerr.New(sqlerr.TransactionUnknown, "the transaction may have been committed: %w", err)
+		return sqlerr.New(sqlerr.TransactionUnknown, "could not determine whether the transaction was committed: %w", err)
 	}
 	return DDLError(err, sqlerr.SerializationFailure)
 }

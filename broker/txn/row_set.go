@@ -110,7 +110,7 @@ func appendDead(out []*pb.DeadRows, name string, rows *roaring.Bitmap) ([]*pb.De
 	rows.RunOptimize()
 	raw, err := rows.ToBytes()
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "invalid row numbers: %w", err)
+		return nil, sqlerr.New(sqlerr.InternalError, "could not serialize the row bitmap: %w", err)
 	}
 	return append(out, &pb.DeadRows{Segment: name, Rows: raw}), nil
 }

@@ -36,7 +36,7 @@ func TestIngestSkipsLoadedFiles(t *testing.T) {
 	if err := os.Chtimes(filepath.Join(dir, "1.csv"), time.Now(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	in.run(in.ingestInferred(dir), 0, "nothing to do: 2 earlier loads already loaded these files")
+	in.run(in.ingestInferred(dir), 0, "nothing to do: 2 earlier runs already loaded these files")
 	in.write("f/1.csv", []byte("id\n1\n2\n4\n"))
 	in.run(in.ingestInferred(dir), 0, "1.csv has changed since it was loaded", "loaded 3 rows")
 	in.count(6)

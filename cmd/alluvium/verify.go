@@ -82,7 +82,7 @@ func (f *verifyFlags) run(ctx context.Context) (_ *verify.Report, err error) {
 			err = f.opt.Keys.Add(data)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("--public-key %s: %w", path, err)
+			return nil, fmt.Errorf("could not load --public-key %s: %w", path, err)
 		}
 	}
 	if f.receipt != "" {
@@ -138,11 +138,11 @@ func printVerifyReport(out io.Writer, r *verify.Report) {
 	for _, t := range r.Tables {
 		fmt.Fprintf(out, "%s: %s verified, %s expired or erased\n", t.Name, countOf(t.Verified, "row"), countOf(t.Removed, "row"))
 		if t.Uncovered > 0 {
-			fmt.Fprintf(out, "  WARNING: no digest covers %s.\n", countOf(t.Uncovered, "row"))
+			fmt.Fprintf(out, "  WARNING: could not verify %s because no digest was recorded.\n", countOf(t.Uncovered, "row"))
 		}
 	}
 	if x := r.Receipt; x != nil {
-		fmt.Fprintf(out, "The receipt of %s is valid. Its result was recomputed as of commit %d:\n  %s\n", x.IssuedAt.Format(time.RFC3339), x.Snapshot, x.Statement)
+		fmt.Fprintf(out, "The receipt issued at %s is valid. Its result was recomputed as of commit %d:\n  %s\n", x.IssuedAt.Format(time.RFC3339), x.Snapshot, x.Statement)
 	}
 	if r.Rounded {
 		fmt.Fprintln(out, "The last digits of floating-point values differ, because they depend on the order of summation.")

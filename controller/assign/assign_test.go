@@ -213,7 +213,7 @@ func TestNoEligibleServer(t *testing.T) {
 		t.Errorf("check: %q", why)
 	}
 	c.join("c//x", "d//x_OFFLINE")
-	if why := c.rules().Check(c.survey()); !strings.Contains(why, "replication 2 requires at least as many servers with tag x_REALTIME, but the cluster has 1") {
+	if why := c.rules().Check(c.survey()); !strings.Contains(why, "replication factor 2 exceeds the number of servers with tag x_REALTIME (1)") {
 		t.Errorf("check: %q", why)
 	}
 	p := c.plan(Scope{})

@@ -139,9 +139,9 @@ func (r *Rules) Check(c *Cluster) string {
 		switch {
 		case n == 0 && TenantOf(class.Tag) == schema.DefaultTenant:
 		case n == 0:
-			return fmt.Sprintf("no server has tag %s, which %s segments require", class.Tag, class.Name)
+			return fmt.Sprintf("no server has tag %s, which is required for %s segments", class.Tag, class.Name)
 		case n < r.Replication:
-			return fmt.Sprintf("replication %d requires at least as many servers with tag %s, but the cluster has %d", r.Replication, class.Tag, n)
+			return fmt.Sprintf("replication factor %d exceeds the number of servers with tag %s (%d)", r.Replication, class.Tag, n)
 		case class.Clustered() && class.Groups.ReplicaGroups != r.Replication:
 			return fmt.Sprintf("%s: numReplicaGroups (%d) must equal the replication factor (%d), because each group holds one replica", class.Name, class.Groups.ReplicaGroups, r.Replication)
 		case class.Clustered():

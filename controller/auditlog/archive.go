@@ -284,7 +284,7 @@ func (mgr *Manager) loadBlock(ctx context.Context, b *pb.AuditBlock) (*pb.AuditB
 	}
 	switch {
 	case errors.Is(err, objstore.ErrNotFound):
-		return nil, apierr.NotFound("%s, which holds audit log entries %d to %d, is missing from the deep store", b.Object, b.First, b.Last)
+		return nil, apierr.NotFound("audit log file %s (entries %d to %d) is missing from the deep store", b.Object, b.First, b.Last)
 	case err != nil:
 		return nil, api.Errorf(http.StatusBadGateway, "%s: %v", b.Object, err)
 	}

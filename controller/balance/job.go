@@ -202,7 +202,7 @@ func (k *Balancer) replan(st *state.State, c *assign.Cluster, now time.Time, job
 		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments cannot be moved: add a server with the same tags and enough free disk space",
 			held.Consuming+held.Sealed))
 	case p.Stuck > 0:
-		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments remain misplaced because too few servers have the table's tags", p.Stuck))
+		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments could not be moved because too few servers have the table's tags", p.Stuck))
 	}
 	return m.end(job, pb.JobStatus_JOB_DONE, "")
 }

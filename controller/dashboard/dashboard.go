@@ -73,7 +73,7 @@ func (d *Display) check() error {
 	case d.Height != 0 && (d.Height < minHeight || d.Height > maxHeight):
 		return fmt.Errorf("height must be between %d and %d, not %d", minHeight, maxHeight, d.Height)
 	case len(d.Y) > maxOptions:
-		return fmt.Errorf("y can name at most %d columns", maxOptions)
+		return fmt.Errorf("panel field \"y\" can list at most %d columns", maxOptions)
 	}
 	for _, name := range append([]string{d.X, d.Series}, d.Y...) {
 		if err := checkText("column name", name); err != nil {
@@ -189,9 +189,9 @@ func (f *Filter) check() error {
 func (p *Panel) Check() error {
 	switch {
 	case len(p.SQL) == 0 || len(p.SQL) > maxSQL:
-		return fmt.Errorf("sql must be 1 to %d bytes long, not %d", maxSQL, len(p.SQL))
+		return fmt.Errorf("the panel's SQL must be 1 to %d bytes long, not %d", maxSQL, len(p.SQL))
 	case !slices.Contains(views, p.View):
-		return fmt.Errorf("view must be one of %q, not %q", views[1:], p.View)
+		return fmt.Errorf("the panel's view must be one of %q, not %q", views[1:], p.View)
 	}
 	if err := p.check(); err != nil {
 		return err
@@ -207,7 +207,7 @@ func (p *Panel) checkWithParameters(parameters []string) error {
 	_, names, err := Bind(p.SQL)
 	for _, n := range names {
 		if err == nil && !slices.Contains(parameters, n) {
-			err = fmt.Errorf("sql refers to undefined filter {%s}", n)
+			err = fmt.Errorf("the panel's SQL refers to undefined filter {%s}", n)
 		}
 	}
 	return err

@@ -64,7 +64,7 @@ func TestParse(t *testing.T) {
 	}
 	f(`{"title":"t","filters":[{"name":"x"}],"panels":[{"title":"<script>","sql":"SELECT {x}","view":"pie"}]}`, "")
 	f(`{}`, "")
-	f(`{"panels":[{"title":"p","sql":"SELECT {y}"}]}`, "panel 1 (p): sql refers to undefined filter {y}")
+	f(`{"panels":[{"title":"p","sql":"SELECT {y}"}]}`, "panel 1 (p): the panel's SQL refers to undefined filter {y}")
 	f(`{"panels":[{"title":"p","sql":""}]}`, "1 to")
 	f(`{"panels":[{"title":"p","sql":"x","view":"map"}]}`, `not "map"`)
 	f(`{"panels":[{"title":"p","sq":"x"}]}`, "sq")

@@ -72,7 +72,7 @@ func (c *Collector) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest)
 	run, records := c.Cluster.State().CommitLog().CommitRecords(r.GetFirst())
 	switch {
 	case run == nil: // the caller may have a newer state
-		return nil, api.Errorf(http.StatusServiceUnavailable, "no archive of old commits begins with commit %d", r.GetFirst())
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not find the commit archive that starts at commit %d", r.GetFirst())
 	case run.Object == "":
 		return &pb.CommitRecords{First: run.First, Data: records}, nil
 	case c.DeepStore == nil:
@@ -85,7 +85,7 @@ func (c *Collector) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest)
 	}
 	switch {
 	case errors.Is(err, objstore.ErrNotFound):
-		return nil, apierr.NotFound("%s is missing from the deep store", run.Object)
+		return nil, apierr.NotFound("commit archive %s is missing from the deep store", run.Object)
 	case err != nil:
 		return nil, api.Errorf(http.StatusServiceUnavailable, "%s: %v", run.Object, err)
 	}

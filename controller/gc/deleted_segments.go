@@ -73,7 +73,7 @@ func acknowledgedDeletions(before, now *state.State, observed map[string]members
 func (c *Collector) deleteObject(ctx context.Context, seg *pb.Segment) error {
 	key, err := c.DeepStore.Key(seg.Uri)
 	if err != nil {
-		c.Log.Warn("file of deleted segment is outside this cluster's deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
+		c.Log.Warn("skipped deleting a segment file because it is outside this cluster's deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
 		return nil
 	}
 	return c.DeepStore.Delete(ctx, key)
@@ -119,7 +119,7 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 				return err
 			}
 		}
-		c.Log.Info("replaced segments dropped", "table", st.Table(id).GetName(), "segments", len(names))
+		c.Log.Info("dropped segments that had been replaced", "table", st.Table(id).GetName(), "segments", len(names))
 	}
 	return nil
 }

@@ -128,7 +128,7 @@ func (c *Collector) RunLogWiper() {
 			}
 		}
 		if err != nil && !errors.Is(err, raft.ErrNotYet) && c.Ctx.Err() == nil {
-			c.Log.Warn("could not wipe the log; retrying", "err", err)
+			c.Log.Warn("could not wipe purged data from the Raft log; retrying", "err", err)
 		}
 	}
 }

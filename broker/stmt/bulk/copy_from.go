@@ -315,7 +315,7 @@ func (k *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.N
 	}
 	for _, f := range k.where.Fields {
 		if !slices.Contains(k.cols, f) {
-			return sqlerr.Unsupported("a COPY FROM WHERE condition on column " + k.table.Schema.Fields[f].Name + ", which is not in the column list,")
+			return sqlerr.New(sqlerr.FeatureNotSupported, "the WHERE condition of COPY FROM cannot reference column %s because it is not in the column list", k.table.Schema.Fields[f].Name)
 		}
 	}
 	return nil

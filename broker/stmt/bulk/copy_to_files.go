@@ -117,7 +117,7 @@ type outputFile struct {
 // all writes all rows of r, followed by the success marker.
 func (o *fileSetWriter) all(r *stmt.Execution) (n int64, err error) {
 	err = o.store.List(o.ctx, o.prefix, func(i objstore.Info) error {
-		return sqlerr.New(duplicateFile, "%s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
+		return sqlerr.New(duplicateFile, "COPY destination %s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
 	})
 	if err != nil {
 		return 0, fileError(o.address, err)

@@ -132,7 +132,7 @@ func copiedCommit(env *stmt.Env, parsed *sql.Statement, r *pg.RangeVar) (sql.Tim
 	case t == nil:
 		return sql.TimePoint{}, nil
 	case t.Valid != nil || t.System.Kind != sql.TimeAsOf || t.System.Current:
-		return sql.TimePoint{}, sqlerr.Unsupported("COPY to Iceberg with a time clause other than FOR SYSTEM_TIME AS OF").At(t.At).
+		return sql.TimePoint{}, sqlerr.New(sqlerr.FeatureNotSupported, "COPY to Iceberg does not support time clauses other than FOR SYSTEM_TIME AS OF").At(t.At).
 			WithHint("Use COPY (SELECT …) TO to copy the result of a query.")
 	}
 	return t.System.From, nil

@@ -262,12 +262,12 @@ func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, w
 func rowExprOf(root plan.Node, what, text string, place func(id uint32) int) (*RowExpr, error) {
 	leaf, ok := root.(*plan.Leaf)
 	if !ok || leaf.Aggregate || len(leaf.Joins) > 0 || len(leaf.Output) != 1 {
-		return nil, sqlerr.Unsupported(what + " that depends on data outside the row (" + text + ")")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s cannot depend on data outside the current row: %s", what, text)
 	}
 	out := &RowExpr{Expr: leaf.Output[0]}
 	for i := range leaf.Cols {
 		if leaf.Cols[i].Pseudo != "" {
-			return nil, sqlerr.Unsupported(what + " that references " + leaf.Cols[i].Name)
+			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s cannot reference system column %s", what, leaf.Cols[i].Name)
 		}
 		out.Fields = append(out.Fields, place(leaf.Cols[i].ID))
 	}

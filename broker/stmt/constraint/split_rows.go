@@ -120,7 +120,7 @@ func findViolation(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []s
 	return scanUnguarded(env, r, b.Statement(first.Node()), func(found *column.Batch) error {
 		name := checks[found.Cols[0].Value(0).I].Name
 		return sqlerr.New(sqlerr.CheckViolation, "new row for relation %q violates check constraint %q", catalog.BaseName(t.Name), name).
-			WithDetail("The failing row is the remainder of a row whose period was split.").On(ErrorFields(t, "", name))
+			WithDetail("The statement split the period of an existing row, and the remaining part violates the constraint.").On(ErrorFields(t, "", name))
 	})
 }
 

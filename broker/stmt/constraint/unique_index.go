@@ -186,7 +186,7 @@ func ArbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 		case x.Where == "" || sameExpression(x.Where, where):
 			return x, nil
 		case where != "": // PostgreSQL tries to prove that the predicate implies that of the index
-			unproven = sqlerr.Unsupported("an ON CONFLICT predicate that differs from the predicate of the unique index").
+			unproven = sqlerr.New(sqlerr.FeatureNotSupported, "the ON CONFLICT predicate must match the predicate of the unique index").
 				WithHint("Use WHERE %s.", x.Where)
 		}
 	}

@@ -36,7 +36,7 @@ func createFunction(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	}
 	name := syntax.RangeVarOf(syntax.StringValues(c.Funcname))
 	if low := strings.ToLower(name.Relname); builtins.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
-		return tag, sqlerr.New(ddl.DuplicateFunction, "%q is a built-in function", name.Relname)
+		return tag, sqlerr.New(ddl.DuplicateFunction, "cannot create function %q because a built-in function has the same name", name.Relname)
 	}
 	at, err := object.ResolveNewName(env, name.Schemaname, name.Relname, -1)
 	if err != nil {

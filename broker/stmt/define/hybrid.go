@@ -51,7 +51,7 @@ func alterOffline(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation,
 	})
 	if k.Offline != nil && setsOptions {
 		if strings.EqualFold(a.Relation.Relname, catalog.BaseName(k.Raw)+"_"+string(schema.Offline)) {
-			return nil, sqlerr.Unsupported("changing the options of the OFFLINE table of a hybrid table").WithHint("Update its table config with the REST API.")
+			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "ALTER TABLE cannot change the options of the OFFLINE part of a hybrid table").WithHint("Update its table config with the REST API.")
 		}
 		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the options apply only to the REALTIME table of this hybrid table")
 	}

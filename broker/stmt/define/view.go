@@ -29,7 +29,7 @@ func readSelect(text string) (*sql.Statement, error) {
 		return nil, err
 	}
 	if len(list) != 1 || list[0].Node.GetSelectStmt() == nil {
-		return nil, sqlerr.Unsupported("a view or function body that is not a single SELECT")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "the body of a view or function must be a single SELECT")
 	}
 	return &list[0], nil
 }

@@ -157,7 +157,7 @@ func (ins *insertPlan) prepareQuery(ctx context.Context, env *stmt.Env, p *stmt.
 	own := &pg.SelectStmt{}
 	syntax.CopySelect(own, sel)
 	if with != nil && own.WithClause != nil {
-		return 0, sqlerr.Unsupported("using WITH both before INSERT and in its query").At(int(with.Location))
+		return 0, sqlerr.New(sqlerr.FeatureNotSupported, "INSERT and its source query cannot both have a WITH clause").At(int(with.Location))
 	} else if with != nil {
 		own.WithClause = with
 	}

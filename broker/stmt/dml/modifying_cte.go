@@ -62,7 +62,7 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 			return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", cte.Ctename).At(int(cte.Location))
 		}
 		if with.Recursive && slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool { return sqltree.Mentions(cte.Ctequery, o.GetCommonTableExpr().Ctename) }) {
-			return sqlerr.Unsupported("a reference to a later query of WITH RECURSIVE").At(int(cte.Location))
+			return sqlerr.Unsupported("a forward reference between WITH RECURSIVE queries").At(int(cte.Location))
 		}
 		part, names := cte.Ctequery, cte.Aliascolnames
 		if part.GetSelectStmt() != nil {
@@ -182,7 +182,7 @@ func writtenTable(p *stmt.Prepared) *schema.Table {
 // checkTarget rejects targets for which later parts would not see the state before the first part.
 func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
 	if env.Txn.Temps.Of(t) != nil {
-		return sqlerr.Unsupported("writing to temporary table " + t.Name + " together with other data-modifying statements")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot combine a write to temporary table %s with other data-modifying statements", t.Name)
 	}
 	if t.Model() == schema.ModelTemporal && slices.ContainsFunc(c.parts, func(x *ctePart) bool { o := writtenTable(x.Prepared); return o != nil && o.ID == t.ID }) {
 		return sqlerr.Unsupported("writing twice to temporal table " + catalog.BaseName(t.Name) + " in one statement")

@@ -55,7 +55,7 @@ func (x *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.Se
 // checkMergeable rejects a MERGE action that would remove referenced keys.
 func (x *updatePlan) checkMergeable(env *stmt.Env) error {
 	if x.selectReferencedKeys(env, "", &pg.SelectStmt{}); len(x.frees) > 0 {
-		return sqlerr.Unsupported("MERGE that deletes or updates keys referenced by a foreign key").WithHint("Use DELETE or UPDATE instead.")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "MERGE cannot delete or update keys that are referenced by a foreign key").WithHint("Use DELETE or UPDATE instead.")
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (s upsertStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*p
 			return sqlerr.Unsupported("UPDATE of primary key column " + name + " of an upsert table").At(at).
 				WithHint("Delete the row and insert a new one instead.")
 		case u.Partial && how[c] != "" && how[c] != schema.Overwrite && how[c] != schema.ForceOverwrite:
-			return sqlerr.Unsupported("UPDATE of column " + name + " with partial upsert strategy " + string(how[c])).At(at).
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot update column %s because it uses the partial upsert strategy %s", name, how[c]).At(at).
 				WithHint("Insert a row with the key and the value to merge instead.")
 		}
 		return nil
@@ -61,7 +61,7 @@ func (s upsertStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]*p
 func (s upsertStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
 	name := s.table.Config.Upsert.Deleted
 	if name == "" {
-		return nil, 0, sqlerr.Unsupported("DELETE from a stream table without the deleted_by option").
+		return nil, 0, sqlerr.New(sqlerr.FeatureNotSupported, "DELETE from a stream table requires the table option deleted_by").
 			WithHint("Use WITH (deleted_by = column) to name a BOOLEAN column that marks a key as deleted.")
 	}
 	values := s.unchanged()
@@ -88,7 +88,7 @@ func (ins *insertPlan) nullOmittedColumns() {
 // checkMerge rejects MERGE into a partial upsert stream table.
 func checkMerge(t *schema.Table) error {
 	if t.Model() == schema.ModelUpsert && t.Config.Upsert.Partial {
-		return sqlerr.Unsupported("MERGE into a partial upsert stream table").WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
+		return sqlerr.Unsupported("MERGE into a stream table with partial upserts").WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func rejectSnapshotTarget(parsed *sql.Statement, r *pg.RangeVar, verb string) er
 	if parsed.SnapshotOf(r) == "" && parsed.DefaultSnapshot() == "" {
 		return nil
 	}
-	return sqlerr.Unsupported(verb + " on a table AS OF SNAPSHOT").WithHint("AS OF SNAPSHOT can be used in subqueries of the statement.")
+	return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use AS OF SNAPSHOT on the target table of %s", verb).WithHint("AS OF SNAPSHOT can be used in subqueries of the statement.")
 }
 
 // AuthorizeWrite checks the privileges to write some columns of a table, or all if columns is nil.

@@ -137,7 +137,7 @@ func (x *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*pg
 		}
 	}
 	if name := x.movedColumn(); name != "" && !x.mayMove {
-		return nil, sqlerr.Unsupported("changing key or valid time column " + name + " in FOR PORTION OF, MERGE or ON CONFLICT").
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "FOR PORTION OF, MERGE and ON CONFLICT cannot change column %s because it is part of the key or valid time", name).
 			WithHint("Use a plain UPDATE instead.")
 	}
 	return values, nil

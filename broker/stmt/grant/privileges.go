@@ -116,7 +116,7 @@ func protectedRelation(ctx context.Context, env *stmt.Env, v *pg.RangeVar, seque
 	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
 	switch {
 	case !ok:
-		return o, sqlerr.Unsupported("a privilege or policy on temporary relation " + v.Relname)
+		return o, sqlerr.Unsupported("setting privileges or policies on temporary relation " + v.Relname)
 	case sequence && o.Kind != access.Sequence:
 		return o, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", v.Relname)
 	}
@@ -134,7 +134,7 @@ func protectedSchema(env *stmt.Env, name string) (access.Object, error) {
 		return access.Object{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", name)
 	}
 	if catalog.IsSystemSchema(name) {
-		return access.Object{}, sqlerr.Unsupported("a privilege on schema " + name).WithHint("All users can use this schema. Grant MONITOR on the database for more access to the system schema.")
+		return access.Object{}, sqlerr.Unsupported("changing the privileges of system schema " + name).WithHint("All users can use this schema. Grant MONITOR on the database for more access to the system schema.")
 	}
 	return env.Authz.Rights().Model().Schema(name), nil
 }

@@ -66,7 +66,7 @@ func expireTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	}
 	old, due := f.Horizons(t)
 	if due == nil {
-		return sqlerr.New(sqlerr.ObjectNotInState, "table %q has no history retention period", catalog.BaseName(t.Name)).WithHint("Set one with, for example, ALTER TABLE … RETAIN SYSTEM_TIME '7 years'.")
+		return sqlerr.New(sqlerr.ObjectNotInState, "table %q has no history retention period", catalog.BaseName(t.Name)).WithHint("Set a retention period first, for example with ALTER TABLE … RETAIN SYSTEM_TIME '7 years'.")
 	}
 	next := clusterstate.NextHorizon(old, due, t.ID, f.Objects())
 	if next == nil {
@@ -180,11 +180,11 @@ func checkKeyCondition(env *stmt.Env, r *stmt.Execution, t *schema.Table, where 
 			return err
 		}
 		if leaf == nil || leaf.Filter == nil || len(leaf.Joins) > 0 {
-			return sqlerr.New(sqlerr.InvalidParameter, "the condition must filter on the key columns of table %q", catalog.BaseName(t.Name))
+			return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must filter on the key columns of table %q", catalog.BaseName(t.Name))
 		}
 		for _, c := range leaf.Cols {
 			if !t.Temporal().InKey(c.Name) {
-				return sqlerr.New(sqlerr.InvalidParameter, "the condition references %s, which is not a key column of table %q", c.Name, catalog.BaseName(t.Name)).
+				return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition references %s, which is not a key column of table %q", c.Name, catalog.BaseName(t.Name)).
 					WithHint("The key is %s.", strings.Join(t.Temporal().Key, ", "))
 			}
 		}
@@ -193,9 +193,9 @@ func checkKeyCondition(env *stmt.Env, r *stmt.Execution, t *schema.Table, where 
 	}
 	switch {
 	case words[0] != words[1]:
-		return sqlerr.New(sqlerr.InvalidParameter, "the condition must not depend on the current time")
+		return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the current time")
 	case foreign:
-		return sqlerr.New(sqlerr.InvalidParameter, "the condition must not depend on the session's time zone or date style").
+		return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the session's time zone or date style").
 			WithHint("Compare the columns directly with ISO dates such as '2024-01-31', or with timestamps that include a time zone, such as '2024-01-31 09:00+01'.")
 	}
 	return nil

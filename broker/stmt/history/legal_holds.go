@@ -82,7 +82,7 @@ func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.T
 // createHeldTag creates a tag, and a legal hold of the same name on the tagged commit.
 func createHeldTag(env *stmt.Env, r *stmt.Execution, c *sql.Command, tag *clusterstate.Tag) error {
 	if tag.Table == 0 {
-		return sqlerr.New(sqlerr.SyntaxError, "CREATE TAG … HOLD requires ON and a table name")
+		return sqlerr.New(sqlerr.SyntaxError, "CREATE TAG … HOLD requires an ON clause that names a table")
 	}
 	if env.Catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
 		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)

@@ -128,7 +128,7 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 		intact := bytes.Equal(clusterstate.CommitHash(before, x), x.Hash)
 		before, head = x.Hash, x.Number
 		if !intact && !slices.ContainsFunc(x.Tables, func(tc *pb.TableCommit) bool { return own(tc.TableId, x.Number) }) {
-			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "commit %d: %s", x.Number, brokenChain) // the result has no row for this commit
+			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "verification failed for commit %d: %s", x.Number, brokenChain) // the result has no row for this commit
 		}
 		for _, tc := range x.Tables {
 			if !own(tc.TableId, x.Number) {
@@ -136,7 +136,7 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 			}
 			b := schema.BucketOfSeq(tc.FirstSeq)
 			if b >= t.Buckets() {
-				return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "commit %d: table %q has no bucket %d", x.Number, t.Name, b)
+				return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "the record of commit %d is corrupt: table %q has no bucket %d", x.Number, t.Name, b)
 			}
 			v := buckets[b]
 			if x.Number >= c.From && (c.To == 0 || x.Number <= c.To) {

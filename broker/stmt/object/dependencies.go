@@ -26,7 +26,7 @@ func (c *Recorder) CheckPermanent() error {
 	if c.TempRelation == "" {
 		return nil
 	}
-	return sqlerr.Unsupported("a permanent view, function or policy that references temporary relation " + c.TempRelation)
+	return sqlerr.New(sqlerr.FeatureNotSupported, "a permanent view, function or policy cannot reference temporary relation %s", c.TempRelation)
 }
 
 // Relation implements plan.Catalog.

@@ -108,7 +108,7 @@ cannot change it, and pass it to --expect later to prove that the log was not re
 				return err
 			}
 			if x.expect != "" && !x.foundExpected {
-				return fmt.Errorf("%w: none of entries %d to %d matches the entry number and hash given with --expect (%s)", audit.ErrBroken, v.First.Seq, v.Last.Seq, x.expect)
+				return fmt.Errorf("%w: entries %d to %d do not include the entry specified with --expect (%s)", audit.ErrBroken, v.First.Seq, v.Last.Seq, x.expect)
 			}
 			x.print(cmd.OutOrStdout(), v)
 			return nil
@@ -131,7 +131,7 @@ func verifyAuditLog(cmd *cobra.Command, c *rest.Client, files []string, v *audit
 		return err
 	}
 	if v.First.Seq > 1 && !x.prefixExpired {
-		return fmt.Errorf("%w: the log starts at entry %d, but does not record that the earlier entries were removed by retention", audit.ErrBroken, v.First.Seq)
+		return fmt.Errorf("%w: the log starts at entry %d, and no retention event accounts for the missing earlier entries", audit.ErrBroken, v.First.Seq)
 	}
 	return nil
 }

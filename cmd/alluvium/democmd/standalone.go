@@ -72,7 +72,7 @@ func demoDashboard(ctx context.Context, api *rest.Client) error {
 	}
 	i := slices.IndexFunc(all, func(e *demo.Example) bool { return e.Name == webTransactions })
 	if i < 0 {
-		return errors.New("missing example " + webTransactions)
+		return errors.New("could not find the built-in example " + webTransactions)
 	}
 	err = api.Do(ctx, http.MethodPut, "/v1/dashboards/"+webTransactions+"?version=0", all[i].Dashboard, nil)
 	if rest.HasStatus(err, http.StatusConflict) || rest.HasStatus(err, http.StatusUnauthorized) || rest.HasStatus(err, http.StatusForbidden) {

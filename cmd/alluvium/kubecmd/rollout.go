@@ -35,7 +35,7 @@ to run again.`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			for _, name := range names {
 				if err := rollOut(cmd.Context(), k, name, period, cmd.OutOrStdout()); err != nil {
-					return fmt.Errorf("StatefulSet %s: %w", name, err)
+					return fmt.Errorf("could not roll out StatefulSet %s: %w", name, err)
 				}
 			}
 			return nil
@@ -50,7 +50,7 @@ func rollOut(ctx context.Context, k *kubeClient, name string, period time.Durati
 	set, err := k.setPartition(ctx, name, 0)
 	for said := ""; err == nil && !set.rolledOut(); set, err = k.statefulSet(ctx, name) {
 		if p := set.Spec.UpdateStrategy.RollingUpdate.Partition; p != 0 {
-			return fmt.Errorf("its rollingUpdate.partition was changed to %d during the rollout; another upgrade may be running", p)
+			return fmt.Errorf("rollingUpdate.partition was changed to %d during the rollout; another upgrade may be running", p)
 		}
 		now := fmt.Sprintf("%s: %d pods, %d updated, %d available", name, set.Spec.Replicas, set.Status.UpdatedReplicas, set.Status.AvailableReplicas)
 		if now != said {

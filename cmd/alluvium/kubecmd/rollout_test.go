@@ -54,6 +54,6 @@ func TestRollout(t *testing.T) {
 		}
 	}
 	f("a b", "a=0@0 a=10000@4 b=0@0 b=10000@4", "<nil>")
-	f("missing b", "", "StatefulSet missing: HTTP status 404")
+	f("missing b", "", "could not roll out StatefulSet missing: HTTP status 404")
 	f("held b", "held=0@0", "another upgrade")
 }

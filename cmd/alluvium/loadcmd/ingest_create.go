@@ -218,7 +218,7 @@ func (in *ingestion) dropTable(ctx context.Context) error {
 	}
 	for _, l := range loads {
 		if l.Status != "ABORTED" {
-			return fmt.Errorf("load %d is using table %q", l.ID, in.table.Name)
+			return fmt.Errorf("batch load %d is still using table %q", l.ID, in.table.Name)
 		}
 	}
 	// Records of old loads expire while their rows remain, so check the segments too.

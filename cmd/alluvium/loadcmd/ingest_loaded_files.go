@@ -61,5 +61,5 @@ func (in *ingestion) nothingToDo(loads []rest.LoadInfo) {
 			l.ID, cli.FormatCount(int64(l.Rows)), formatSegments(l.Segments))
 		return
 	}
-	fmt.Fprintf(in.out, "nothing to do: %d earlier loads already loaded these files; use --again to load them again\n", len(loads))
+	fmt.Fprintf(in.out, "nothing to do: %d earlier runs already loaded these files; use --again to load them again\n", len(loads))
 }

@@ -55,7 +55,7 @@ func stdinExtension(head []byte, format file.Format) (string, error) {
 	detected := file.CSV
 	switch {
 	case len(head) == 0:
-		return "", errors.New("it is empty")
+		return "", errors.New("the input is empty")
 	case format == "" && slices.ContainsFunc(compressionMagics, startsWith):
 		return "", errors.New("compressed input requires --format")
 	case startsWith("PAR1"):

@@ -141,10 +141,10 @@ func parseTable(o *ingestOptions, sch, conf []byte) (*schema.Table, error) {
 	name, cfg := s.Name, &schema.TableConfig{}
 	if conf != nil {
 		if cfg, name, _, _, err = pinotconf.ParsePinotTable(conf); err != nil {
-			return nil, fmt.Errorf("table config: %w", err)
+			return nil, fmt.Errorf("invalid table config: %w", err)
 		}
 		if err := pinotconf.Validate(cfg, s); err != nil {
-			return nil, fmt.Errorf("table config: %w", err)
+			return nil, fmt.Errorf("invalid table config: %w", err)
 		}
 	}
 	if o.table != "" {

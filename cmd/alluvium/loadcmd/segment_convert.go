@@ -143,10 +143,10 @@ func (c *conversion) table(m *segment.Metadata) (*schema.Table, error) {
 	cfg := &schema.TableConfig{}
 	if conf != nil {
 		if cfg, _, _, _, err = pinotconf.ParsePinotTable(conf); err != nil {
-			return nil, fmt.Errorf("table config: %w", err)
+			return nil, fmt.Errorf("invalid table config: %w", err)
 		}
 		if err := pinotconf.Validate(cfg, s); err != nil {
-			return nil, fmt.Errorf("table config: %w", err)
+			return nil, fmt.Errorf("invalid table config: %w", err)
 		}
 	} else if m.HasTime {
 		if i := columnByID(s, m.TimeColumn); i >= 0 {

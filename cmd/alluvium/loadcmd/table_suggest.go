@@ -160,7 +160,7 @@ func sampleStream(ctx context.Context, stderr io.Writer, table string, settings 
 		return "", err
 	}
 	if len(records) == 0 {
-		return "", errors.New("the stream has no records yet")
+		return "", errors.New("cannot infer a schema: the stream has no records yet")
 	}
 	contents, notes, err := tableapi.JoinStreamSample(records)
 	if err != nil {

@@ -322,7 +322,7 @@ func (t *tableImport) definition(ctx context.Context) (configs map[string]map[st
 		return nil, nil, err
 	}
 	if len(configs) == 0 || schema == nil {
-		return nil, nil, errors.New("its table config or schema is missing in Pinot")
+		return nil, nil, errors.New("the table config or schema is missing in Pinot")
 	}
 	return configs, schema, nil
 }
@@ -467,7 +467,7 @@ func (t *tableImport) currentOffsets(ctx context.Context) (offsets, error) {
 		}
 	}
 	if len(lowest) == 0 {
-		return nil, errors.New("the offsets are unknown because Pinot is not consuming any partition of the table")
+		return nil, errors.New("could not determine the start offsets because Pinot is not consuming any partition of the table")
 	}
 	return lowest, nil
 }

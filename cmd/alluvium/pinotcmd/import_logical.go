@@ -39,7 +39,7 @@ func (t *tableImport) createLogical(ctx context.Context, existing []string) erro
 	t.noteWarnings(warnings)
 	for _, name := range slices.Concat(logical.Of(schema.Offline), logical.Of(schema.Realtime)) {
 		if raw, _ := schema.SplitTableName(name); !slices.Contains(existing, raw) {
-			return fmt.Errorf("its physical table %q does not exist in Alluvium", raw)
+			return fmt.Errorf("the logical table refers to physical table %q, which does not exist in Alluvium", raw)
 		}
 	}
 	if !t.yes {

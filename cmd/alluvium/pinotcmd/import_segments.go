@@ -204,7 +204,7 @@ func (t *tableImport) resumeType(ctx context.Context, typ string, streams []map[
 	if slices.ContainsFunc(known.Loads, func(l rest.LoadInfo) bool {
 		return l.Status == "COMMITTED" && (l.Mode == "append" || len(streams) == 0)
 	}) {
-		t.note("the %s table already has loaded rows, so no segments are copied", typ)
+		t.note("the %s table already contains rows from an earlier load, so no segments are copied", typ)
 		return nil
 	}
 	var begun offsets

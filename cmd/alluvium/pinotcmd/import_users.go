@@ -51,7 +51,7 @@ func (m *importer) resolvePhysicalTables(ctx context.Context, tables, theirs, ou
 		}
 		var config schema.LogicalTable
 		if err := from.Do(ctx, http.MethodGet, "/logicalTables/"+url.PathEscape(name), nil, &config); err != nil {
-			return nil, fmt.Errorf("logical table %s: %w", name, err)
+			return nil, fmt.Errorf("could not read Pinot logical table %s: %w", name, err)
 		}
 		for part := range config.Tables {
 			raw, _ := schema.SplitTableName(part)
@@ -118,7 +118,7 @@ func (m *importer) importUsers(ctx context.Context, tables physicalTables) error
 			words = "already exists, skipped"
 		case m.yes:
 			if err := m.createUser(ctx, name, doc); err != nil {
-				return fmt.Errorf("user %s: %w", name, err)
+				return fmt.Errorf("could not create user %s: %w", name, err)
 			}
 		}
 		fmt.Fprintf(m.out, "user %s: %s\n", name, words)

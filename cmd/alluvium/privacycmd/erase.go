@@ -106,7 +106,7 @@ func (r *receipt) eraseTables(cmd *cobra.Command, c *rest.Client, targets []*tar
 			e.After, err = t.count(cmd, c)
 		}
 		if err == nil && e.After > 0 {
-			err = fmt.Errorf("%d matching rows were written during the erasure", e.After)
+			err = fmt.Errorf("the erasure is incomplete: %d matching rows were written while it was running", e.After)
 		}
 		if err != nil {
 			r.Left = append(r.Left, fmt.Sprintf("table %s: %v", t.name, err))
@@ -170,7 +170,7 @@ func (t *target) addIngestionFilter(cmd *cobra.Command, c *rest.Client) error {
 			return err
 		}
 	}
-	return errors.New("the table config was repeatedly modified by another client")
+	return errors.New("could not update the table config because of repeated concurrent updates")
 }
 
 // withErased returns a table config with the given digests added by column, or nil if it already
@@ -231,7 +231,7 @@ func (r *receipt) handleBackups(cmd *cobra.Command, c *rest.Client, targets []*t
 func (r *receipt) checkRejectedRecords(cmd *cobra.Command, c *rest.Client, person *regexp.Regexp) error {
 	rows, err := rest.Query[[2]string](cmd.Context(), c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
 	for _, row := range rows {
-		note := fmt.Sprintf("table %q: a rejected record in system.ingestion_errors contains the value and remains until its segment is deleted", row[0])
+		note := fmt.Sprintf("table %q: a rejected record in system.ingestion_errors still contains the person's identifier; the record remains until its segment is deleted", row[0])
 		if record, _ := hex.DecodeString(row[1]); person.Match(record) && !slices.Contains(r.Left, note) {
 			r.Left = append(r.Left, note)
 		}

@@ -76,7 +76,7 @@ func (r *receipt) handleViews(cmd *cobra.Command, c *rest.Client, targets []*tar
 			r.Left = append(r.Left, fmt.Sprintf("materialized view %q may still contain data derived from the erased rows: use --refresh-views to refresh it", v.name))
 		default:
 			if err := v.refresh(cmd, c, tables[store]); err != nil {
-				return fmt.Errorf("materialized view %s: %w", v.name, err) // stop, because later views may read this one
+				return fmt.Errorf("could not refresh materialized view %s: %w", v.name, err) // stop, because later views may read this one
 			}
 			r.RefreshedViews = append(r.RefreshedViews, v.name)
 		}

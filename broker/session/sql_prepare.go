@@ -2,9 +2,7 @@ package session
 
 import (
 	"context"
-
 	pg "github.com/sqlc-dev/oliphant"
-
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -37,7 +35,7 @@ func (s *Session) storeNamed(ctx context.Context, p *stmt.Prepared, n *pg.Prepar
 func (s *Session) executed(e *pg.ExecuteStmt) (*stmt.Prepared, error) {
 	p, err := s.Stored(e.Name)
 	if err == nil && p.Parsed != nil && p.Parsed.Node.GetExecuteStmt() != nil {
-		return nil, sqlerr.Unsupported("EXECUTE of a prepared EXECUTE") // could recurse forever
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute a prepared statement that is itself an EXECUTE statement") // could recurse forever
 	}
 	return p, err
 }

@@ -3,9 +3,7 @@ package constraint
 import (
 	"context"
 	"slices"
-
 	pg "github.com/sqlc-dev/oliphant"
-
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -188,7 +186,7 @@ func ArbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 		case where != "":
 			// PostgreSQL would try to prove that this predicate implies the index's predicate.
 			// Alluvium requires them to be identical.
-			unproven = sqlerr.Unsupported("an ON CONFLICT predicate that differs from the predicate of the unique index").
+			unproven = sqlerr.New(sqlerr.FeatureNotSupported, "the ON CONFLICT predicate must match the predicate of the unique index").
 				WithHint("Use WHERE %s.", x.Where)
 		}
 	}

@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
-
 	pg "github.com/sqlc-dev/oliphant"
-
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -132,7 +130,7 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 		if !intact && !slices.ContainsFunc(x.Tables, func(tc *pb.TableCommit) bool { return own(tc.TableId, x.Number) }) {
 			// The corrupt commit belongs to other tables, so VERIFY has no result row in which to
 			// report it. Fail the statement instead.
-			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "commit %d: %s", x.Number, brokenChain)
+			return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "verification failed for commit %d: %s", x.Number, brokenChain)
 		}
 		for _, tc := range x.Tables {
 			if !own(tc.TableId, x.Number) {
@@ -140,7 +138,7 @@ func planVerification(ctx context.Context, t *schema.Table, c *sql.Command, log 
 			}
 			b := schema.BucketOfSeq(tc.FirstSeq)
 			if b >= t.Buckets() {
-				return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "commit %d: table %q has no bucket %d", x.Number, t.Name, b)
+				return nil, 0, sqlerr.New(sqlerr.DataCorrupted, "the record of commit %d is corrupt: table %q has no bucket %d", x.Number, t.Name, b)
 			}
 			v := buckets[b]
 			if x.Number >= c.From && (c.To == 0 || x.Number <= c.To) {

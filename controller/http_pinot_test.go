@@ -153,7 +153,7 @@ func testTableState(t *testing.T) {
 		{"GET", "/tables/events_REALTIME/state", "", 200, `"disabled"`},
 		{"GET", "/tables/events/status", "", 200, `table \"events\" was disabled`},
 		{"GET", "/tables/events/pauseStatus", "", 200, `"reasonCode":"DISABLED","comment":"repairs"`},
-		{"POST", "/tables/events/resumeConsumption", "", 400, "enable it first"},
+		{"POST", "/tables/events/resumeConsumption", "", 400, "enable the table first"},
 		{"POST", "/tenants/DefaultTenant?state=enable&type=server", "", 200, "enable"},
 		{"GET", "/tables/events/state", "", 200, `"enabled"`},
 		{"POST", "/tenants/DefaultTenant/metadata?state=disable", "", 200, "disable"},

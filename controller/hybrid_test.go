@@ -194,8 +194,8 @@ func testWatermarkIsSetOnce(t *testing.T) {
 		{"PUT", path, `{"watermarkMs":99000000000000}`, 400, "in the past"},
 		{"PUT", path, `{}`, 400, "watermarkMs"},
 		{"PUT", "/tasks/MergeRollupTask/events_REALTIME/metadata", `{"watermarkMs":5000}`, 400, "only for RealtimeToOfflineSegmentsTask"},
-		{"PUT", path, `{"watermarkMs":5000}`, 200, "resumes at 5000"},
-		{"PUT", path, `{"watermarkMs":5000}`, 200, "resumes at 5000"},
+		{"PUT", path, `{"watermarkMs":5000}`, 200, "set to 5000"},
+		{"PUT", path, `{"watermarkMs":5000}`, 200, "set to 5000"},
 		{"PUT", path, `{"watermarkMs":4000}`, 409, "would duplicate or lose"},
 		{"GET", path, "", 200, `{"id":"events_REALTIME","simpleFields":{"watermarkMs":"5000"}}`},
 	})

@@ -255,11 +255,11 @@ func testStageErrors(t *testing.T) {
 	damaged := bytes.Clone(good)
 	damaged[len(damaged)-80] ^= 1
 	f("damaged footer", at+"a", damaged, 400, "footer checksum mismatch")
-	f("other name", at+"b", good, 400, `segment \"a\"`)
+	f("other name", at+"b", good, 400, `does not match the name \"a\"`)
 	f("wrong checksum", at+"a?crc=1", good, 400, "expected 00000001")
 	f("bad checksum", at+"a?crc=xyz", good, 400, "hexadecimal")
-	f("bad name", at+"a%2Fb", good, 400, "contains '/'")
-	f("hidden name", at+".a", good, 400, "begins with a dot")
+	f("bad name", at+"a%2Fb", good, 400, "invalid character '/'")
+	f("hidden name", at+".a", good, 400, "must not begin with a dot")
 	f("no load", "/99999/segments/a", good, 404, "no load 99999")
 	f("bad load", "/x/segments/a", good, 400, "a number")
 	change := func(c func(*schema.Table, *segment.Metadata)) []byte { return l.segmentFile("a", c, 1) }

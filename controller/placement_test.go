@@ -181,7 +181,7 @@ func testTenants(t *testing.T) {
 			}
 		}
 	}
-	f("POST", "/tenants", `{"tenantRole":"SERVER","tenantName":"x","numberOfInstances":2}`, 409, "only 0 have that tag or are untagged")
+	f("POST", "/tenants", `{"tenantRole":"SERVER","tenantName":"x","numberOfInstances":2}`, 409, "only 0 are available")
 	f("PUT", "/instances/Server_b_1/updateTags?tags=", "", 200)
 	f("PUT", "/instances/Server_c_1/updateTags?tags=", "", 200)
 	f("POST", "/tenants", `{"tenantRole":"SERVER","tenantName":"x","numberOfInstances":2}`, 200, "2 more instances")

@@ -125,7 +125,7 @@ func (c *Controller) PublishSegment(ctx context.Context, r *pb.PublishSegmentReq
 	}
 	if s := out.Segment; s.Crc != r.Crc || s.Bytes != r.Bytes {
 		c.metrics.conflicts.Inc()
-		c.log.Error("replica built a different segment file", "segment", s.Name, "replica", r.InstanceId,
+		c.log.Error("replica built a segment file that differs from the committed file", "segment", s.Name, "replica", r.InstanceId,
 			"crc", r.Crc, "committed", s.Crc, "bytes", r.Bytes, "committedBytes", s.Bytes)
 		return nil, api.Errorf(http.StatusConflict, "segment %s was committed with checksum %08x (%d bytes), but this file has checksum %08x (%d bytes)",
 			s.Name, s.Crc, s.Bytes, r.Crc, r.Bytes)

@@ -145,7 +145,7 @@ func (rs *Resolver) RealtimeTable(r *http.Request) (*pb.Table, error) {
 	case tab.Type != string(schema.Realtime):
 		err = apierr.Invalid("table %q is an OFFLINE table and has no stream", tab.Name)
 	case tab.Disabled != nil && r.Method != http.MethodGet:
-		err = apierr.Invalid("%s: enable it first", clusterstate.Paused(tab.Name, tab.Disabled))
+		err = apierr.Invalid("%s: enable the table first", clusterstate.Paused(tab.Name, tab.Disabled))
 	}
 	return tab, err
 }

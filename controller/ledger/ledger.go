@@ -121,7 +121,7 @@ func (p *Partition) enterGeneration(s *pb.Segment) {
 	}
 	for _, g := range p.Generations {
 		if s.Stream != "" && g.Stream == s.Stream && bytes.Compare(s.StartOffset, g.end) < 0 {
-			p.fault("segment %s begins at offset %s, but the stream had already been consumed up to %s", s.Name, s.StartOffsetText, g.End)
+			p.fault("segment %s overlaps earlier segments: it begins at offset %s, but the stream had already been consumed up to %s", s.Name, s.StartOffsetText, g.End)
 		}
 	}
 	p.Generations = append(p.Generations, Generation{Number: s.Generation, Stream: s.Stream, Start: s.StartOffsetText, End: s.StartOffsetText})
@@ -133,7 +133,7 @@ func (p *Partition) add(s *pb.Segment) {
 		return
 	}
 	if bytes.Compare(s.EndOffset, s.StartOffset) < 0 {
-		p.fault("segment %s ends at %s, before its start %s", s.Name, s.EndOffsetText, s.StartOffsetText)
+		p.fault("segment %s ends at offset %s, before its start offset %s", s.Name, s.EndOffsetText, s.StartOffsetText)
 	}
 	g := &p.Generations[len(p.Generations)-1]
 	g.Rows += s.Rows
@@ -183,7 +183,7 @@ func (p *Partition) checkContiguous(a, b *pb.Segment, gaps []*pb.Gap) {
 		return
 	}
 	if next := a.FirstSeq + clusterstate.SeqCount(a); b.FirstSeq < next || b.FirstSeq > next && !maySkipSeqs(a, b) {
-		p.fault("segment %s begins at row %d, but %s ended at row %d", b.Name, b.FirstSeq, a.Name, next)
+		p.fault("row numbers are not contiguous: segment %s begins at row %d, but %s ended at row %d", b.Name, b.FirstSeq, a.Name, next)
 	}
 	if a.Generation == b.Generation && bytes.Equal(a.EndOffset, b.StartOffset) {
 		return

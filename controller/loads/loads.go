@@ -90,11 +90,11 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: load a staging table, then run INSERT INTO %s SELECT from the staging table", tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
 	case def.Source() != schema.SourceStream || def.Model() == schema.ModelUpsert:
-		return apierr.Conflict("cannot load files into table %q: it is an upsert or dedup table, or is written with SQL", lookup.TypedName(tab))
+		return apierr.Conflict("cannot load files into table %q: file loads are not supported for REALTIME tables that use upsert, dedup or SQL writes", lookup.TypedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
-		return apierr.Conflict("table %q consumes a stream: files can be appended but cannot replace rows", lookup.TypedName(tab))
+		return apierr.Conflict("cannot replace rows of table %q with a file load: a table that consumes a stream supports only append mode", lookup.TypedName(tab))
 	case tab.TaskMarks[schema.TaskRealtimeToOffline] != "":
-		return apierr.Conflict("cannot load files into table %q: it has moved rows to its OFFLINE table, so older rows loaded now would be invisible; load the files into the OFFLINE table", lookup.TypedName(tab))
+		return apierr.Conflict("cannot load files into table %q: its older rows have been moved to the OFFLINE table, so loaded rows before the time boundary would be invisible; load the files into the OFFLINE table instead", lookup.TypedName(tab))
 	default:
 		b.BesideStream = true
 	}
@@ -188,7 +188,7 @@ func Unloaded(st *state.State, l *pb.Load, observed map[string]members.Observati
 // notServedReason returns why a segment is not served yet, or "".
 func notServedReason(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport) string {
 	if len(seg.Replicas) == 0 {
-		return "has no server: no live server in the table's tenant has at least a tenth of its disk free"
+		return "is not assigned to a server: no live server in the table's tenant has at least a tenth of its disk free"
 	}
 	served := 0
 	for _, id := range seg.Replicas {

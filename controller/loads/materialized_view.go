@@ -109,7 +109,7 @@ func (mgr *Manager) queryView(ctx context.Context, def *schema.Table, text strin
 	sources := mgr.Proxy.TablesOfQuery(text)
 	brokers := slices.DeleteFunc(mgr.Proxy.LiveBrokers(ctx), func(in *pb.Instance) bool { return !proxy.ServesAll(in, sources) })
 	if len(brokers) == 0 {
-		return errors.New("no broker is available for the view's source tables")
+		return errors.New("no broker is available to query the materialized view's source tables")
 	}
 	if mgr.WithDefaultLimit == nil {
 		return errors.New("this controller cannot parse SQL")
@@ -175,7 +175,7 @@ func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 		}
 		names = l.DataSchema.ColumnNames
 		if i := slices.IndexFunc(names, func(n string) bool { return s.Index(n) < 0 }); i >= 0 {
-			return fmt.Errorf("the schema has no column %q%s", names[i], apierr.DidYouMean(names[i], lookup.ColumnNames(s)))
+			return fmt.Errorf("the query result does not match the materialized view: the view's schema has no column %q%s", names[i], apierr.DidYouMean(names[i], lookup.ColumnNames(s)))
 		}
 	}
 }
@@ -183,7 +183,7 @@ func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 func writeObject(w io.Writer, names []string, row json.RawMessage) error {
 	var values []json.RawMessage
 	if err := json.Unmarshal(row, &values); err != nil || len(values) != len(names) {
-		return fmt.Errorf("the broker's response has a row that does not have %d columns", len(names))
+		return fmt.Errorf("a row in the broker's response is malformed: expected %d columns", len(names))
 	}
 	object := make(map[string]json.RawMessage, len(names))
 	for i, name := range names {

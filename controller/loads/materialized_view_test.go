@@ -21,7 +21,7 @@ func TestCopyRows(t *testing.T) {
 	f(head+"[1]\n", "response was interrupted")
 	f(head+"[1]\n"+`{"exceptions":[{"message":"a server is gone"}]}`, "a server is gone")
 	f(head+"[1]\n"+`{"partialResult":true}`, "is incomplete")
-	f(head+"[1,2]\n{}", "does not have 1 columns")
+	f(head+"[1,2]\n{}", "expected 1 columns")
 	f(`{"code":401,"error":"who are you"}`, "who are you")
 	f(`{}`, "is incomplete")
 }

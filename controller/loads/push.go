@@ -81,7 +81,7 @@ func (mgr *Manager) PushSegment(ctx context.Context, p *Push, body io.Reader) (*
 	n, _ := f.file.ReadAt(begin[:], 0) // a short file is rejected later
 	switch magic := string(begin[:n]); {
 	case n == 0:
-		return nil, "", apierr.Invalid("the segment is empty")
+		return nil, "", apierr.Invalid("the segment file is empty")
 	case strings.HasPrefix(magic, "\x1f\x8b"):
 		return mgr.pushPinotArchive(ctx, p, f)
 	case magic == "\x28\xb5\x2f\xfd" || magic == "\x04\x22\x4d\x18" || magic == "PK\x03\x04":
@@ -239,7 +239,7 @@ func ExtractFile(r io.Reader, name string) ([]byte, error) {
 		case path.Base(h.Name) != name:
 			continue
 		case h.Size > maxFileBytes:
-			return nil, apierr.Invalid("%s in the archive is longer than %d bytes", name, maxFileBytes)
+			return nil, apierr.Invalid("file %s in the archive exceeds the limit of %d bytes", name, maxFileBytes)
 		}
 		b, err := io.ReadAll(files)
 		if err != nil {

@@ -139,11 +139,11 @@ func CheckSegmentName(name string) error {
 	case name == "" || len(name) > limit:
 		return apierr.Invalid("a segment name must be 1 to %d bytes long, not %d", limit, len(name))
 	case strings.HasPrefix(name, "."):
-		return apierr.Invalid("segment name %q begins with a dot", name)
+		return apierr.Invalid("segment name %q must not begin with a dot", name)
 	}
 	for _, r := range name {
 		if r < ' ' || r == 0x7f || r == '\ufffd' || strings.ContainsRune(`/\:%"`, r) {
-			return apierr.Invalid("segment name %q contains %q", name, r)
+			return apierr.Invalid("segment name %q contains invalid character %q", name, r)
 		}
 	}
 	return nil
@@ -174,7 +174,7 @@ func (mgr *Manager) spool(body io.Reader) (*Upload, error) {
 	u.drop()
 	var tooLong *http.MaxBytesError
 	if errors.As(err, &tooLong) {
-		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "the segment exceeds %d bytes", tooLong.Limit)
+		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "the segment exceeds the size limit of %d bytes", tooLong.Limit)
 	}
 	if disk := (*fs.PathError)(nil); errors.As(err, &disk) {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not store the segment on this controller: %v", disk)
@@ -248,7 +248,7 @@ func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
 func checkMetadata(m *segment.Metadata, tab *pb.Table, name string) error {
 	switch {
 	case m.Name != name:
-		return apierr.Invalid("segment %s: the file contains segment %q instead", name, m.Name)
+		return apierr.Invalid("segment name %s does not match the name %q recorded in the file", name, m.Name)
 	case m.Table != tab.Name || m.TableID != tab.Id:
 		return apierr.Invalid("segment %s: the file belongs to table %q with id %d, not to %q with id %d", name, m.Table, m.TableID, tab.Name, tab.Id)
 	case m.Streamed || m.Consuming:

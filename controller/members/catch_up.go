@@ -30,7 +30,7 @@ func (t *Tracker) AwaitCurrent(ctx context.Context) error {
 		return nil
 	}
 	if leader, err := t.Status(ctx); err == nil && t.Cluster.Node.WaitIndex(ctx, leader.Index) != nil {
-		return api.Errorf(http.StatusServiceUnavailable, "this controller has not caught up with index %d yet", leader.Index)
+		return api.Errorf(http.StatusServiceUnavailable, "this controller has not caught up with Raft log index %d yet", leader.Index)
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ func (mgr *Voters) Run(ctx context.Context) {
 		now := mgr.Cluster.State().Index
 		for _, m := range mgr.Cluster.Node.Members() {
 			if err := mgr.reconcileMember(ctx, m, before); err != nil && ctx.Err() == nil {
-				mgr.Log.Warn("could not change voters", "controller", m.ID, "err", err)
+				mgr.Log.Warn("could not change Raft membership", "controller", m.ID, "err", err)
 			}
 		}
 		before = now
@@ -354,7 +354,7 @@ func (mgr *Voters) listControllers(status string) *pb.ControllersResponse {
 	}
 	slices.SortFunc(res.Controllers, func(a, b *pb.ControllerMember) int { return cmp.Compare(a.Id, b.Id) })
 	if n := len(mgr.Cluster.Node.Voters()); n%2 == 0 {
-		res.Warnings = append(res.Warnings, fmt.Sprintf("the cluster has %d voters but tolerates only as many failures as a cluster of %d: add or remove one to get an odd number", n, n-1))
+		res.Warnings = append(res.Warnings, fmt.Sprintf("the cluster has %d voters, which is no more fault-tolerant than %d: add or remove a controller to get an odd number", n, n-1))
 	}
 	return res
 }

@@ -90,7 +90,7 @@ func (mgr *Manager) chooseUntagged(role pb.Role, wanted map[string]int, most int
 	}
 	for tag, n := range wanted {
 		if have[tag] < n {
-			return nil, apierr.Conflict("%d instances with tag %s were requested, but only %d have that tag or are untagged: untag other instances first (PUT /instances/{id}/updateTags?tags=)", n, tag, have[tag])
+			return nil, apierr.Conflict("the tenant needs %d instances with tag %s, but only %d are available, including untagged instances: untag other instances first (PUT /instances/{id}/updateTags?tags=)", n, tag, have[tag])
 		}
 	}
 	return out, nil

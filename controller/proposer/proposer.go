@@ -270,7 +270,7 @@ func (p *Proposer) LeaderClient() (pb.ControllerClient, error) {
 	id := p.Node.Leader()
 	in := p.State().Instance(id)
 	if id == "" || id == p.ID || in.GetGrpcAddr() == "" {
-		return nil, fmt.Errorf("%w, and the leader (%q) or its address is not known yet", raft.ErrNotLeader, id)
+		return nil, fmt.Errorf("%w, and the leader's address is not known yet (leader id %q)", raft.ErrNotLeader, id)
 	}
 	return p.Peers.Client(in.GrpcAddr)
 }

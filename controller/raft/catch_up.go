@@ -222,7 +222,7 @@ func (g *guardedTransport) run() {
 	}
 }
 
-var errCatchingUp = errors.New("this controller lost its log and cannot vote until it has replicated it")
+var errCatchingUp = errors.New("this controller lost its Raft log and cannot vote until it has caught up with the leader")
 
 // denyElectionRPC denies a vote or leadership transfer request. It returns false for other RPCs.
 func denyElectionRPC(rpc raft.RPC) bool {
@@ -268,7 +268,7 @@ func (n *Node) awaitCatchUp() {
 			continue
 		}
 		if err := n.raft.ReloadConfig(n.usual); err != nil {
-			n.fsm.log.Error("recovered voter will not stand for election until it restarts", "err", err)
+			n.fsm.log.Error("could not re-enable elections after log recovery; this controller cannot become leader until it restarts", "err", err)
 		}
 		if whole {
 			n.fsm.log.Info("log recovered from peers", "index", n.raft.AppliedIndex())

@@ -166,7 +166,7 @@ func associatedData(l *raft.Log) []byte {
 func (s *logStore) checkEntry(index uint64, l *raft.Log) error {
 	switch {
 	case l.Index != index:
-		return fmt.Errorf("entry %d of the log is %w: it has index %d", index, ErrDamaged, l.Index)
+		return fmt.Errorf("entry %d of the log is %w: the stored entry has the wrong index %d", index, ErrDamaged, l.Index)
 	case len(l.Extensions) == 0 && !s.summed.covers(l.Term, index):
 		return nil // legacy entry
 	case !bytes.Equal(l.Extensions, entrySum(l)):

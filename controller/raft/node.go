@@ -38,7 +38,7 @@ var (
 	// lost.
 	ErrUncertain = errors.New("it is not known whether the command was applied")
 	// ErrClosed is returned after Close.
-	ErrClosed = errors.New("the controller is closed")
+	ErrClosed = errors.New("the controller has shut down")
 )
 
 const (

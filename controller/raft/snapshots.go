@@ -116,7 +116,7 @@ func (s *snapshotStore) readSnapshot(id string) error {
 	dir := filepath.Join(s.dir, id)
 	if want, err := os.ReadFile(filepath.Join(dir, sumFile)); err == nil {
 		if sum, err := metaSum(dir); err != nil || sum != string(want) {
-			return fmt.Errorf("%s of snapshot %s is %w", metaFile, id, ErrDamaged)
+			return fmt.Errorf("file %s of snapshot %s is %w", metaFile, id, ErrDamaged)
 		}
 	}
 	_, r, err := s.Open(id)

@@ -179,7 +179,7 @@ func (n *Node) watchFrom(ctx context.Context, from uint64) (uint64, error) {
 		return from, nil
 	}
 	if err := n.WaitIndex(ctx, from); err != nil {
-		return 0, api.Errorf(http.StatusServiceUnavailable, "this controller has not caught up with index %d yet", from)
+		return 0, api.Errorf(http.StatusServiceUnavailable, "this controller has not caught up with Raft log index %d yet", from)
 	}
 	return from, nil
 }

@@ -16,7 +16,7 @@ import (
 // once their entries are applied.
 
 // ErrNotYet is returned by Wipe if the entries to erase have not all been applied.
-var ErrNotYet = errors.New("some log entries have not been applied yet")
+var ErrNotYet = errors.New("cannot erase old Raft log files: some entries have not been applied yet")
 
 // Seal rotates the log to a new file and returns the last index in the old files.
 func (n *Node) Seal() (uint64, error) {

@@ -67,7 +67,7 @@ func (mgr *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnl
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			hint = "if the stream is unavailable, use sealedOnly (--sealed-only) to include only sealed segments"
 		}
-		return nil, api.Errorf(http.StatusGatewayTimeout, "segment %s is still %s after %v and is not in the deep store: %s", seg.Name, lookup.SegmentStatus(seg), limit, hint)
+		return nil, api.Errorf(http.StatusGatewayTimeout, "timed out waiting for segments to reach the deep store: segment %s is still %s after %v; %s", seg.Name, lookup.SegmentStatus(seg), limit, hint)
 	}
 	m, err := st.Manifest(seal)
 	if size := proto.Size(m); err == nil && size > maxManifestBytes {

@@ -75,7 +75,7 @@ func (f *blockFetcher) readInlineBlocks(after, to uint64) map[string][]byte {
 			collect(cmd)
 		}
 		if size > maxLoggedBlockBytes {
-			return errors.New("the row blocks stored in the Raft log exceed the size limit for reading them into memory")
+			return errors.New("could not read row blocks from the Raft log: their total size exceeds the memory limit")
 		}
 		return nil
 	})
@@ -103,7 +103,7 @@ func (f *blockFetcher) fetch(ctx context.Context, st *state.State, b *pb.WriteBl
 		errs = append(errs, fmt.Errorf("server %s: %w", id, err))
 	}
 	if len(errs) == 0 {
-		errs = append(errs, errors.New("no server that holds the rows is registered"))
+		errs = append(errs, errors.New("none of the servers that store the rows is registered in the cluster"))
 	}
 	return nil, fmt.Errorf("%w of table %q: %w", errBlockUnavailable, st.Table(b.TableId).GetName(), errors.Join(errs...))
 }

@@ -182,7 +182,7 @@ func (a *Advice) addDiskSignal(g Group, p Policy) {
 	}
 	projected := stored + max(g.Growth, 0)*p.Disk.Seconds()
 	a.addReason(signalDisk, int(math.Ceil(projected/capacity*float64(a.Current)-1e-9)),
-		"segments use %.0f%% of the disk space available to them, projected %.0f%% in %g hours",
+		"segments use %.0f%% of the available disk space and are projected to use %.0f%% in %g hours",
 		100*stored/capacity, 100*projected/capacity, p.Disk.Hours())
 }
 

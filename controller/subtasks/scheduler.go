@@ -154,7 +154,7 @@ func (s *Scheduler) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
 	}
 	u.Replaces, u.Reads = segmentsNamed(st, l.Replaces), segmentsNamed(st, l.Reads)
 	if len(u.Replaces) < len(l.Replaces) || len(u.Reads) < len(l.Reads) {
-		return nil, apierr.Conflict("a segment of subtask %d of %s no longer exists", l.Unit, job.Id)
+		return nil, apierr.Conflict("cannot run subtask %d of task %s: an input segment no longer exists", l.Unit, job.Id)
 	}
 	return u, nil
 }

@@ -62,7 +62,7 @@ func (mgr *Manager) checkViewQuery(t *schema.Table) error {
 	case !mgr.ReadsOnly(text) || len(names) == 0:
 		err = errors.New("the query must be read-only and must read from tables")
 	case slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, own) }):
-		err = errors.New("the query refers to the view itself")
+		err = errors.New("a materialized view's query cannot refer to the view itself")
 	default:
 		return nil
 	}
@@ -75,5 +75,5 @@ func CheckViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
 	if text := lookup.ViewQuery(next); text == "" || text == lookup.ViewQuery(was) || auth.IsAdmin(ctx) {
 		return nil
 	}
-	return api.Errorf(http.StatusForbidden, "table config: only administrators can set %s, through the HTTP API; in SQL, use CREATE MATERIALIZED VIEW", schema.ViewQuery)
+	return api.Errorf(http.StatusForbidden, "table config: only administrators can set %s, and only through the HTTP API; in SQL, use CREATE MATERIALIZED VIEW instead", schema.ViewQuery)
 }

@@ -194,7 +194,7 @@ func (u *tableUnion) resolve(name string) {
 		if at := def.Schema.Index(f.Name); at < 0 {
 			u.fail("%s has no column %q: add it to schema %q", name, f.Name, raw)
 		} else if has := def.Schema.Fields[at].Type; has != f.Type {
-			u.fail("column %q of %s has type %s, not %s", f.Name, name, has, f.Type)
+			u.fail("column %q of %s has type %s, but the logical table requires %s", f.Name, name, has, f.Type)
 		}
 	}
 	u.tables[name] = def

@@ -183,7 +183,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 		switch {
 		case bytes.Compare(end, o.At) <= 0:
 		case bytes.Compare(seg.StartOffset, o.Earliest) < 0:
-			notes = append(notes, fmt.Sprintf("segment %s is unchanged: its first records have expired from the stream", seg.Name))
+			notes = append(notes, fmt.Sprintf("segment %s cannot be re-ingested: its first records have expired from the stream", seg.Name))
 		default:
 			take(seg, seg.Rows, seg.Records+more)
 		}

@@ -307,7 +307,7 @@ func (mgr *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, 
 		return ok && newest >= until && newest > last
 	})
 	if kept -= len(names); kept > 0 {
-		mgr.Log.Warn("retention is deferred until the segments' rows are moved to the OFFLINE table", "table", tab.Name, "segments", kept)
+		mgr.Log.Warn("expired segments are retained until their rows have been moved to the OFFLINE table", "table", tab.Name, "segments", kept)
 	}
 	return names, nil
 }

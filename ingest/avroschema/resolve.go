@@ -162,7 +162,7 @@ func (d *Defaulter) copyBlocks(t *Type, depth int) {
 			d.readLong()
 		}
 		if n < 0 {
-			d.err = errors.New("a block has an invalid length")
+			d.err = errors.New("an Avro array or map block has an invalid length")
 		}
 		if d.out = binary.AppendVarint(d.out, n); n == 0 {
 			return

@@ -39,7 +39,7 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 		return nil, err
 	}
 	if t.Kind != avroschema.Record && t.Kind != avroschema.Union && t.Kind != avroschema.Map && len(d.root.targets) == 0 {
-		return nil, errors.New("the top-level type is not a record")
+		return nil, errors.New("the top-level type of the Avro schema is not a record")
 	}
 	r := &avroRows{d: d, root: avroStep{typ: t}}
 	if text := d.avro.ReaderSchema; text != "" {

@@ -47,10 +47,10 @@ func (a *AvroReader) Remaining() int { return len(a.b) }
 // step charges one value to the budget and checks the depth limit.
 func (a *AvroReader) step(depth int) error {
 	if a.steps--; a.steps < 0 {
-		return errors.New("the record declares more values than are allowed for a record of its size")
+		return errors.New("the record declares too many values for its size in bytes")
 	}
 	if depth > avroschema.MaxDepth {
-		return errors.New("nested too deeply")
+		return errors.New("a value is nested too deeply")
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func (a *AvroReader) blocks(f func() error) error {
 			n = -n
 		}
 		if n < 0 || n > int64(len(a.b)) && n > 1<<16 {
-			return fmt.Errorf("the declared item count %d is invalid for the remaining %d bytes", n, len(a.b))
+			return fmt.Errorf("invalid array or map item count %d: only %d bytes remain", n, len(a.b))
 		}
 		for ; n > 0; n-- {
 			if err := f(); err != nil {
@@ -325,7 +325,7 @@ func fillAvroBytes(t *avroschema.Type, f *Filler, b []byte) string {
 		return f.Decimal(d)
 	}
 	if !f.AcceptsBinary() && !utf8.Valid(b) {
-		return "bytes are not valid text"
+		return "cannot convert a bytes value to text: it is not valid UTF-8"
 	}
 	return f.Binary(b)
 }

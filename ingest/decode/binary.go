@@ -13,7 +13,7 @@ const maxTextBytes = 128 << 20
 
 var errLongText = errors.New("the value would exceed the limit of 128 MB when converted to JSON")
 
-var errLongList = errors.New("an array would exceed 128 MB")
+var errLongList = errors.New("an array would exceed the size limit of 128 MB")
 
 // NanosToMicros rounds half up, as text with nine fraction digits is rounded.
 func NanosToMicros(x int64) int64 {

@@ -125,5 +125,5 @@ func (f *Filler) Cell(b []byte) string {
 
 var csvSyntaxErrors = map[csvtext.Status]string{
 	csvtext.Incomplete:     "malformed CSV: unterminated quoted field",
-	csvtext.TextAfterQuote: "malformed CSV: text after the closing quote of a field",
+	csvtext.TextAfterQuote: "malformed CSV: unexpected text after the closing quote of a field",
 }

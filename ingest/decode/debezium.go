@@ -329,7 +329,7 @@ func (c *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
 	hasPaths := len(n.children) > 0 || n.items != nil
 	switch {
 	case typ == nil && isImplausibleTime(b, n) && c.current().Op != ingest.ChangeDelete:
-		return fmt.Sprintf("%s: %s is not a time in milliseconds, and the event has no schema to specify another unit", n.targets[0].name, b)
+		return fmt.Sprintf("%s: %s is not a plausible timestamp in milliseconds, and the event has no schema to specify another unit", n.targets[0].name, b)
 	case n != &d.root && (typ == nil || !typ.logical || b[0] == 'n'):
 		return c.plain(b, n)
 	case hasPaths && b[0] == '"' && typ.Name == connectJSON:

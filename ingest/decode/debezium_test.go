@@ -157,5 +157,5 @@ func TestDebeziumAvroTypes(t *testing.T) {
 func TestDebeziumTimeWithoutSchema(t *testing.T) {
 	d := decoderOf(t, "debezium", Options{}, schema.Field{Name: "at", Type: schema.Timestamp})
 	expect(t, decodeAll(d, `{"op":"c","after":{"at":1709294400123}}`, `{"op":"c","after":{"at":1709294400123456}}`), "2024-03-01T12:00:00.123",
-		"#1 at: 1709294400123456 is not a time in milliseconds, and the event has no schema to specify another unit")
+		"#1 at: 1709294400123456 is not a plausible timestamp in milliseconds, and the event has no schema to specify another unit")
 }

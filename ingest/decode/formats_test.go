@@ -99,7 +99,7 @@ func TestAvroRecords(t *testing.T) {
 		"#2 id: 1099511627776 is out of range for INT",
 		"#3 malformed Avro: a value is truncated",
 		"#4 malformed Avro: 1 unexpected bytes after the record",
-		"#6 malformed Avro: the record declares more values than are allowed for a record of its size",
+		"#6 malformed Avro: the record declares too many values for its size in bytes",
 		"#7 schema 9: the schema does not exist in the registry",
 		`#8 schema 10: schema: unknown type "Unknown"`,
 		"#10 "+string(unframed))
@@ -245,7 +245,7 @@ func TestCSVRecords(t *testing.T) {
 	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), `1,x,"a,""b""",1;2`, `2,,"",`, "3,,\\N,\n4,,\"\n\",5", "5,,,\n6,,,1;x", "7", `8,,"a`, `9,,"a"b,`, "10,,\xff,"),
 		`1,a,"b",[1|2]`, "2,,NULL", "3,NULL,NULL", "4,\n,[5]",
 		"#3 tags: cannot convert string x to INT", "#4 malformed CSV: found 1 fields, but the header has 4", "#5 malformed CSV: unterminated quoted field",
-		"#6 malformed CSV: text after the closing quote of a field", "#7 state: text is not valid UTF-8")
+		"#6 malformed CSV: unexpected text after the closing quote of a field", "#7 state: text is not valid UTF-8")
 }
 
 func TestLenient(t *testing.T) {

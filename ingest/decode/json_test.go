@@ -271,7 +271,7 @@ func TestJSONRecords(t *testing.T) {
 	f(`{"a":"\q"}`, `#0 malformed JSON at byte 6: invalid escape \q`)
 	f(`{"a":"\u12g4"}`, `#0 malformed JSON at byte 6: invalid \u escape`)
 	f(`{"x":[[[[1]]]],"n":1,`+day+`}`, "NULL,1,"+at)
-	f(`{"x":[[[[[1]]]]]}`, "#0 malformed JSON at byte 9: nesting deeper than 5")
+	f(`{"x":[[[[[1]]]]]}`, "#0 malformed JSON at byte 9: nesting deeper than 5 levels is not supported")
 	f(`{"a":"`+strings.Repeat("y", 200)+`"}`, "#0 record of 208 bytes exceeds the limit of 200 bytes")
 }
 

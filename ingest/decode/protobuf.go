@@ -392,7 +392,7 @@ func (v *protoValue) consume(b []byte) (n int) {
 // split pushes a message's fields onto r.values and returns them sorted by field number.
 func (r *protobufRows) split(b []byte, depth int) ([]protoValue, error) {
 	if depth > r.d.MaxDepth {
-		return nil, errors.New("nested too deeply")
+		return nil, errors.New("a message is nested too deeply")
 	}
 	if len(r.text) > maxTextBytes {
 		return nil, errLongText

@@ -179,7 +179,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 // makePlan maps the file's fields to the table's fields.
 func (r *avroReader) makePlan() error {
 	if r.root.Kind != avroschema.Record {
-		return fmt.Errorf("%w: the file's top-level type is not a record", fileerr.ErrMismatch)
+		return fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", fileerr.ErrMismatch)
 	}
 	names := make([]string, len(r.root.Fields))
 	for i, f := range r.root.Fields {
@@ -323,7 +323,7 @@ func (r *avroReader) nextBlock() error {
 		return err
 	}
 	if count < 0 || size < 0 || size > maxRecordBytes || size == 0 && count > 1<<20 {
-		return fileerr.Corruptf("invalid block of %d objects in %d bytes", count, size)
+		return fileerr.Corruptf("invalid block header: object count %d, size %d bytes", count, size)
 	}
 	data, err := r.take(int(size) + len(r.sync))
 	if err != nil {
@@ -419,7 +419,7 @@ func (r *avroReader) record(t *avroschema.Type, n *avroNode, depth int) error {
 
 func (r *avroReader) value(t *avroschema.Type, n *avroNode, depth int) error {
 	if depth > avroschema.MaxDepth {
-		return fileerr.Corruptf("nested too deeply")
+		return fileerr.Corruptf("a value is nested too deeply")
 	}
 	if t.Kind == avroschema.Union {
 		i, err := r.block.Branch(t)

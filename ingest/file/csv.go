@@ -200,7 +200,7 @@ func (r *csvReader) record() (bool, error) {
 		case status == csvtext.TextAfterQuote && r.BackslashQuote:
 			return false, r.rows.corrupt(`text after the closing quote of a field; if backslashes escape quotes, use --csv-escape '\'`)
 		case status == csvtext.TextAfterQuote:
-			return false, r.rows.corrupt("text after the closing quote of a field; if fields are never quoted, use --csv-no-quotes")
+			return false, r.rows.corrupt("unexpected text after the closing quote of a field; if fields are never quoted, use --csv-no-quotes")
 		case status == csvtext.Incomplete && r.at < len(r.buf):
 			return false, r.rows.corrupt("the file ends within a quoted field")
 		case status == csvtext.Incomplete || end == 0:

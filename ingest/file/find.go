@@ -305,10 +305,10 @@ func (f *finder) object(base string, i objstore.Info, named bool) error {
 func splitURI(uri string) (base, key string, err error) {
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(uri, "s3://"), "/")
 	if bucket == "" {
-		return "", "", fmt.Errorf("%s has no bucket", uri)
+		return "", "", fmt.Errorf("S3 URI %s has no bucket name", uri)
 	}
 	if strings.Contains(bucket, "?") { // objstore would take an endpoint or a role from there
-		return "", "", fmt.Errorf("%s: options after the bucket are not supported", uri)
+		return "", "", fmt.Errorf("%s: query parameters after the bucket name are not supported", uri)
 	}
 	return "s3://" + bucket, key, nil
 }

@@ -197,7 +197,7 @@ func (f *inferrer) sampleAvro(ctx context.Context, in Input) error {
 		return r.wrapError(err)
 	}
 	if r.root.Kind != avroschema.Record {
-		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the file's top-level type is not a record", fileerr.ErrMismatch)}
+		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", fileerr.ErrMismatch)}
 	}
 	f.keys.records++
 	for _, field := range r.root.Fields {

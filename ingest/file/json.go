@@ -191,9 +191,9 @@ func (r *jsonReader) atEnd() error {
 	case r.err != nil:
 		return r.err
 	case r.at < len(r.buf):
-		return r.bad("the file ends within an object")
+		return r.bad("the file ends within a JSON object")
 	case r.state != jsonStart && r.state != jsonObjects && r.state != jsonEnd:
-		return r.bad("the file ends within the array")
+		return r.bad("the file ends within the top-level JSON array")
 	}
 	return io.EOF
 }

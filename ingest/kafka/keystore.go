@@ -69,7 +69,7 @@ func readStoreFile(name string) ([]byte, error) {
 	defer f.Close()
 	content, err := io.ReadAll(io.LimitReader(f, maxStoreBytes+1))
 	if len(content) > maxStoreBytes {
-		return nil, fmt.Errorf("%s has more than %d bytes", name, maxStoreBytes)
+		return nil, fmt.Errorf("file %s exceeds the size limit of %d bytes", name, maxStoreBytes)
 	}
 	return content, err
 }

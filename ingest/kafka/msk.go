@@ -98,7 +98,7 @@ func (l *iamLogin) mechanism() sasl.Mechanism {
 	return msk.ManagedStreamingIAM(func(ctx context.Context) (msk.Auth, error) {
 		c, err := l.credentials.Retrieve(ctx)
 		if err != nil {
-			return msk.Auth{}, fmt.Errorf("credentials for kafka-cluster:Connect: %w", err)
+			return msk.Auth{}, fmt.Errorf("could not get AWS credentials for kafka-cluster:Connect: %w", err)
 		}
 		return msk.Auth{AccessKey: c.AccessKeyID, SecretKey: c.SecretAccessKey, SessionToken: c.SessionToken, UserAgent: "alluvium"}, nil
 	})

@@ -37,7 +37,7 @@ type consumer struct {
 const searchEvery = 2 * time.Second
 
 // errNotActive is returned while Kinesis is creating the consumer, which takes seconds.
-var errNotActive = errors.New("the consumer is not active yet")
+var errNotActive = errors.New("the enhanced fan-out consumer is not active yet")
 
 // fanOut returns the fan-out state of a shard, creating it if necessary.
 func (c *consumer) fanOut(sh *shard) *fanOut {
@@ -109,7 +109,7 @@ func (c *consumer) search(ctx context.Context, identity string) (string, error) 
 	case stream.identity != identity:
 		return "", errors.New("the stream was recreated")
 	case !strings.HasPrefix(found, stream.arn+"/consumer/"):
-		return "", fmt.Errorf("%s is not a consumer of %s", found, stream.arn)
+		return "", fmt.Errorf("%s is not a consumer of stream %s", found, stream.arn)
 	}
 	return found, nil
 }

@@ -52,7 +52,7 @@ const (
 )
 
 var (
-	errTaken = errors.New("another server holds this consumer's subscription")
+	errTaken = errors.New("another server holds this consumer's subscription to the shard")
 	errEnded = errors.New("the subscription ended prematurely")
 )
 
@@ -190,7 +190,7 @@ func (t *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.S
 		counted = now
 		a := response{records: v.Records, lagMillis: aws.ToInt64(v.MillisBehindLatest), last: aws.ToString(v.ContinuationSequenceNumber) == ""}
 		if a.last && len(v.ChildShards) == 0 {
-			return nil, errors.New("an event has neither a continuation sequence number nor child shards")
+			return nil, errors.New("invalid SubscribeToShard event: it has neither a continuation sequence number nor child shards")
 		}
 		silence.Stop() // add may block on slow readers
 		if err := s.add(ctx, a); err != nil || a.last {

@@ -170,7 +170,7 @@ var errOffset = errors.New("kinesis: invalid offset")
 
 func decodeOffset(o ingest.Offset) (position, error) {
 	if len(o) < placeBytes+tailBytes {
-		return position{}, fmt.Errorf("%w: it has %d bytes", errOffset, len(o))
+		return position{}, fmt.Errorf("%w: too short (%d bytes)", errOffset, len(o))
 	}
 	b, tail := []byte(o[:len(o)-tailBytes]), []byte(o[len(o)-tailBytes:])
 	p, err := decodePlace(new(big.Int).SetBytes(b[:placeBytes]), b[placeBytes:])

@@ -55,7 +55,7 @@ func (d *logDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	}
 	if d.inner.Decode(events.records, out); out.TooLarge {
 		if len(records) == 1 { // the caller cannot split the batch further
-			d.inner.Decode([]ingest.Record{{RejectReason: "the rows of the record's log events are too large"}}, out)
+			d.inner.Decode([]ingest.Record{{RejectReason: "the CloudWatch Logs record is too large when expanded into rows"}}, out)
 		}
 		return
 	}

@@ -144,7 +144,7 @@ func (s *Segment) dictionary(col Column) (d dictionary, err error) {
 		return d, err
 	}
 	if r == nil {
-		return d, corrupt("its dictionary is missing")
+		return d, corrupt("the column's dictionary is missing")
 	}
 	if d.data, err = readReserved(r, 0, r.Size(), s.Reserve); err != nil {
 		return d, err

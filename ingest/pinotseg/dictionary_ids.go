@@ -20,7 +20,7 @@ type idReader interface {
 func (s *Segment) idReader(col Column, forward *io.SectionReader, n int) (idReader, error) {
 	switch {
 	case forward == nil && col.List:
-		return nil, unsupported("a multi-value column without a forward index: the order of its values is lost")
+		return nil, unsupported("a multi-value column without a forward index (the order of its values cannot be recovered)")
 	case forward == nil:
 		return s.invert(col, n)
 	case !col.List && s.propertyIs(col, "isSorted", "true"):

@@ -162,7 +162,7 @@ func (c *chunkReader) load() error {
 	case c.step == 0:
 		c.ends, err = readEnds(data, rows, len(data), binary.BigEndian)
 	case rows == 0 || len(data) < rows*c.step:
-		err = corrupt("invalid chunk of %d bytes for %d rows", len(data), rows)
+		err = corrupt("invalid chunk size of %d bytes for %d rows", len(data), rows)
 	default:
 		data = data[:rows*c.step]
 	}
@@ -175,13 +175,13 @@ func (c *chunkReader) load() error {
 // readEnds returns the start offset of each row, followed by size.
 func readEnds(offsets []byte, rows, size int, order binary.ByteOrder) ([]uint32, error) {
 	if rows < 1 || rows > len(offsets)/4 {
-		return nil, corrupt("invalid chunk of %d bytes for %d rows", size, rows)
+		return nil, corrupt("invalid chunk size of %d bytes for %d rows", size, rows)
 	}
 	ends := make([]uint32, rows+1)
 	ends[rows] = uint32(size)
 	for i := rows - 1; i >= 0; i-- {
 		if ends[i] = order.Uint32(offsets[4*i:]); ends[i] > ends[i+1] {
-			return nil, corrupt("a value extends beyond its chunk")
+			return nil, corrupt("a value extends beyond the end of its forward index chunk")
 		}
 	}
 	return ends, nil
@@ -213,7 +213,7 @@ func (c *chunkReader) split(dst [][]byte, list []byte) ([][]byte, error) {
 			size = int(word(lengths, 4*i))
 		}
 		if size > len(list) {
-			return dst, corrupt("a value extends beyond its list")
+			return dst, corrupt("an element extends beyond the end of its multi-value entry")
 		}
 		dst, list = append(dst, list[:size]), list[size:]
 	}

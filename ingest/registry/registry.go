@@ -362,7 +362,7 @@ func (c *Client) request(ctx context.Context, base *url.URL, path string) (doc d
 	case res.StatusCode != http.StatusOK:
 		return doc, errors.New(strings.TrimSpace(res.Status + " " + doc.Message))
 	case err != nil || doc.Schema == "":
-		return document{}, errors.New("the response is not a schema")
+		return document{}, errors.New("the registry's response is not a schema")
 	}
 	return doc, nil
 }

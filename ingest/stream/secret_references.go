@@ -160,7 +160,7 @@ func (r *References) variable(name string) (string, error) {
 	}
 	v, ok := os.LookupEnv(name)
 	if !ok {
-		return "", errors.New("the variable is not set on the server")
+		return "", errors.New("the environment variable is not set on the server")
 	}
 	return v, nil
 }
@@ -215,7 +215,7 @@ func (r *References) file(path string) (string, error) {
 	case err != nil:
 		return "", errors.New("the server cannot read the file")
 	case !st.Mode().IsRegular() || st.Size() > maxSecretBytes:
-		return "", fmt.Errorf("not a regular file of at most %d bytes", maxSecretBytes)
+		return "", fmt.Errorf("the secret file must be a regular file of at most %d bytes", maxSecretBytes)
 	}
 	f, err := os.Open(path)
 	if err != nil {

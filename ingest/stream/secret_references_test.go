@@ -40,7 +40,7 @@ func TestReferences(t *testing.T) {
 	f("plain $x {y}", "plain $x {y}", "")
 	f("${env:KAFKA_PASSWORD}", "from env", "")
 	f(`password="${env:KAFKA_PASSWORD}" token="${file:`+good+`}"`, `password="from env" token="from file"`, "")
-	f("${env:KAFKA_NONE}", "", "the variable is not set on the server")
+	f("${env:KAFKA_NONE}", "", "the environment variable is not set on the server")
 	f("${env:ALLUVIUM_ADMIN_PASSWORD}", "", "--secret-env")
 	f("${env:}", "", "--secret-env")
 	f("${file:"+dir+"/none}", "", "the file does not exist on the server")
@@ -49,7 +49,7 @@ func TestReferences(t *testing.T) {
 	f("${file:"+dir+"/sub/../good}", "", "--secret-dirs")
 	f("${file:good}", "", "--secret-dirs")
 	f("${file:/etc/passwd}", "", "--secret-dirs")
-	f("${file:"+dir+"/sub}", "", "not a regular file")
+	f("${file:"+dir+"/sub}", "", "must be a regular file")
 }
 
 // Open passes expanded secrets to the source without leaking them.

@@ -174,16 +174,16 @@ func (e *Error) why() string {
 	case Expired:
 		return "the credentials have expired; role credentials are renewed automatically, but a token in the environment is not"
 	case KeyUnusable:
-		return "its KMS key is disabled, pending deletion or deleted; enable the key"
+		return "the resource's KMS key is disabled, pending deletion or deleted; enable the key"
 	case OtherRegion:
 		if e.Region != "" {
-			return "it is in region " + e.Region
+			return "the resource is in region " + e.Region
 		}
-		return "it is in another region"
+		return "the resource is in another region"
 	case Missing:
-		return "it does not exist, or was deleted"
+		return "the resource does not exist, or was deleted"
 	case Archived:
-		return "it is archived; restore it to a storage class with immediate access"
+		return "the object is archived; restore it to a storage class with immediate access"
 	case Throttled:
 		return "AWS is throttling requests"
 	case ClockSkew:
@@ -203,7 +203,7 @@ func (e *Error) denial() string {
 	if m := deniedAction.FindStringSubmatch(e.Message); m != nil {
 		permission = m[1]
 	} else if strings.HasPrefix(strings.ToUpper(e.Code), "KMS") {
-		permission = "kms:Decrypt or kms:GenerateDataKey for its key"
+		permission = "kms:Decrypt or kms:GenerateDataKey for the resource's KMS key"
 	} else if p, ok := permissions[e.Call]; ok {
 		permission = p
 	}

@@ -113,7 +113,7 @@ func (v *Vector) Resize(n int) {
 	case schema.KindInterval:
 		v.Intervals = grow(v.Intervals, n)
 	default:
-		panic("column: Resize of a variable-length vector")
+		panic("column: cannot resize a variable-length vector")
 	}
 }
 
@@ -237,7 +237,7 @@ func (v *Vector) Append(x Value) {
 		v.Elems.AppendAll(x.List)
 		v.Offsets = append(v.Offsets, uint32(v.Elems.N))
 	default:
-		panic(fmt.Sprintf("column: append to %v vector", v.Kind()))
+		panic(fmt.Sprintf("column: cannot append to %v vector", v.Kind()))
 	}
 	v.N++
 }

@@ -39,7 +39,7 @@ func (f *IndexFeed) Batches(first, last int) *IndexFeed {
 	for _, line := range f.story {
 		var record struct{ Batch int }
 		if err := json.Unmarshal([]byte(line), &record); err != nil {
-			panic("the story of benchmark-indices: " + err.Error()) // the file is embedded
+			panic("invalid record in the embedded benchmark-indices data: " + err.Error()) // the file is embedded
 		}
 		if record.Batch > 0 { // commit markers have no batch number
 			batch = record.Batch

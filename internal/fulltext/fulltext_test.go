@@ -86,7 +86,7 @@ func TestParseErrors(t *testing.T) {
 	f("/(/", "invalid regular expression")
 	f("a~2", "fuzzy")
 	f("a^2", "boosting")
-	f("title:a", "fields (title:)")
+	f("title:a", "field prefixes (title:)")
 	f("[a TO b]", "range queries")
 	f("a ]", "unexpected")
 	f(strings.Repeat("(", 300), "too deeply")

@@ -236,7 +236,7 @@ func (p *parser) term() (*Query, error) {
 				p.pos += 2
 				return &Query{All: true}, p.suffix()
 			}
-			return nil, p.fail("fields (%s:) are not supported", string(text))
+			return nil, p.fail("field prefixes (%s:) are not supported", string(text))
 		}
 		w := !escaped && (r == '*' || r == '?')
 		text, wild, hasWild = append(text, r), append(wild, w), hasWild || w

@@ -130,9 +130,9 @@ func finite(p Point) bool {
 func checkLine(points []Point, ring bool) error {
 	switch {
 	case ring && len(points) < 4:
-		return errors.New("a ring needs at least four points")
+		return errors.New("a polygon ring needs at least four points")
 	case ring && points[0] != points[len(points)-1]:
-		return errors.New("a ring must end where it begins")
+		return errors.New("a polygon ring must end where it begins")
 	case len(points) == 1:
 		return errors.New("a line needs at least two points")
 	}

@@ -172,7 +172,7 @@ func (r *wkbReader) uint32() uint32 { return r.order.Uint32(r.take(4)) }
 func (r *wkbReader) count(size int) int {
 	n := r.uint32()
 	if r.err == nil && uint64(n)*uint64(size) > uint64(len(r.b)) {
-		r.fail("input is too short for %d items", n)
+		r.fail("input is too short for the declared count of %d elements", n)
 	}
 	if r.err != nil {
 		return 0

@@ -21,7 +21,7 @@ func TestTreatedKey(t *testing.T) {
 	}
 	const columns = `(zip text, note text, vf date, KEY (zip), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING`
 	c.exec(`CREATE TABLE whole ` + columns)
-	refused(`ALTER TABLE whole SET `+cut("zip"), `cannot change the treatment of "zip"`)
+	refused(`ALTER TABLE whole SET `+cut("zip"), `cannot change the privacy treatment of column "zip"`)
 	c.exec(`ALTER TABLE whole SET ` + cut("note"))
 
 	c.exec(`CREATE TABLE cut ` + columns + ` WITH ` + cut("zip"))

@@ -33,7 +33,7 @@ func (n *Node) ensureSecret() error {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if marker := filepath.Join(n.cfg.DataDir, configuredSecretMarker); fileExists(marker) {
-			return fmt.Errorf("the cluster secret is missing: this data directory was used with a configured secret. "+
+			return fmt.Errorf("the cluster secret is missing: this data directory was previously used with an explicitly configured secret. "+
 				"Set --cluster-secret-file or ALLUVIUM_CLUSTER_SECRET. If the secret is lost, delete %s to generate a new one", marker)
 		}
 		b, err = makeSecret(path)

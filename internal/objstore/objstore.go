@@ -26,7 +26,7 @@ var (
 	// ErrSize is returned when a source gave more or fewer bytes than announced.
 	ErrSize = errors.New("object size differs from the declared size")
 	// ErrRange is returned by GetRange when the object ends before the range does.
-	ErrRange = errors.New("range is beyond the object's end")
+	ErrRange = errors.New("the requested byte range is beyond the end of the object")
 	// ErrKey is returned for a key with an empty part, a backslash, . or .. in it.
 	ErrKey = errors.New("invalid object key")
 	// ErrRefused marks permanent failures, such as denied access or a missing bucket.
@@ -165,7 +165,7 @@ func Open(ctx context.Context, uri string, o Options) (Store, error) {
 		return openDir(u.Path)
 	case "s3":
 		if u.Host == "" {
-			return nil, fmt.Errorf("deep store %q has no bucket", uri)
+			return nil, fmt.Errorf("deep store %q has no bucket name", uri)
 		}
 		if err := o.setQuery(u.RawQuery); err != nil {
 			return nil, fmt.Errorf("deep store s3://%s%s: %w", u.Host, u.Path, err)

@@ -141,7 +141,7 @@ func (c *Client) Read(r *pb.BuildInputRequest, out grpc.ServerStreamingServer[pb
 	set, _ := value.(inputSet)
 	path := string(r.Path)
 	if !slices.ContainsFunc(set.inputs, func(in file.Input) bool { return in.Path == path }) {
-		return status.Error(codes.NotFound, "the file is not an input of a running build")
+		return status.Error(codes.NotFound, "the requested file is not an input of any running segment build")
 	}
 	if err := file.CopyRange(out.Context(), chunkWriter{out}, path, r.Offset, r.Length, set.options); err != nil {
 		return status.Error(codes.Aborted, err.Error())

@@ -83,7 +83,7 @@ func (s *Spill) failed(owner string, err error) error {
 		return sqlerr.New(sqlerr.DiskFull, "disk full: could not spill the %s to %s", owner, s.dir).
 			WithHint("Free disk space, increase memory_limit, or reduce the number of rows that the query holds.")
 	}
-	return sqlerr.New(sqlerr.IOError, "could not use the spill file of the %s: %w", owner, err)
+	return sqlerr.New(sqlerr.IOError, "could not access the spill file for the %s: %w", owner, err)
 }
 
 // Size returns the bytes that were written.

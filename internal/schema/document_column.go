@@ -25,7 +25,7 @@ func (s *Schema) DocumentColumn() *Field {
 func (s *Schema) CheckCSV() error {
 	for i := range s.Fields {
 		if f := &s.Fields[i]; f.Path == WholeRecordPath {
-			return fmt.Errorf("column %q stores whole JSON records, which CSV cannot provide", f.Name)
+			return fmt.Errorf("cannot read CSV input: column %q stores whole JSON records and would always be NULL", f.Name)
 		}
 	}
 	return nil

@@ -125,7 +125,7 @@ func instanceProblems(in *pb.Instance, o members.Observation) (out []problemInfo
 		}
 	}
 	if use := o.Heartbeat.GetUsage(); use.GetDiskTotal() > 0 && float64(use.DiskUsed) > diskAlarm*float64(use.DiskTotal) {
-		out = append(out, problemInfo{"instance", in.Id, fmt.Sprintf("its disk is %.0f%% full", 100*float64(use.DiskUsed)/float64(use.DiskTotal)),
+		out = append(out, problemInfo{"instance", in.Id, fmt.Sprintf("the instance's disk is %.0f%% full", 100*float64(use.DiskUsed)/float64(use.DiskTotal)),
 			"Add a server, shorten a retention period, or increase the disk size.", false})
 	}
 	return out

@@ -39,7 +39,7 @@ func (h *Handlers) validateQueries(r *http.Request) (any, error) {
 	}
 	if len(req.SQLs) == 0 {
 		if req.SQL == "" {
-			return nil, apierr.Invalid("sql is missing")
+			return nil, apierr.Invalid("required field sql is missing from the request body")
 		}
 		req.SQLs = []string{req.SQL}
 	}

@@ -126,19 +126,19 @@ var docName = regexp.MustCompile(`^[\pL\pN](?:[\pL\pN _-]{0,78}[\pL\pN_-])?$`)
 // putDoc creates or replaces a document.
 func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
 	if !docName.MatchString(name) {
-		return nil, apierr.Invalid("a %s name can contain up to 80 letters, digits, spaces, hyphens and underscores, not %q", kind, name)
+		return nil, apierr.Invalid("invalid %s name %q: use up to 80 letters, digits, spaces, hyphens and underscores", kind, name)
 	}
 	old := h.doc(kind, name)
 	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: jsondoc.Encode(doc(h.nextAuthor(r, old)))}
 	put := &pb.PutObject{Object: next}
 	switch {
 	case old != nil && !h.mayChange(r, old):
-		return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s: save it under another name", kind, old.Name, h.visibleOwner(r, old))
+		return nil, api.Errorf(http.StatusForbidden, "cannot overwrite %s %q because it belongs to %s: save it under another name", kind, old.Name, h.visibleOwner(r, old))
 	case old != nil:
 		next.Id, next.Owner, next.CreatedMicros = old.Id, old.Owner, old.CreatedMicros
 		put.ExpectedVersion = old.Version
 	case len(h.docs(kind)) >= maxDocuments:
-		return nil, apierr.Conflict("cannot save more than %d objects of this type (%s): delete some first", maxDocuments, kind)
+		return nil, apierr.Conflict("cannot save more than %d objects of type %s: delete some first", maxDocuments, kind)
 	}
 	if text := r.URL.Query().Get("version"); text != "" {
 		version, err := strconv.ParseUint(text, 10, 32)

@@ -183,7 +183,7 @@ func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, 
 		if err != nil {
 			return nil, err
 		}
-		note = fmt.Sprintf(", %d partitions from %s", len(plan.Moves), from)
+		note = fmt.Sprintf("; %d partitions resume from %s", len(plan.Moves), from)
 	}
 	if _, err := h.resumeStopped(ctx, tab, from, nil); err != nil {
 		return nil, err
@@ -271,7 +271,7 @@ func (h *Handlers) positions(tab *pb.Table, req *moveRequest) (map[uint32]string
 		case err != nil:
 			return apierr.Invalid("partition %d: %v", id, err)
 		case at == pinotconf.ResumeLast:
-			return apierr.Invalid("partition %d: specify a position other than lastConsumed", id)
+			return apierr.Invalid("partition %d: cannot move the offset to lastConsumed; specify another position", id)
 		case h.Offsets.TransactionalPartitions(tab)[id] == nil && h.Cluster.State().Partition(tab.Id, id) == nil:
 			return apierr.NotFound("table %q has no partition %d", tab.Name, id)
 		}

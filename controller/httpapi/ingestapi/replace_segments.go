@@ -115,7 +115,7 @@ func (h *Handlers) endReplace(r *http.Request, tab *pb.Table) (any, error) {
 	}
 	if l.Status == pb.LoadStatus_LOAD_OPEN && int(l.Segments) != len(l.Announced) {
 		missing := slices.DeleteFunc(slices.Clone(l.Announced), func(name string) bool { return h.Cluster.State().Segment(name) != nil })
-		return nil, apierr.Conflict("%d segments are not uploaded yet: %s", len(missing), apierr.FirstOf(missing, 5))
+		return nil, apierr.Conflict("cannot complete the segment replacement: %d segments are not uploaded yet: %s", len(missing), apierr.FirstOf(missing, 5))
 	}
 	if l, err = h.Loads.Commit(r.Context(), l, uint64(len(l.Announced)), loads.DefaultCommitWait); err != nil {
 		return nil, err

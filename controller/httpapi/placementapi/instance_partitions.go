@@ -122,7 +122,7 @@ func (h *Handlers) putParts(r *http.Request) (any, error) {
 	name := strings.TrimPrefix(doc.Name, tab.Name+"_")
 	at := slices.IndexFunc(classes, func(class assign.Class) bool { return class.Name == name })
 	if at < 0 {
-		return nil, apierr.Invalid("instancePartitionsName: %q does not belong to this table", doc.Name)
+		return nil, apierr.Invalid("instancePartitionsName: %q is not a valid instance partitions name for this table", doc.Name)
 	}
 	parts, err := h.partsFrom(&doc, &classes[at])
 	if err != nil {
@@ -143,7 +143,7 @@ func (h *Handlers) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instance
 		i, err1 := strconv.ParseUint(part, 10, 16)
 		j, err2 := strconv.ParseUint(group, 10, 16)
 		if !ok || err1 != nil || err2 != nil {
-			return nil, apierr.Invalid("partitionToInstancesMap: %q is not <partition>_<replica group>", key)
+			return nil, apierr.Invalid("partitionToInstancesMap: key %q is not of the form <partition>_<replica group>", key)
 		}
 		p.Partitions, p.ReplicaGroups = max(p.Partitions, uint32(i)+1), max(p.ReplicaGroups, uint32(j)+1)
 	}
@@ -159,7 +159,7 @@ func (h *Handlers) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instance
 				return nil, apierr.Invalid("partitionToInstancesMap.%s: %q is not a server with tag %s", key, id, class.Tag)
 			}
 			if other, known := group[id]; known && other != i%int(p.ReplicaGroups) {
-				return nil, apierr.Invalid("partitionToInstancesMap.%s: %s is in two replica groups", key, id)
+				return nil, apierr.Invalid("partitionToInstancesMap.%s: server %s cannot be in two replica groups", key, id)
 			}
 			group[id] = i % int(p.ReplicaGroups)
 		}

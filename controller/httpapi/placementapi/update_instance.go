@@ -90,7 +90,7 @@ func (h *Handlers) tablesLackingServers(st *state.State, observed map[string]mem
 			continue
 		}
 		if why := rules.Check(cluster); why != "" {
-			out = append(out, fmt.Sprintf("table %q: %s; its segments are not moved", lookup.TypedName(tab), why))
+			out = append(out, fmt.Sprintf("table %q: %s; the table's segments will not be moved", lookup.TypedName(tab), why))
 		}
 	}
 	return out
@@ -160,7 +160,7 @@ func (h *Handlers) putInstanceState(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return httpapi.Changed("Its segments are being moved by job "+job.(rest.JobInfo).ID, nil), nil
+		return httpapi.Changed("The instance's segments are being moved by job "+job.(rest.JobInfo).ID, nil), nil
 	case "DROP":
 		return h.removeInstance(r)
 	}

@@ -244,7 +244,7 @@ func (h *Handlers) rewindTo(r *http.Request) (any, error) {
 	case dryRun:
 		out.Message = "Dry run: nothing was changed. The segments would remain until their records were re-ingested."
 	case plan.Load != 0:
-		out.Message = fmt.Sprintf("The segments remain until load %d has re-ingested their records and replaces them.", plan.Load)
+		out.Message = fmt.Sprintf("The existing segments will be replaced when load %d has re-ingested their records.", plan.Load)
 	}
 	for _, m := range plan.Moves {
 		p := rewoundPartition{Segments: m.Segments, Oldest: first[m.Partition].Name, Count: len(m.Segments)}

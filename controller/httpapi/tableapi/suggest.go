@@ -185,7 +185,7 @@ func (h *Handlers) spoolSample(name string, from io.Reader) (path string, done f
 	case n == 0:
 		return "", nil, apierr.Invalid("the file is empty")
 	case n > maxSampleBytes:
-		return "", nil, api.Errorf(http.StatusRequestEntityTooLarge, "send at most the first %d MB of the file", maxSampleBytes>>20)
+		return "", nil, api.Errorf(http.StatusRequestEntityTooLarge, "the sample file is too large: send at most the first %d MB of the file", maxSampleBytes>>20)
 	}
 	return path, func() { os.RemoveAll(dir) }, nil
 }

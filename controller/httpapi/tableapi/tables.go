@@ -180,7 +180,7 @@ func (h *Handlers) combinedOf(r *http.Request) ([]*tables.Definition, error) {
 	case jsondoc.NonNull(doc.Realtime) == nil && jsondoc.NonNull(doc.Offline) == nil:
 		return nil, apierr.Invalid(`field "realtime" or "offline" is missing`)
 	case jsondoc.NonNull(doc.Schema) == nil:
-		return nil, apierr.Invalid("schema is missing")
+		return nil, apierr.Invalid("required field schema is missing from the request body")
 	}
 	var out []*tables.Definition
 	for i, config := range []json.RawMessage{jsondoc.NonNull(doc.Realtime), jsondoc.NonNull(doc.Offline)} {

@@ -152,5 +152,5 @@ func (h *Handlers) putWatermark(r *http.Request) (any, error) {
 	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed(fmt.Sprintf("%s resumes at %d", set.Type, mark.Watermark), nil), h.Boundaries.ReconcileTable(r.Context(), offline.Id)
+	return httpapi.Changed(fmt.Sprintf("Watermark of %s set to %d", set.Type, mark.Watermark), nil), h.Boundaries.ReconcileTable(r.Context(), offline.Id)
 }

@@ -364,7 +364,7 @@ func (s *Scanner) skipArray(b []byte, i, depth int) int {
 
 // TooDeep records that the value at i exceeds MaxDepth, and returns -1.
 func (s *Scanner) TooDeep(i int) int {
-	return s.fail(i-1, fmt.Sprintf("nesting deeper than %d", s.MaxDepth))
+	return s.fail(i-1, fmt.Sprintf("nesting deeper than %d levels is not supported", s.MaxDepth))
 }
 
 // Colon reads the colon after a key and the space around it.

@@ -256,7 +256,7 @@ func (d *PageDecoder) readLevelsV2(h *pageHeader, stored []byte) (values []byte,
 
 func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int) ([]uint32, []byte, error) {
 	if enc != parquet.Encodings.RLE {
-		return dst, nil, fmt.Errorf("%w: levels encoded as %v", fileerr.ErrUnsupported, enc)
+		return dst, nil, fmt.Errorf("%w: repetition or definition levels encoded as %v", fileerr.ErrUnsupported, enc)
 	}
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
 		return dst, nil, fileerr.Corruptf("repetition or definition levels are truncated")
@@ -298,7 +298,7 @@ func (d *PageDecoder) readValues(b []byte, enc parquet.Encoding) error {
 		return appendSplit(native, b, n, d.Leaf.Physical, d.Leaf.length)
 	case parquet.Encodings.DeltaLengthByteArray, parquet.Encodings.DeltaByteArray:
 		if d.Leaf.Physical != parquet.Types.ByteArray && d.Leaf.Physical != parquet.Types.FixedLenByteArray {
-			return fileerr.Corruptf("%v cannot be encoded as %v", d.Leaf.Physical, enc)
+			return fileerr.Corruptf("Parquet type %v cannot be encoded as %v", d.Leaf.Physical, enc)
 		}
 		if enc == parquet.Encodings.DeltaByteArray {
 			return appendDeltaStrings(native, b, n, d.reserve)

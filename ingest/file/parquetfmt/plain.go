@@ -55,7 +55,7 @@ func appendPlain(v *column.Vector, b []byte, n int, t parquet.Type, length int) 
 	}
 	width := fixedWidth(t, length)
 	if width <= 0 || n > len(b)/width {
-		return fileerr.Corruptf("%d values of %d bytes cannot fit in %d bytes", n, width, len(b))
+		return fileerr.Corruptf("page data is too short: %d values of %d bytes cannot fit in %d bytes", n, width, len(b))
 	}
 	b = b[:n*width]
 	switch v.Kind() {
@@ -88,7 +88,7 @@ func appendPlain(v *column.Vector, b []byte, n int, t parquet.Type, length int) 
 
 func appendPlainBools(v *column.Vector, b []byte, n int) error {
 	if n > 8*len(b) {
-		return fileerr.Corruptf("%d booleans cannot fit in %d bytes", n, len(b))
+		return fileerr.Corruptf("page data is too short: %d booleans cannot fit in %d bytes", n, len(b))
 	}
 	for i := range n {
 		v.Bools = append(v.Bools, b[i>>3]>>(i&7)&1 != 0)
@@ -114,7 +114,7 @@ func appendFixedBytes(v *column.Vector, b []byte, n, width int) error {
 // appendByteArrays appends length-prefixed values.
 func appendByteArrays(v *column.Vector, b []byte, n int) error {
 	if n > len(b)/4 {
-		return fileerr.Corruptf("%d byte arrays cannot fit in %d bytes", n, len(b))
+		return fileerr.Corruptf("page data is too short: %d byte arrays cannot fit in %d bytes", n, len(b))
 	}
 	if uint64(len(v.Data))+uint64(len(b)) > math.MaxUint32 {
 		return errTooMuchText

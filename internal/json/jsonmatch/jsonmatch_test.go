@@ -109,7 +109,7 @@ func TestParseErrors(t *testing.T) {
 	f(`"$.a" NOT = 1`, "IN, BETWEEN or LIKE")
 	f(`"$.a[" = 1`, "missing ] after")
 	f(`"$.a[x]" = 1`, "invalid array index")
-	f(`"$.a..b" = 1`, "a name is missing")
+	f(`"$.a..b" = 1`, "key name is missing")
 	f(`REGEXP_LIKE("$.a", '(')`, "invalid pattern")
 	f(`REGEXP_LIKE("$.a", 'x', 'q')`, "unknown REGEXP_LIKE flag")
 	f(strings.Repeat("(", 1000)+`"$.a"=1`+strings.Repeat(")", 1000), "nested too deeply")

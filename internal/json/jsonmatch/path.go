@@ -94,7 +94,7 @@ func parseName(s string) (Step, string, error) {
 		end = len(s)
 	}
 	if end == 0 {
-		return Step{}, "", fmt.Errorf("a name is missing")
+		return Step{}, "", fmt.Errorf("an object key name is missing")
 	}
 	return Step{Key: s[:end]}, s[end:], nil
 }

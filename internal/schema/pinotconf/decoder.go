@@ -62,7 +62,7 @@ func readPayloadFormat(o *object, s *schema.StreamConfig) {
 	case "", "confluent":
 	case "glue":
 		if f.Registry || s.Decoder == "csv" {
-			o.fail(key, "glue cannot be combined with %s or the csv decoder", schema.RegistryURL)
+			o.fail(key, "the Glue Schema Registry cannot be combined with %s or the csv decoder", schema.RegistryURL)
 		}
 		f.Registry, f.Glue = true, true
 	default:
@@ -80,7 +80,7 @@ func readPayloadFormat(o *object, s *schema.StreamConfig) {
 		f.Compression = "auto"
 	}
 	if f.Registry && f.Compression != "" {
-		o.fail(key, "compressed records cannot be combined with a schema registry; the compression of the Glue serializer needs no setting")
+		o.fail(key, "cannot be combined with a schema registry; records compressed by the Glue serializer are decompressed automatically")
 	}
 }
 

@@ -23,7 +23,7 @@ func (r *tableReader) readTextIndex(o *object, column string) {
 // regexp prefix is a range and needs no automaton.
 func (r *tableReader) addFST(o *object, key, column string) {
 	addOnce(&r.cfg.Indexing.FST, column)
-	o.warn(key, "the FST index of %q is implemented by the sorted dictionary", column)
+	o.warn(key, "no separate FST index is built for column %q, because its sorted dictionary supports the same queries", column)
 }
 
 func (v *validator) textIndexes(ix *schema.IndexingConfig) {

@@ -49,13 +49,13 @@ func (r *tableReader) readVectorSettings(o *object, column string) {
 	switch kind, _ := o.str("vectorIndexType"); strings.ToUpper(kind) {
 	case "", "HNSW":
 	case "IVF_FLAT", "IVF_PQ", "IVF_ON_DISK":
-		o.warn("vectorIndexType", "the vector index of %q uses HNSW, which supports the same queries", column)
+		o.warn("vectorIndexType", "the vector index of %q uses HNSW instead of the requested type; HNSW supports the same queries", column)
 	default:
 		o.fail("vectorIndexType", "unknown type %q; use HNSW", kind)
 	}
 	if name, ok := o.str("vectorDistanceFunction"); ok {
 		if c.Distance, ok = distances[strings.ToUpper(name)]; !ok {
-			o.fail("vectorDistanceFunction", "unknown distance %q; valid values: %s", name, strings.Join(slices.Sorted(maps.Keys(distances)), ", "))
+			o.fail("vectorDistanceFunction", "unknown distance function %q; valid values: %s", name, strings.Join(slices.Sorted(maps.Keys(distances)), ", "))
 		}
 	}
 	o.bounded("vectorDimension", 1, schema.MaxVectorDimensions, &c.Dimensions)

@@ -33,7 +33,7 @@ func TestVectorIndexConfig(t *testing.T) {
 		}
 	}
 	refused(`{"name":"v","indexType":"VECTOR","properties":{"vectorIndexType":"x","vectorDimension":0,"vectorDistanceFunction":"L1","maxCon":513}}`,
-		`unknown type "x"`, "vectorDimension: must be an integer of at least 1", `unknown distance "L1"`, "maxCon: must be at most 512")
+		`unknown type "x"`, "vectorDimension: must be an integer of at least 1", `unknown distance function "L1"`, "maxCon: must be at most 512")
 	refused(`{"name":"tags","indexType":"VECTOR"}`, "a vector index is not supported on type")
 	refused(`{"name":"w","indexType":"VECTOR"}`, `"w"`)
 }

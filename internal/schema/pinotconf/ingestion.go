@@ -181,7 +181,7 @@ func (r *tableReader) readAggregation(o *object) {
 	const key = "aggregationFunction"
 	a := schema.Aggregation{}
 	if a.Column, _ = o.str("columnName"); a.Column == "" || r.computes(a.Column) {
-		o.fail("columnName", "%q is missing or specified more than once", a.Column)
+		o.fail("columnName", "column name %q is empty or specified more than once", a.Column)
 	}
 	text := o.expression(key)
 	o.done()
@@ -249,9 +249,9 @@ func (v *validator) ingestion(cfg *schema.TableConfig) {
 	for i := range v.schema.Fields {
 		switch f := &v.schema.Fields[i]; {
 		case aggregated[f.Name] && f.Role != schema.Metric:
-			v.fail("%s: %q is not one of metricFieldSpecs", path, f.Name)
+			v.fail("%s: cannot aggregate column %q because it is not listed in metricFieldSpecs", path, f.Name)
 		case len(aggregated) > 0 && f.Role == schema.Metric && !aggregated[f.Name]:
-			v.fail("%s: the metric %q has no aggregation", path, f.Name)
+			v.fail("%s: the metric %q has no aggregation; every metric requires one", path, f.Name)
 		case n.RollsUp() && f.Role == schema.Metric && !f.Type.IsNumeric():
 			v.fail("%s: metric %q has non-numeric type %s", path, f.Name, schema.DataTypeName(f.Type))
 		}

@@ -91,7 +91,7 @@ func (r *tableReader) readTiers(list []*object) {
 		t := schema.TierConfig{}
 		t.Name, _ = o.str("name")
 		if t.Name == "" || seen[t.Name] {
-			o.fail("name", "%q is empty, already in use or reserved", t.Name)
+			o.fail("name", "tier name %q is empty, already in use or reserved", t.Name)
 		}
 		seen[t.Name] = true
 		o.readBackend(&t)

@@ -21,7 +21,7 @@ func (r *tableReader) readProtection(o *object) {
 	n := &r.cfg.Ingestion
 	switch _, _, refers := schema.ParseKeyReference(p.Key); {
 	case p.Column == "" || slices.ContainsFunc(n.Privacy, func(q schema.Protection) bool { return q.Column == p.Column }):
-		o.fail("columnName", "%q is missing or specified more than once", p.Column)
+		o.fail("columnName", "column name %q is empty or specified more than once", p.Column)
 	case !slices.Contains([]schema.Treatment{schema.TreatHash, schema.TreatTruncate, schema.TreatDrop}, p.Treatment) && (treatment != "" || p.Erased == nil):
 		o.fail("treatment", "%q is not one of HASH, TRUNCATE or DROP", treatment)
 	case p.Treatment == schema.TreatHash && !refers, p.Treatment != schema.TreatHash && p.Key != "":
@@ -57,15 +57,15 @@ func treatmentMismatch(p *schema.Protection, cfg *schema.TableConfig, s *schema.
 	case len(p.Erased) > 0 && !schema.Erasable(f.Type):
 		return "is not a string, integer or UUID column, so its values cannot be erased"
 	case (p.Treatment == schema.TreatHash || p.Length > 0) && !text:
-		return "is not a string column"
+		return "is not a string column, so it cannot be hashed or truncated to a length"
 	case p.Treatment == schema.TreatHash && (short(f.MaxLength) || f.Type.ID == schema.TypeVarchar && short(int(f.Type.Length))):
-		return "is too short for the 33 characters of a pseudonym"
+		return "is too short to store the hashed value, which has 33 characters"
 	case p.Step > 0 && !f.Type.IsInteger() && !slices.Contains([]schema.Type{schema.Timestamp, schema.TimestampTZ, schema.Date}, f.Type):
-		return "is not an integer, date or timestamp column"
+		return "is not an integer, date or timestamp column, so it cannot be truncated to a multiple of a step"
 	case p.Step > 0 && cfg.Temporal != nil && !f.Type.IsInteger():
-		return "is a time column of a temporal table"
+		return "is a date or timestamp column of a temporal table, so it cannot be truncated"
 	case p.Treatment == schema.TreatDrop && (f.NotNull || f.Name == cfg.TimeColumn || slices.Contains(s.PrimaryKey, f.Name)):
-		return "cannot be NULL"
+		return "cannot be NULL, so it cannot use the DROP treatment"
 	}
 	return ""
 }

@@ -134,7 +134,7 @@ func readField(o *object, role schema.Role) schema.Field {
 	f.Transform = o.expression("transformFunction")
 	o.ignore("virtualColumnProvider", "maxLengthExceedStrategy", "allowTrailingZeros")
 	if kind, ok := o.str("fieldType"); ok && !strings.EqualFold(kind, role.String()) {
-		o.fail("fieldType", "%q does not match the list (dimensionFieldSpecs, metricFieldSpecs or dateTimeFieldSpecs) that contains the field", kind)
+		o.fail("fieldType", "%q conflicts with the list that the field is declared in (dimensionFieldSpecs, metricFieldSpecs or dateTimeFieldSpecs)", kind)
 	}
 	o.silent("tags")
 	o.done()
@@ -164,7 +164,7 @@ func readFormat(o *object, role schema.Role, f *schema.Field) {
 	case !ok && role == schema.DateTime:
 		o.fail("format", "is missing")
 	case ok && role != schema.DateTime:
-		o.warn("format", "has no effect on a field that is not one of dateTimeFieldSpecs")
+		o.warn("format", "has no effect on a field outside dateTimeFieldSpecs")
 	case ok:
 		format, err := schema.ParseTimeFormat(text)
 		if err != nil {

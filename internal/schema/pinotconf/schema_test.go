@@ -175,7 +175,7 @@ func TestSchemaWarnings(t *testing.T) {
  "dimensionFieldSpecs":[{"name":"a","dataType":"INT","notnull":true,"format":"x"}]}`))
 	want := []string{
 		"dimensionFieldSpec: unknown key has no effect; did you mean dimensionFieldSpecs?",
-		"dimensionFieldSpecs[0].format: has no effect on a field that is not one of dateTimeFieldSpecs",
+		"dimensionFieldSpecs[0].format: has no effect on a field outside dateTimeFieldSpecs",
 		"dimensionFieldSpecs[0].notnull: unknown key has no effect; did you mean notNull?",
 	}
 	if err != nil || !slices.Equal(warnings, want) {

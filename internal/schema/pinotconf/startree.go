@@ -128,7 +128,7 @@ func (v *validator) starTrees(ix *schema.IndexingConfig) {
 		}
 		for _, n := range t.SkipStar {
 			if !slices.Contains(t.Dimensions, n) {
-				v.fail("%s.skipStarNodeCreationForDimensions: %q is not one of dimensionsSplitOrder", path, n)
+				v.fail("%s.skipStarNodeCreationForDimensions: %q is not listed in dimensionsSplitOrder", path, n)
 			}
 		}
 		for k := range t.Metrics {

@@ -44,7 +44,7 @@ func (r *tableReader) readTemporal(o *object) {
 	case mode != "SYSTEM" && t.ValidFrom == "":
 		o.fail("validFrom", "is missing")
 	case mode == "SYSTEM" && (t.ValidFrom != "" || t.PeriodName != "" || !t.RetainValid.Forever()):
-		o.fail("mode", "SYSTEM has no valid time, so validFrom, periodName and retainValidTime are not allowed")
+		o.fail("mode", "validFrom, periodName and retainValidTime are not allowed in SYSTEM mode, which has no valid time")
 	}
 	if (mode == "PERIOD") != (t.ValidTo != "") {
 		o.fail("validTo", "is required for mode PERIOD and not allowed otherwise")
@@ -181,7 +181,7 @@ func (v *validator) partitionBy(t *schema.Temporal) {
 		case slices.ContainsFunc(t.PartitionBy[:i], func(o schema.PartitionTerm) bool { return o.Column == term.Column }):
 			v.fail("%s: column %q is specified more than once", path, term.Column)
 		case term.Column != t.ValidFrom && !t.InKey(term.Column):
-			v.fail("%s: %q is neither a key column nor the valid-time start column %q", path, term.Column, t.ValidFrom)
+			v.fail("%s: cannot partition by %q: it is neither a key column nor the valid-time start column %q", path, term.Column, t.ValidFrom)
 		case term.Unit != 0 && term.Column != t.ValidFrom:
 			v.fail("%s: a time unit can be applied only to the valid-time start column %q, not to %q", path, t.ValidFrom, term.Column)
 		case term.Unit != 0 && term.Unit < schema.GranularityDay && at >= 0 && v.schema.Fields[at].Type.ID == schema.TypeDate:
@@ -197,7 +197,7 @@ func (v *validator) temporalChanges(cfg *schema.TableConfig) {
 	if i := v.schema.Index(cfg.Temporal.ValidFrom); i >= 0 {
 		f := &v.schema.Fields[i]
 		if cfg.Temporal.Forward || f.Type.ID == schema.TypeDate || strings.TrimPrefix(cmp.Or(f.Path, f.Name), "$.") != sourceTime {
-			v.fail(prefix+"the table must have either no valid time, or a period of timestamps whose start column reads %s", sourceTime)
+			v.fail(prefix+"valid time must be omitted, or must be a timestamp period whose start column is populated from %s", sourceTime)
 		}
 	}
 	if c := cfg.Stream.Commits; c.Op != "" || c.Marker != "" {

@@ -13,7 +13,7 @@ func (t *tx) bootstrap(c *pb.Bootstrap) (proto.Message, error) {
 		return nil, nil
 	}
 	if c.ClusterId == "" {
-		return nil, apierr.Invalid("the cluster id is empty")
+		return nil, apierr.Invalid("cannot bootstrap the cluster: the cluster id is empty")
 	}
 	t.ClusterID = c.ClusterId
 	if c.Admin != nil {
@@ -26,7 +26,7 @@ func (t *tx) bootstrap(c *pb.Bootstrap) (proto.Message, error) {
 func (t *tx) putInstance(c *pb.PutInstance) (proto.Message, error) {
 	in := c.Instance
 	if in.GetId() == "" || in.Role == pb.Role_ROLE_UNSPECIFIED {
-		return nil, apierr.Invalid("the instance has no id or no role")
+		return nil, apierr.Invalid("cannot register the instance: it has no id or no role")
 	}
 	old := t.Instance(in.Id)
 	next := clone(in)
@@ -52,7 +52,7 @@ func (t *tx) removeInstance(c *pb.RemoveInstance) (proto.Message, error) {
 		return nil, apierr.NotFound("instance %q does not exist", c.Id)
 	}
 	if held := t.HeldBy(c.Id); len(held) > 0 {
-		return nil, apierr.Conflict("instance %s holds %d segments that would be lost or unavailable: %s", c.Id, len(held), apierr.FirstOf(held, 5))
+		return nil, apierr.Conflict("cannot remove instance %s: it holds %d segments that would be lost or unavailable: %s", c.Id, len(held), apierr.FirstOf(held, 5))
 	}
 	t.instances.Delete(c.Id)
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Instance{Instance: in}})

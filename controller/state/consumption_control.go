@@ -76,7 +76,7 @@ func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
 	}
 	segs := t.consumingSegments(tab.Id, c.Partitions)
 	if len(segs) == 0 {
-		return nil, apierr.Conflict("table %q has no consuming segment in these partitions", tab.Name)
+		return nil, apierr.Conflict("table %q has no consuming segment in the requested partitions", tab.Name)
 	}
 	for _, seg := range segs {
 		t.requestSeal(seg, 0)

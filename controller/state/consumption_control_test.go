@@ -128,7 +128,7 @@ func TestReread(t *testing.T) {
 	move := &pb.OffsetMove{Segment: open.Name, Offset: []byte("010"), OffsetText: "10", Reread: true, FromSequence: 1}
 	load := m.must(moveOffsets(id, move)).Index
 	m.rejected(api.ErrConflict, "already", moveOffsets(id, move))
-	m.rejected(api.ErrConflict, "segments, not 3", commitLoad(load, 3)) // nothing is staged yet
+	m.rejected(api.ErrConflict, "segments, expected 3", commitLoad(load, 3)) // nothing is staged yet
 	m.must(end(open.Name, "035", 5))
 	audit(29)
 	l := m.st.Load(load)

@@ -146,9 +146,9 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 		return rows, nil
 	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < clusterstate.SeqCount(seg):
 	case schema.IsWritePartition(seg.Partition): // the transaction read a replica that was still consuming
-		return nil, apierr.Conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
+		return nil, apierr.Conflict("cannot delete rows: segment %s was sealed concurrently, and row %d is now in the next segment", seg.Name, rows.Maximum())
 	default:
-		return nil, apierr.Invalid("segment %s has no row %d", seg.Name, rows.Maximum())
+		return nil, apierr.Invalid("invalid delete bitmap: segment %s has no row %d", seg.Name, rows.Maximum())
 	}
 	for _, old := range seg.Dead {
 		if old.Index <= d.Version {

@@ -63,14 +63,14 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	}
 	var told clusterstate.Removed
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
-		return apierr.Invalid("cannot commit load %d: it removes %d rows from table %q, but the task did not report a digest with a matching row count (it reported %d rows)", l.Id, gone, tab.Name, told.Rows)
+		return apierr.Invalid("cannot commit load %d: it removes %d rows from table %q, but the task result has no digest or a different row count (%d)", l.Id, gone, tab.Name, told.Rows)
 	}
 	_, erases := t.removesHistory(l)
 	job := t.JobByNumber(l.Job)
 	if erases {
 		for o := range t.Objects() {
 			if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
-				return apierr.Conflict("legal hold %q was created concurrently", o.Name)
+				return apierr.Conflict("cannot erase rows: legal hold %q was created concurrently", o.Name)
 			}
 		}
 	}

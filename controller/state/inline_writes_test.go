@@ -124,7 +124,7 @@ func TestWritePartitionComesBack(t *testing.T) {
 	write("1")
 	first := m.st.writeSegment(tab, 0).Name
 	follow(end(first, string(clusterstate.WriteOffset(2)), 2, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
-	m.rejected(api.ErrConflict, "moved to the next segment", deleteRows(tab, first, 0, 3)) // read on a replica that is still consuming
+	m.rejected(api.ErrConflict, "is now in the next segment", deleteRows(tab, first, 0, 3)) // read on a replica that is still consuming
 	follow(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})
 	follow(durable(first, "there"))
 	write("2")

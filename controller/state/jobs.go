@@ -23,7 +23,7 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 	in := c.Job
 	switch {
 	case in.GetKind() == "":
-		return nil, apierr.Invalid("the job has no kind")
+		return nil, apierr.Invalid("cannot start a job without a job type")
 	case in.TableId != 0 && t.Table(in.TableId) == nil:
 		return nil, apierr.NotFound("table with id %d does not exist", in.TableId)
 	}

@@ -48,9 +48,9 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	case tab.Temporal:
 		return nil, apierr.Conflict("table %q is temporal and accepts rows only through SQL, such as COPY", tab.Name)
 	case c.Key == "":
-		return nil, apierr.Invalid("the load has no key")
+		return nil, apierr.Invalid("cannot start the load: the request has no key")
 	case c.Mode == pb.LoadMode_LOAD_MODE_UNSPECIFIED:
-		return nil, apierr.Invalid("the load has no mode")
+		return nil, apierr.Invalid("cannot start the load: the request has no mode (append, replace or replace-range)")
 	case c.Mode == pb.LoadMode_LOAD_REPLACE_RANGE && c.FromTime >= c.ToTime:
 		return nil, apierr.Invalid("the time range to replace is empty: from %d to %d", c.FromTime, c.ToTime)
 	case len(c.Files)%2 != 0:
@@ -141,7 +141,7 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 		return nil, apierr.Conflict("segment %s already exists with different content", in.Name)
 	}
 	if other := t.AnnouncedBy(l.TableId, in.Name); other != nil && other.Id != l.Id {
-		return nil, apierr.Conflict("load %d has already reserved segment %s", other.Id, in.Name)
+		return nil, apierr.Conflict("load %d has already reserved the segment name %s", other.Id, in.Name)
 	}
 	if err := checkRange(l, in); err != nil {
 		return nil, err
@@ -169,9 +169,9 @@ func checkRange(l *pb.Load, seg *pb.Segment) error {
 	case l.Mode != pb.LoadMode_LOAD_REPLACE_RANGE || seg.Rows == 0:
 		return nil
 	case !seg.HasTime:
-		return apierr.Invalid("segment %s has rows without a time value, but the load replaces a time range", seg.Name)
+		return apierr.Invalid("cannot use segment %s to replace a time range: it has rows without a time value", seg.Name)
 	case seg.MinTime < l.FromTime || seg.MaxTime >= l.ToTime:
-		return apierr.Invalid("segment %s spans %d to %d, outside the range that the load replaces (%d to %d)",
+		return apierr.Invalid("segment %s spans times %d to %d, outside the range that the load replaces (%d to %d)",
 			seg.Name, seg.MinTime, seg.MaxTime, l.FromTime, l.ToTime)
 	}
 	return nil
@@ -188,7 +188,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 		return nil, err
 	}
 	if l.Segments != c.Segments {
-		return nil, apierr.Conflict("load %d has %d staged segments, not %d", l.Id, l.Segments, c.Segments)
+		return nil, apierr.Conflict("cannot commit load %d: it has %d staged segments, expected %d", l.Id, l.Segments, c.Segments)
 	}
 	if err := t.checkFiles(l); err != nil {
 		return nil, err
@@ -252,7 +252,7 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 				continue
 			}
 			if seg.MinTime < l.FromTime || seg.MaxTime >= l.ToTime {
-				return nil, apierr.Conflict("segment %s spans %d to %d and is only partly within the range to replace (%d to %d)",
+				return nil, apierr.Conflict("cannot replace part of a segment: segment %s spans times %d to %d and is only partly within the range to replace (%d to %d)",
 					seg.Name, seg.MinTime, seg.MaxTime, l.FromTime, l.ToTime)
 			}
 		}

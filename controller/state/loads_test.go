@@ -89,7 +89,7 @@ func TestLoadBecomesVisibleTogether(t *testing.T) {
 	m.must(stage(l.Id, "a", 1)) // a retry is a no-op
 	m.sees(tab)
 	m.rejected(api.ErrConflict, "different content", stage(l.Id, "a", 2))
-	m.rejected(api.ErrConflict, "2 staged segments, not 1", commitOf(l.Id, 1))
+	m.rejected(api.ErrConflict, "2 staged segments, expected 1", commitOf(l.Id, 1))
 	res := m.must(commitOf(l.Id, 2))
 	if len(res.Changes) != 2 {
 		t.Errorf("the commit emitted %d changes, want 2", len(res.Changes))

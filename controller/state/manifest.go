@@ -199,7 +199,7 @@ func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 // UPDATE's deletes without its inserts.
 func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	if s.History(seal.TableId).GetFromIndex() > seal.Index {
-		return apierr.Conflict("the history of table %q that the manifest refers to has expired: retry the request", m.Table.Name)
+		return apierr.Conflict("the snapshot of table %q expired before its manifest could be created: retry the request", m.Table.Name)
 	}
 	next := clusterstate.NextSegments(seal)
 	for seg := range s.TableSegments(seal.TableId) {

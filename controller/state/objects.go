@@ -23,7 +23,7 @@ func (s *State) Object(id uint32) *pb.SQLObject { return s.objects.Get(id) }
 // putObject creates or updates an object.
 func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	if c.Object.GetKind() == "" || c.Object.GetName() == "" {
-		return nil, apierr.Invalid("the object has no kind or no name")
+		return nil, apierr.Invalid("cannot store a catalog object without a kind and a name")
 	}
 	next, old := clone(c.Object), t.Object(c.Object.Id)
 	reserved := c.ExpectedVersion == 0 && next.Id < t.nextTableID && t.Table(next.Id) == nil
@@ -59,7 +59,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	case bytes.Equal(old.Definition, next.Definition):
 		next.Drawn = old.Drawn
 	case next.Drawn != 0 && next.Drawn != old.Drawn:
-		return nil, apierr.Conflict("values of %s %q were allocated concurrently", old.Kind, old.Name)
+		return nil, apierr.Conflict("cannot alter %s %q: another session allocated values from it concurrently", old.Kind, old.Name)
 	default: // a new definition restarts the sequence counter
 		next.Drawn = 0
 	}

@@ -62,7 +62,7 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	for _, name := range l.Replaces {
 		seg := t.Segment(name)
 		if seg == nil || seg.RetiredMicros != l.FinishedMicros {
-			return nil, apierr.Conflict("segment %s is no longer retained: see cluster setting alluvium.snapshot.retention", name)
+			return nil, apierr.Conflict("cannot revert the replacement because segment %s is no longer retained: see cluster setting alluvium.snapshot.retention", name)
 		}
 		old = append(old, seg)
 	}

@@ -67,7 +67,7 @@ func TestAnnouncedSegmentsComeWithTheirLoad(t *testing.T) {
 	m, id := offline(t)
 	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"b"}}}})
 	other := m.load(begin(id, "upload", pb.LoadMode_LOAD_APPEND))
-	m.rejected(api.ErrConflict, "has already reserved segment b", stage(other.Id, "b", 1))
+	m.rejected(api.ErrConflict, "has already reserved the segment name b", stage(other.Id, "b", 1))
 	m.must(stage(l.Id, "b", 1))
 }
 

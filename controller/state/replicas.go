@@ -13,7 +13,7 @@ import (
 // assigned to it.
 func (t *tx) serveSegments(c *pb.ServeSegments) (proto.Message, error) {
 	if c.InstanceId == "" {
-		return nil, apierr.Invalid("the instance has no id")
+		return nil, apierr.Invalid("cannot record served segments: the instance id is empty")
 	}
 	for _, name := range c.On {
 		seg := t.Segment(name)

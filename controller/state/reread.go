@@ -187,7 +187,7 @@ func (s *State) WaitsForEnd(l *pb.Load) bool {
 // because its rows would be duplicated or resurrected.
 func (s *State) originals(l *pb.Load) ([]*pb.Segment, error) {
 	if s.WaitsForEnd(l) {
-		return nil, apierr.Conflict("load %d is waiting for a segment to be sealed", l.Id)
+		return nil, apierr.Conflict("cannot commit load %d yet: it is waiting for a segment to be sealed", l.Id)
 	}
 	var out []*pb.Segment
 	for replacement := range s.LoadSegments(l) {
@@ -196,7 +196,7 @@ func (s *State) originals(l *pb.Load) ([]*pb.Segment, error) {
 		case old == nil || !clusterstate.Visible(old):
 			return nil, apierr.Conflict("segment %s was deleted or replaced during re-ingestion", replacement.Rereads)
 		case replacement.Status == pb.SegmentStatus_SEGMENT_ENDED:
-			return nil, apierr.Conflict("segment %s has not been re-ingested yet", old.Name)
+			return nil, apierr.Conflict("cannot commit the load: segment %s has not been re-ingested yet", old.Name)
 		}
 		out = append(out, old)
 	}

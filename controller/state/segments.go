@@ -167,7 +167,7 @@ func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
 	case r.Gap != nil && r.PartitionDone:
 		return apierr.Invalid("segment %s: an offset gap cannot follow the last segment of a closed partition", seg.Name)
 	case r.NewGeneration && r.Gap == nil:
-		return apierr.Invalid("segment %s: new stream has no start offset", seg.Name)
+		return apierr.Invalid("segment %s: the stream was recreated, but the request has no start offset for the new stream", seg.Name)
 	case r.Gap != nil && !r.NewGeneration && bytes.Compare(r.Gap.ToOffset, r.EndOffset) < 0:
 		return apierr.Invalid("segment %s: the offset gap ends before the segment's end offset", seg.Name)
 	}
@@ -246,7 +246,7 @@ func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) 
 	}
 	switch seg.Status {
 	case pb.SegmentStatus_SEGMENT_CONSUMING:
-		return nil, apierr.Conflict("segment %s is still consuming", seg.Name)
+		return nil, apierr.Conflict("cannot commit segment %s because it is still consuming", seg.Name)
 	case pb.SegmentStatus_SEGMENT_ENDED:
 		return &pb.SegmentResponse{Segment: t.commit(seg, r)}, nil
 	}
@@ -290,11 +290,11 @@ func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) 
 	case seg == nil:
 		return nil, apierr.NotFound("segment %q does not exist", r.GetSegment())
 	case r.Uri == "":
-		return nil, apierr.Invalid("segment %s: the uri is empty", seg.Name)
+		return nil, apierr.Invalid("segment %s: the deep store URI is empty", seg.Name)
 	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
 		return &pb.SegmentResponse{Segment: seg}, nil
 	case seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED:
-		return nil, apierr.Conflict("segment %s is not committed", seg.Name)
+		return nil, apierr.Conflict("cannot mark segment %s as durable because it is not committed", seg.Name)
 	}
 	seg = clone(seg)
 	seg.Status, seg.Uri = pb.SegmentStatus_SEGMENT_DURABLE, r.Uri

@@ -376,7 +376,7 @@ func TestPublishAndDurable(t *testing.T) {
 	if s := m.st.Segment(seg); s.Crc != 1 || len(s.Conflicts) != 1 || !strings.Contains(s.Conflicts[0], "crc 00000002") {
 		t.Errorf("after another crc: %v", s)
 	}
-	m.rejected(api.ErrInvalid, "uri is empty", durable(seg, ""))
+	m.rejected(api.ErrInvalid, "URI is empty", durable(seg, ""))
 	m.must(durable(seg, "u"))
 	m.must(durable(seg, "v"))
 	if s := m.st.Segment(seg); s.Uri != "u" || s.Status != pb.SegmentStatus_SEGMENT_DURABLE {

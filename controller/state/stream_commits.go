@@ -31,7 +31,7 @@ func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, ranges []*pb.FedRang
 		at := slices.IndexFunc(p.Fed, func(f *pb.FedPartition) bool { return f.Partition == r.To.GetPartition() })
 		switch {
 		case r.To == nil:
-			return apierr.Invalid("a stream range of table %q has no end offset", tab.Name)
+			return apierr.Invalid("cannot commit stream records to table %q: an offset range has no end offset", tab.Name)
 		case at < 0 && r.From == nil:
 			p.Fed = append(p.Fed, r.To)
 		case at < 0 || r.From == nil || !bytes.Equal(p.Fed[at].Offset, r.From.Offset) || p.Fed[at].Stream != r.From.Stream:

@@ -43,7 +43,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 		case l.Status == pb.LoadStatus_LOAD_OPEN && l.Worker == c.Worker:
 			return l, nil
 		default:
-			return nil, apierr.Conflict("subtask %d of job %s is complete or assigned to %s", c.Unit, job.Id, l.Worker)
+			return nil, apierr.Conflict("subtask %d of job %s is already complete or assigned to worker %s", c.Unit, job.Id, l.Worker)
 		}
 	}
 	l := &pb.Load{
@@ -73,7 +73,7 @@ func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 		case seg == nil || !clusterstate.Visible(seg):
 			return nil, apierr.Conflict("segment %s was deleted or replaced concurrently", name)
 		case seg.TableId != l.TableId:
-			return nil, apierr.Invalid("segment %s belongs to another table", name)
+			return nil, apierr.Invalid("input segment %s belongs to another table", name)
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			return nil, apierr.Conflict("segment %s is not in the deep store yet", name)
 		case clusterstate.DeadIndex(seg) > l.Id:
@@ -94,7 +94,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	case err != nil:
 		return nil, err
 	case l.Mode != pb.LoadMode_LOAD_SWAP:
-		return nil, apierr.Conflict("load %d does not belong to a task", l.Id)
+		return nil, apierr.Conflict("cannot stage task output: load %d does not belong to a task", l.Id)
 	case l.Built:
 		return l, nil
 	}
@@ -113,7 +113,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 		case in.GetName() == "" || in.GetUri() == "":
 			return nil, apierr.Invalid("a new segment has no name or no deep store location")
 		case l.TableId == 0:
-			return nil, apierr.Invalid("segment %s: the task has no table", in.Name)
+			return nil, apierr.Invalid("cannot stage segment %s: the task is not associated with a table", in.Name)
 		case t.Segment(in.Name) != nil:
 			return nil, apierr.Conflict("segment %s already exists", in.Name)
 		}
@@ -178,7 +178,7 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 	case dropped != 0 && tab.GetTemporal() && !forgets:
 		return apierr.Invalid("table %q is temporal, so its new segments must contain all rows of the segments that they replace", tab.Name)
 	case was != is:
-		return apierr.Invalid("the new segments cover %d rows, but the old ones cover %d", is, was)
+		return apierr.Invalid("cannot replace segments: the new segments cover %d rows, but the old ones cover %d", is, was)
 	case dropped == 0 && known && len(versions) == 1 && wasSum != isSum:
 		return apierr.Invalid("the rows of the new segments differ from the old ones: checksum is %x, expected %x", isSum, wasSum)
 	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return clusterstate.InPlace(tab.GetType(), s) }):
@@ -195,7 +195,7 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 			return clusterstate.LastSequence(o) == clusterstate.LastSequence(s) && o.Partition == s.Partition
 		})
 		if n < 0 {
-			return apierr.Invalid("cannot replace segments: the last sequence number of new segment %s does not match that of any old segment in its partition", s.Name)
+			return apierr.Invalid("cannot replace segments: new segment %s does not end at the same sequence number as any old segment in its partition", s.Name)
 		}
 		first, last := old[0], old[n]
 		if s.Partition != first.Partition || s.Sequence != first.Sequence || s.FirstSeq != first.FirstSeq || s.Generation != first.Generation ||
@@ -204,13 +204,13 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 		}
 		for i, o := range old[:n] {
 			if next := old[i+1]; !Contiguous(o, next) {
-				return apierr.Invalid("segment %s replaces segments %s and %s, which are not consecutive", s.Name, o.Name, next.Name)
+				return apierr.Invalid("segment %s cannot replace segments %s and %s because they are not consecutive", s.Name, o.Name, next.Name)
 			}
 		}
 		old = old[n+1:]
 	}
 	if len(old) > 0 {
-		return apierr.Invalid("no new segment covers %s", old[0].Name)
+		return apierr.Invalid("cannot replace segments: no new segment covers the rows of segment %s", old[0].Name)
 	}
 	return nil
 }
@@ -229,7 +229,7 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 			return apierr.NotFound("table with id %d does not exist", m.TableId)
 		}
 		if m.Type == "" {
-			return apierr.Invalid("the watermark has no task type")
+			return apierr.Invalid("cannot set a task watermark without a task type")
 		}
 		tab = clone(tab)
 		if m.Value == "" {
@@ -254,7 +254,7 @@ func checkSwapReady(l *pb.Load, job *pb.Job) error {
 		return apierr.Conflict("load %d belongs to a job that is not running (status %s)", l.Id, jobstate.JobStatusName(job.GetStatus()))
 	}
 	if !l.Built {
-		return apierr.Conflict("load %d is still in progress", l.Id)
+		return apierr.Conflict("cannot commit load %d: its subtask is still in progress", l.Id)
 	}
 	return nil
 }

@@ -101,8 +101,8 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 		"cover 29 rows":  func(s *pb.Segment) { s.Rows-- },
 		"checksum":       func(s *pb.Segment) { s.RowSum++ },
 		"does not cover": func(s *pb.Segment) { s.EndOffset = offset(29) },
-		"the last sequence number of new segment": func(s *pb.Segment) { s.LastSequence = 7 },
-		"has no name or no ":                      func(s *pb.Segment) { s.Uri = "" },
+		"does not end at the same sequence number": func(s *pb.Segment) { s.LastSequence = 7 },
+		"has no name or no ":                       func(s *pb.Segment) { s.Uri = "" },
 	} {
 		bad := clone(good)
 		change(bad)
@@ -117,7 +117,7 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	}
 	m.sees(tab, "m", names[3], m.consuming(tab))
 	m.balanced(tab)
-	m.rejected(api.ErrConflict, "is complete", beginSwap(job.Number, 0, "x", tab, names[3]))
+	m.rejected(api.ErrConflict, "is already complete", beginSwap(job.Number, 0, "x", tab, names[3]))
 }
 
 // consuming returns the last segment of partition 0.

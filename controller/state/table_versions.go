@@ -201,7 +201,7 @@ func (t *tx) batch(c *pb.Batch) (proto.Message, error) {
 	defer func() { t.cmd = outer }()
 	for _, part := range c.Commands {
 		if part.GetBatch() != nil {
-			return nil, apierr.Invalid("batches cannot be nested")
+			return nil, apierr.Invalid("command batches cannot be nested")
 		}
 		t.cmd = clone(part)
 		t.cmd.User, t.cmd.TimeMicros = outer.User, outer.TimeMicros

@@ -153,7 +153,7 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 	for _, old := range t.TablesNamed(in.Name) {
 		switch {
 		case old.Name != in.Name:
-			return nil, apierr.Conflict("table %q differs only by case from table %q", in.Name, old.Name)
+			return nil, apierr.Conflict("table name %q is not available: it differs only by case from table %q", in.Name, old.Name)
 		case old.Type == in.Type:
 			return nil, apierr.Conflict("table %s_%s already exists", old.Name, old.Type)
 		case t.cmd.Version < cmdversion.WithReplicas:
@@ -187,7 +187,7 @@ func (t *tx) updateTable(c *pb.UpdateTable) (proto.Message, error) {
 	case err != nil:
 		return nil, err
 	case len(c.ConfigJson) == 0:
-		return nil, apierr.Invalid("the config is missing")
+		return nil, apierr.Invalid("cannot update the table: the config is missing")
 	}
 	tab := clone(old)
 	tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets

@@ -182,7 +182,7 @@ func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock, fence int64) error {
 	case len(b.Data) == 0 && t.cmd.TimeMicros-b.StagedMicros > clusterstate.StagedFor.Microseconds():
 		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedFor)
 	case b.StagedMicros < fence: // also for inline blocks, which servers write to files later
-		return apierr.Conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
+		return apierr.Conflict("cannot commit: rows of table %q were erased after the transaction wrote to it", tab.Name)
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func (l *AuditLog) Record(e logentry.Entry, c *pb.RecordAudit) error {
 	}
 	head := l.mutableHead()
 	if held := head.HeldBytes; held >= maxAuditReserved || held >= maxAuditHeld && !c.Reserved {
-		return api.Errorf(http.StatusInsufficientStorage, "%d MB of audit log entries are waiting to be written to the deep store", held>>20)
+		return api.Errorf(http.StatusInsufficientStorage, "the audit log backlog is full: %d MB of audit log entries are waiting to be written to the deep store", held>>20)
 	}
 	entries, err := audit.Unpack(nil, c.Data)
 	if err != nil || len(entries) == 0 {
@@ -98,7 +98,7 @@ func (l *AuditLog) expireSources(e logentry.Entry) {
 // Maintain records the expiry, forwarding and archiving of audit entries. It is idempotent.
 func (l *AuditLog) Maintain(c *pb.TendAudit) error {
 	if l.head == nil {
-		return apierr.Conflict("the audit log is empty")
+		return apierr.Conflict("cannot record audit log maintenance: the audit log is empty")
 	}
 	head := l.mutableHead()
 	for b := range l.Blocks(0) { // safe to modify: the map is persistent

@@ -41,7 +41,7 @@ func (m *Locks) Update(e logentry.Entry, c *pb.UpdateLocks, checkRows func([]*pb
 	})
 	old, _ := m.leases.Get(c.Lease)
 	if old == nil && !c.Create {
-		return nil, api.Errorf(http.StatusPreconditionFailed, "the lock lease of %s has expired", c.Instance)
+		return nil, api.Errorf(http.StatusPreconditionFailed, "the lock lease of instance %s has expired", c.Instance)
 	}
 	lease := &pb.LockLease{
 		Id: c.Lease, Instance: c.Instance, StartedMicros: c.StartedMicros,

@@ -192,7 +192,7 @@ func (w *Tracker) ForgetJobs(e logentry.Entry, c *pb.ForgetJobs) error {
 		switch j := w.JobByNumber(number); {
 		case j == nil:
 		case JobOpen(j):
-			return apierr.Conflict("job %s has not finished", j.Id)
+			return apierr.Conflict("cannot delete job %s because it has not finished", j.Id)
 		default:
 			w.dropJob(e, j)
 		}

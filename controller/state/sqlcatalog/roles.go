@@ -63,7 +63,7 @@ func (r *Roles) Put(e logentry.Entry, c *pb.PutUser, objects *Objects) (proto.Me
 		if c.Deleted {
 			return nil, apierr.Conflict("user %q cannot be deleted: there is no other administrator", name)
 		}
-		return nil, apierr.Conflict("user %q is the only administrator, so it must keep the ADMIN role and a non-expiring password login", name)
+		return nil, apierr.Conflict("user %q is the only administrator and must keep the ADMIN role and be able to log in with a non-expiring password", name)
 	case c.Deleted:
 		return nil, r.drop(e, old, objects)
 	}

@@ -4,9 +4,7 @@ import (
 	"iter"
 	"slices"
 	"time"
-
 	"github.com/RoaringBitmap/roaring/v2"
-
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -149,9 +147,9 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	case schema.IsWritePartition(seg.Partition):
 		// The transaction read the row from a replica that did not yet know where the segment
 		// ended.
-		return nil, apierr.Conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
+		return nil, apierr.Conflict("cannot delete rows: segment %s was sealed concurrently, and row %d is now in the next segment", seg.Name, rows.Maximum())
 	default:
-		return nil, apierr.Invalid("segment %s has no row %d", seg.Name, rows.Maximum())
+		return nil, apierr.Invalid("invalid delete bitmap: segment %s has no row %d", seg.Name, rows.Maximum())
 	}
 	for _, old := range seg.Dead {
 		if old.Index <= d.Version {

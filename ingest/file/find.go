@@ -12,9 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
 	"github.com/bmatcuk/doublestar/v4"
-
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/ingest/pinotseg"
 	"github.com/alluviumdb/alluvium/internal/hive"
@@ -306,11 +304,11 @@ func (f *finder) object(base string, i objstore.Info, named bool) error {
 func splitURI(uri string) (base, key string, err error) {
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(uri, "s3://"), "/")
 	if bucket == "" {
-		return "", "", fmt.Errorf("%s has no bucket", uri)
+		return "", "", fmt.Errorf("S3 URI %s has no bucket name", uri)
 	}
 	if strings.Contains(bucket, "?") {
 		// Reject a query string, because objstore would read an endpoint or an IAM role from it.
-		return "", "", fmt.Errorf("%s: options after the bucket are not supported", uri)
+		return "", "", fmt.Errorf("%s: query parameters after the bucket name are not supported", uri)
 	}
 	return "s3://" + bucket, key, nil
 }

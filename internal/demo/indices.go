@@ -7,10 +7,8 @@ import (
 	"io"
 	"strconv"
 	"time"
-
 	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
 	"github.com/twmb/franz-go/pkg/kgo"
-
 	benchmarkindices "github.com/alluviumdb/alluvium/examples/benchmark-indices"
 )
 
@@ -39,7 +37,7 @@ func (f *IndexFeed) Batches(first, last int) *IndexFeed {
 	for _, line := range f.story {
 		var record struct{ Batch int }
 		if err := json.Unmarshal([]byte(line), &record); err != nil {
-			panic("the story of benchmark-indices: " + err.Error()) // the data is embedded in the binary, so this is a bug
+			panic("invalid record in the embedded benchmark-indices data: " + err.Error()) // the data is embedded in the binary, so this is a bug
 		}
 		if record.Batch > 0 { // commit markers have no batch number
 			batch = record.Batch

@@ -37,7 +37,7 @@ func Insert(ctx context.Context, w io.Writer, o InsertOptions) error {
 	if err := s.post(ctx, "/tables", []byte(insertTable)); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "| what | rows | s | rows/s | CPU s of the store | p50 ms | p99 ms |\n|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(w, "| workload | rows | s | rows/s | Alluvium CPU s | p50 ms | p99 ms |\n|---|---|---|---|---|---|---|\n")
 	if err := s.insertRows(ctx, w, o); err != nil {
 		return err
 	}
@@ -140,13 +140,13 @@ func (s *store) copyRows(ctx context.Context, w io.Writer, rows int) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "| COPY until it is acknowledged | %d | %.2f | %.0f | %.2f | | |\n", rows, wall.Seconds(), float64(rows)/wall.Seconds(), after-before)
+	fmt.Fprintf(w, "| COPY, until acknowledged | %d | %.2f | %.0f | %.2f | | |\n", rows, wall.Seconds(), float64(rows)/wall.Seconds(), after-before)
 	if err := waitCount(ctx, conn, "bench_events", known+rows); err != nil {
 		return err
 	}
 	wall = time.Since(start)
 	after, err = cpuSeconds(s.cmd.Process.Pid)
-	fmt.Fprintf(w, "| … until all rows are in an answer | %d | %.2f | %.0f | %.2f | | |\n", rows, wall.Seconds(), float64(rows)/wall.Seconds(), after-before)
+	fmt.Fprintf(w, "| COPY, until all rows are visible | %d | %.2f | %.0f | %.2f | | |\n", rows, wall.Seconds(), float64(rows)/wall.Seconds(), after-before)
 	return err
 }
 

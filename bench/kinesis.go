@@ -15,7 +15,7 @@ import (
 // kinesisProbed creates a fake Kinesis stream with two shards, consumed by "fan-out" or "polling".
 func kinesisProbed(ctx context.Context, way, name string) (*probedStream, error) {
 	if way != "fan-out" && way != "polling" {
-		return nil, fmt.Errorf("a stream of Kinesis is read by fan-out or by polling, not by %q", way)
+		return nil, fmt.Errorf("unknown Kinesis read mode %q: use fan-out or polling", way)
 	}
 	fake, err := kinesisfake.Start()
 	if err != nil {
@@ -28,7 +28,7 @@ func kinesisProbed(ctx context.Context, way, name string) (*probedStream, error)
 		return nil, err
 	}
 	return &probedStream{
-		name: "Kinesis stand-in, " + way, warmUp: 5 * time.Second, stop: func() { fake.Close() },
+		name: "simulated Kinesis, " + way, warmUp: 5 * time.Second, stop: func() { fake.Close() },
 		table: benchTable(1, 5_000_000, fmt.Sprintf(`"streamType":"kinesis","stream.kinesis.topic.name":%q,"endpoint":%q,
   "region":"us-east-1","accessKey":"stand-in-key","secretKey":"stand-in-secret","fanOut":"%t"`, name, fake.URL(), way == "fan-out")),
 		flow: func(ctx context.Context, rate int) error { return demo.FeedKinesis(ctx, cl, name, rate) },

@@ -55,8 +55,8 @@ type market struct {
 // signUps are the example's queries over a recent window. $1 is the window's start, and $2 an IP
 // address.
 var signUps = []struct{ name, sql string }{
-	{"sign-ups of one address", "SELECT count(*) FROM events WHERE type = 'signup' AND at >= $1 AND ip = $2"},
-	{"the ten addresses with the most", "SELECT ip, count(*) FROM events WHERE type = 'signup' AND at >= $1 GROUP BY ip ORDER BY 2 DESC LIMIT 10"},
+	{"sign-ups from one IP address", "SELECT count(*) FROM events WHERE type = 'signup' AND at >= $1 AND ip = $2"},
+	{"top 10 IP addresses by sign-ups", "SELECT ip, count(*) FROM events WHERE type = 'signup' AND at >= $1 GROUP BY ip ORDER BY 2 DESC LIMIT 10"},
 }
 
 // Marketplace streams the marketplace example through a fake Kinesis, and measures ingestion lag
@@ -97,10 +97,10 @@ func Marketplace(ctx context.Context, w io.Writer, o MarketplaceOptions) error {
 	}
 	wall := time.Since(begun).Seconds()
 	after, err := cpuSeconds(s.cmd.Process.Pid)
-	fmt.Fprintf(w, "| records | bytes each | shards | records/s until all were visible | MB/s | rows not yet visible, p99 | cores of the store | peak MB |\n|---|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(w, "| records | bytes each | shards | records/s until all were visible | MB/s | rows not yet visible, p99 | Alluvium CPU cores | peak MB |\n|---|---|---|---|---|---|---|---|\n")
 	fmt.Fprintf(w, "| %d | %d | %d | %.0f | %.1f | %.0f | %.2f | %d |\n\n", m.sent.Load(), m.bytes/m.sent.Load(), o.Shards,
 		float64(m.sent.Load())/wall, float64(m.bytes)/wall/1e6, report.P99(behind), (after-before)/wall, proc.Memory(s.cmd.Process.Pid).Peak>>20)
-	fmt.Fprintf(w, "| in the last %v | queries | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|\n", o.Window)
+	fmt.Fprintf(w, "| query over the last %v | queries | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|\n", o.Window)
 	for i, q := range signUps {
 		fmt.Fprintf(w, "| %s | %d | %.1f | %.1f | %.1f |\n", q.name, len(took[i]), report.Median(took[i]), report.P99(took[i]), slices.Max(took[i]))
 	}
@@ -110,7 +110,7 @@ func Marketplace(ctx context.Context, w io.Writer, o MarketplaceOptions) error {
 // open starts the stream and returns the example's CREATE TABLE statement for it.
 func (m *market) open(ctx context.Context) (ddl string, err error) {
 	if m.Rate < 1000 || m.Length < time.Second {
-		return "", fmt.Errorf("it takes at least 1000 records a second, for a second")
+		return "", fmt.Errorf("--rate must be at least 1000 and --length at least 1s")
 	}
 	all, err := demo.Examples()
 	if err != nil {

@@ -88,7 +88,7 @@ func (p *peer) call(ctx context.Context, request map[string]any, out any) error 
 	}
 	raw, err := p.out.ReadBytes('\n')
 	if err != nil {
-		return fmt.Errorf("%s ended: %w", p.name(), errors.Join(err, ctx.Err()))
+		return fmt.Errorf("%s exited unexpectedly: %w", p.name(), errors.Join(err, ctx.Err()))
 	}
 	var failed struct{ Error string }
 	if err := json.Unmarshal(raw, &failed); err == nil && failed.Error != "" {

@@ -125,7 +125,7 @@ func healthy(ctx context.Context, addr string) error {
 			return ctx.Err()
 		}
 	}
-	return fmt.Errorf("the store was not ready within 30 s")
+	return fmt.Errorf("the alluvium process was not ready within 30 s")
 }
 
 // stop ends the process and deletes its data.

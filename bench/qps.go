@@ -109,7 +109,7 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 func (a *alluvium) disableShortcuts(ctx context.Context) (accepted [][2]string, notes []string) {
 	for _, kv := range plainSettings {
 		if err := a.set(ctx, kv[0], kv[1]); err != nil {
-			notes = append(notes, fmt.Sprintf("`SET %s = %s` was refused: %v.", kv[0], kv[1], err))
+			notes = append(notes, fmt.Sprintf("`SET %s = %s` was rejected: %v.", kv[0], kv[1], err))
 			continue
 		}
 		accepted = append(accepted, kv)

@@ -42,11 +42,11 @@ type remoteQuery struct {
 }
 
 var remoteQueries = []remoteQuery{
-	{"one row of a day", 1, "SELECT seq, tenant, country, status, customer, cents, payload FROM events WHERE %s AND seq = 777777"},
-	{"groups of a day", 1, "SELECT country, count(*), sum(cents) FROM events WHERE %s GROUP BY country ORDER BY country"},
-	{"a tenant's week", week, "SELECT status, count(*), sum(cents) FROM events WHERE %s AND tenant = 17 GROUP BY status ORDER BY status"},
-	{"top 5 of a week", week, "SELECT customer, payload FROM events WHERE %s ORDER BY customer DESC LIMIT 5"},
-	{"groups of all days", 0, "SELECT country, count(*), sum(cents) FROM events WHERE %s GROUP BY country ORDER BY country"},
+	{"point lookup, one day", 1, "SELECT seq, tenant, country, status, customer, cents, payload FROM events WHERE %s AND seq = 777777"},
+	{"GROUP BY, one day", 1, "SELECT country, count(*), sum(cents) FROM events WHERE %s GROUP BY country ORDER BY country"},
+	{"one tenant, one week", week, "SELECT status, count(*), sum(cents) FROM events WHERE %s AND tenant = 17 GROUP BY status ORDER BY status"},
+	{"top 5, one week", week, "SELECT customer, payload FROM events WHERE %s ORDER BY customer DESC LIMIT 5"},
+	{"GROUP BY, all days", 0, "SELECT country, count(*), sum(cents) FROM events WHERE %s GROUP BY country ORDER BY country"},
 }
 
 // from returns the query for the range that starts at day.
@@ -98,7 +98,7 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	duck, err := startPeer(ctx, peerKind{"DuckDB", "duckdb", "duckdb_s3_peer.py"}, &Options{Python: o.Python, Peers: o.Peers})
 	files := lake
 	if errors.Is(err, errNotInstalled) {
-		fmt.Fprintf(w, "DuckDB is left out: %v\n\n", err)
+		fmt.Fprintf(w, "DuckDB was not measured: %v\n\n", err)
 		files = nil
 	} else if err != nil {
 		return err
@@ -148,7 +148,7 @@ func (r *remoteRun) restartCold(ctx context.Context, a *alluvium) (err error) {
 	}
 	for n, end := 0, time.Now().Add(time.Minute); n < r.data.days; time.Sleep(10 * time.Millisecond) {
 		if err = a.conn.QueryRow(ctx, "SELECT coalesce(sum(segments), 0)::int FROM system.remote_reads").Scan(&n); time.Now().After(end) {
-			return fmt.Errorf("the store has %d of %d segments: %w", n, r.data.days, err)
+			return fmt.Errorf("only %d of %d remote segments were available after one minute: %w", n, r.data.days, err)
 		}
 	}
 	r.proxy.latency.Store(int64(r.o.Latency))
@@ -232,10 +232,10 @@ func (f *remoteStats) String() string {
 
 func (r *remoteRun) preamble(duckDB string) []byte {
 	d := r.data
-	b := fmt.Appendf(nil, "%s. %d days of %d rows: %d MB of segments behind a block cache of %d MB, half of it memory; %v added to each request.",
+	b := fmt.Appendf(nil, "%s. %d days of %d rows: %d MB of segments and a block cache of %d MB, half of it in memory; %v of latency added to each request.",
 		report.Machine(), d.days, dayRows, int64(d.days)*d.segmentBytes>>20, r.o.CacheBytes>>20, r.o.Latency)
 	if duckDB != "" {
-		b = fmt.Appendf(b, " DuckDB %s reads %d MB of Parquet with %d threads, and its cache has no such bound.", duckDB, int64(d.days)*d.parquetBytes>>20, duckThreads())
+		b = fmt.Appendf(b, " DuckDB %s reads %d MB of Parquet with %d threads, and its cache has no such limit.", duckDB, int64(d.days)*d.parquetBytes>>20, duckThreads())
 	}
 	return append(b, "\n\n"...)
 }

@@ -30,10 +30,10 @@ type table struct {
 }
 
 func (t *table) preamble(o *Options) string {
-	text := fmt.Sprintf("%s. %d rows; %d × %d warm runs of each query, taken in turn with the peers'.",
+	text := fmt.Sprintf("%s. %d rows; %d × %d warm runs of each query, interleaved with those of the other engines.",
 		t.result.Machine, t.result.Rows, o.Rounds, o.Runs)
 	if t.result.Checked > 0 {
-		text += fmt.Sprintf(" %d answers were compared with DuckDB's, row by row.", t.result.Checked)
+		text += fmt.Sprintf(" %d results were compared with DuckDB's, row by row.", t.result.Checked)
 	}
 	return text
 }

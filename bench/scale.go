@@ -67,8 +67,8 @@ func fillTopic(ctx context.Context, broker, topic string, rows int) error {
 
 // growth measures each cluster size, and one cluster with a replication factor of 2.
 func growth(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
-	fmt.Fprintf(w, "%d records of the demo event in %d partitions, then `%s` by 8 clients.\n\n", o.Rows, scalePartitions, scaleQuery)
-	fmt.Fprint(w, "| servers | copies | rows/s | × linear | rows per CPU-second and copy | × | queries/s | × linear | p99 ms |\n|---|---|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(w, "%d demo records are ingested from %d partitions, then 8 clients run `%s`.\n\n", o.Rows, scalePartitions, scaleQuery)
+	fmt.Fprint(w, "| servers | replicas | rows/s | × linear | rows per CPU-second per replica | × | queries/s | × linear | p99 ms |\n|---|---|---|---|---|---|---|---|---|\n")
 	var first scaleResult
 	for i, n := range o.Servers {
 		s, err := measureSize(ctx, broker, n, 1, o)
@@ -150,11 +150,11 @@ func (f *fleet) consume(ctx context.Context, broker, topic string, rows, copies 
 // joins measures the impact on clients of adding a third server to a two-server cluster, for each
 // data size in o.State.
 func joins(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
-	fmt.Fprintf(w, "\nA third server joins two, under %d records a second and 4 clients that ask 20 times a second each.\n\n", o.Rate)
-	fmt.Fprint(w, "| GB held | moved in s | p99 ms before | p99 ms meanwhile | ratio | longest pause of ingestion before, ms | meanwhile, ms | failed queries |\n|---|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(w, "\nA third server joins a two-server cluster that ingests %d records per second while 4 clients each run 20 queries per second.\n\n", o.Rate)
+	fmt.Fprint(w, "| GB stored | rebalance s | p99 ms before | p99 ms during | ratio | longest ingestion pause before, ms | during, ms | failed queries |\n|---|---|---|---|---|---|---|---|\n")
 	for _, gb := range o.State {
 		if err := join(ctx, w, broker, gb, o); err != nil {
-			return fmt.Errorf("a server joins with %d GB held: %w", gb, err)
+			return fmt.Errorf("adding a server to a cluster with %d GB of data: %w", gb, err)
 		}
 	}
 	return nil

@@ -97,7 +97,7 @@ func compareLevels(ctx context.Context, runs []*levelRun, q *query, round, times
 			if i == 0 {
 				first = rows
 			} else if err := answer.Same(rows, first); err != nil {
-				return fmt.Errorf("%s answers otherwise with %s than with %s: %w", q.Name, r.name, runs[0].name, err)
+				return fmt.Errorf("the results of query %s differ between SIMD levels %s and %s: %w", q.Name, r.name, runs[0].name, err)
 			}
 		}
 		b, err := measure(ctx, r.store, q, times, 0)
@@ -112,14 +112,14 @@ func compareLevels(ctx context.Context, runs []*levelRun, q *query, round, times
 // levelTable formats the times of each query, and its CPU time relative to scalar code.
 func levelTable(runs []*levelRun, queries []query, o LevelOptions) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s. %d rows; the least of %d × %d warm runs of each query, taken in turn, by `--simd`.\n\n| query |", report.Machine(), o.Rows, o.Rounds, o.Runs)
+	fmt.Fprintf(&b, "%s. %d rows; fastest of %d × %d interleaved warm runs of each query at each `--simd` level.\n\n| query |", report.Machine(), o.Rows, o.Rounds, o.Runs)
 	line := "|---|"
 	off := runs[len(runs)-1]
 	for _, r := range runs {
 		fmt.Fprintf(&b, " %s ms | CPU ms |", r.name)
 		line += "---|---|"
 		if r != off {
-			fmt.Fprint(&b, " CPU against off |")
+			fmt.Fprint(&b, " CPU relative to off |")
 			line += "---|"
 		}
 	}

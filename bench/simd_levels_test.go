@@ -30,7 +30,7 @@ func TestLevelTable(t *testing.T) {
 	}
 	got := strings.Split(string(levelTable([]*levelRun{vector, plain}, []query{{Name: "a"}}, LevelOptions{Rows: 10})), "\n")
 	want := []string{
-		"| query | avx2 ms | CPU ms | CPU against off | off ms | CPU ms |",
+		"| query | avx2 ms | CPU ms | CPU relative to off | off ms | CPU ms |",
 		"|---|---|---|---|---|---|",
 		"| a | 1.00 | 1.00 | 0.25 | 2.00 | 4.00 |",
 		"| **geometric mean** | **1.00** | | **0.25** | **2.00** | |",

@@ -83,5 +83,5 @@ func joinedRatio(r *scorecard.Result) string {
 			out = append(out, fmt.Sprintf("%s %.2f", e.Name, ratio.Value()))
 		}
 	}
-	return "Time over five tables against that over the flat one, geometric mean: " + strings.Join(out, ", ") + "."
+	return "Query time on the five joined tables relative to the flat table, geometric mean: " + strings.Join(out, ", ") + "."
 }

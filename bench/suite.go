@@ -168,7 +168,7 @@ func (r *runner) reuse(context.Context) error {
 			r.reused = append(r.reused, e)
 		}
 	}
-	r.result.Note("The peers' figures are of an earlier run; answers were not compared.")
+	r.result.Note("The other engines' times are from an earlier run; results were not compared.")
 	return nil
 }
 
@@ -355,7 +355,7 @@ func (r *runner) variants(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			r.result.Note("No figures for %s: %v.", v.Name, err)
+			r.result.Note("%s was not measured: %v.", v.Name, err)
 		}
 	}
 	return nil

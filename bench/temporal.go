@@ -67,7 +67,7 @@ func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 	for _, start := range temporalEngines {
 		s, err := start(ctx, &o, dir)
 		if errors.Is(err, errNotInstalled) {
-			fmt.Fprintf(os.Stderr, "left out: %v\n", err)
+			fmt.Fprintf(os.Stderr, "skipping an engine: %v\n", err)
 			continue
 		}
 		if err == nil && s != nil {
@@ -193,7 +193,7 @@ func (t *temporalRun) report() []byte {
 	for _, s := range t.stores {
 		fmt.Fprintf(&b, " %s |", s.name)
 	}
-	b.WriteString(" to the best peer | wanted |\n|---" + strings.Repeat("|---", len(t.stores)+2) + "|\n")
+	b.WriteString(" ratio to the best peer | target |\n|---" + strings.Repeat("|---", len(t.stores)+2) + "|\n")
 	line := func(what, wanted string, more bool, value func(f *temporalStats) float64, format string) {
 		fmt.Fprintf(&b, "| %s |", what)
 		best := math.NaN()
@@ -211,13 +211,13 @@ func (t *temporalRun) report() []byte {
 		fmt.Fprintf(&b, " %.2f × | %s |\n", value(&t.stores[0])/best, wanted)
 	}
 	line("rows/s, periods", "1,500,000", true, func(f *temporalStats) float64 { return f.periods[0] }, "%.0f")
-	line("rows in a second of the processor", "", true, func(f *temporalStats) float64 { return f.periods[1] }, "%.0f")
-	line("rows/s, corrections", "0.9 × those of periods", true, func(f *temporalStats) float64 { return f.corrected[0] }, "%.0f")
-	line("rows in a second of the processor", "", true, func(f *temporalStats) float64 { return f.corrected[1] }, "%.0f")
+	line("rows per CPU-second", "", true, func(f *temporalStats) float64 { return f.periods[1] }, "%.0f")
+	line("rows/s, corrections", "0.9 × the rate for periods", true, func(f *temporalStats) float64 { return f.corrected[0] }, "%.0f")
+	line("rows per CPU-second", "", true, func(f *temporalStats) float64 { return f.corrected[1] }, "%.0f")
 	line("MB on disk", "1.1 × DuckDB's", false, func(f *temporalStats) float64 { return float64(f.bytes) / 1e6 }, "%.1f")
 	for i, q := range temporalQueries {
 		line(q.Name+", ms", q.Wanted, false, func(f *temporalStats) float64 { return f.took[i] }, "%.2f")
-		line("– ms of the processor", "", false, func(f *temporalStats) float64 { return f.cpu[i] }, "%.2f")
+		line("– CPU ms", "", false, func(f *temporalStats) float64 { return f.cpu[i] }, "%.2f")
 	}
 	return b.Bytes()
 }

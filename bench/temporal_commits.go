@@ -20,8 +20,8 @@ const (
 )
 
 var commitQueries = []temporalQuery{
-	{Name: "point now", Own: temporalQueries[0].Own},
-	{Name: "point as of a commit", Own: temporalQueries[1].Own},
+	{Name: "current point lookup", Own: temporalQueries[0].Own},
+	{Name: "point lookup as of a commit", Own: temporalQueries[1].Own},
 	{Name: "HISTORY of a key, with authors", Own: "SELECT * FROM HISTORY(px) WHERE instrument = {{.Instrument}}"},
 	{Name: "latest ten rows of system.commits", Own: "SELECT * FROM system.commits ORDER BY commit DESC LIMIT 10"},
 }
@@ -54,7 +54,7 @@ func measureCommitGrowth(ctx context.Context, w io.Writer, o *TemporalOptions) e
 		}
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "\n| ms | after %d commits | after %d commits | ratio | wanted |\n|---|---|---|---|---|\n", fewCommits, o.Commits)
+	fmt.Fprintf(&b, "\n| ms | after %d commits | after %d commits | ratio | target |\n|---|---|---|---|---|\n", fewCommits, o.Commits)
 	for i, q := range commitQueries {
 		fmt.Fprintf(&b, "| %s | %.3f | %.3f | %.2f × | 1.5 × |\n", q.Name, millis[0][i], millis[1][i], millis[1][i]/millis[0][i])
 	}

@@ -90,7 +90,7 @@ func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 		return err
 	}
 	defer s.stop()
-	fmt.Fprintf(w, "| table | rows | keys | wall s | rows/s | CPU s of the store | rows per CPU-second |\n|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(w, "| table | rows | keys | wall s | rows/s | Alluvium CPU s | rows per CPU-second |\n|---|---|---|---|---|---|---|\n")
 	cost := map[string]float64{}
 	for round := range max(o.Rounds, 1) {
 		for _, mode := range []struct{ name, config string }{{"plain", ""}, {"upsert", `,"upsertConfig":{"mode":"FULL"}`}} {
@@ -112,7 +112,7 @@ func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 		return err
 	}
 	rate, size := cost["plain"]/cost["upsert"], bytes/max(keys, 1)
-	fmt.Fprintf(w, "\nUpsert against plain, by processor time: %.2f × the rate (at least %.1f: %s). %.1f bytes a key (at most %d: %s).\n",
+	fmt.Fprintf(w, "\nUpsert throughput per CPU-second is %.2f × that of a plain table (target at least %.1f: %s). %.1f bytes per key (target at most %d: %s).\n",
 		rate, leastUpsertRate, gate(rate >= leastUpsertRate), size, mostKeyBytes, gate(size <= mostKeyBytes))
 	return s.restartOrders(ctx, w, o, int(keys))
 }
@@ -237,7 +237,7 @@ func (s *store) restartOrders(ctx context.Context, w io.Writer, o UpsertOptions,
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "Restart: the process stopped and was healthy after %.2f s, and showed the %d keys of all tables after %.2f s and %.2f s of processor time.\n",
+	fmt.Fprintf(w, "Restart: the process was healthy again after %.2f s, and the %d keys of all tables were queryable after %.2f s (%.2f s of CPU time).\n",
 		up.Seconds(), keys, time.Since(start).Seconds(), cpu)
 	return nil
 }

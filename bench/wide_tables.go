@@ -72,7 +72,7 @@ func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wide.Quer
 		fmt.Fprintf(w, " %s", n)
 	}
 	idle := proc.Memory(a.pid())
-	fmt.Fprintf(w, " After a restart: complete in %d ms, %d MB resident, %d MB of them anonymous.\n\n", opened.Milliseconds(), idle.Now>>20, idle.Anon>>20)
+	fmt.Fprintf(w, " After a restart: all rows queryable in %d ms, %d MB resident (%d MB anonymous).\n\n", opened.Milliseconds(), idle.Now>>20, idle.Anon>>20)
 	fmt.Fprint(w, "| query | first ms | median ms | CPU ms | anon MB | resident MB |\n|---|---|---|---|---|---|\n")
 	for _, q := range queries {
 		if err := a.measureWideQuery(ctx, w, q, runs); err != nil {
@@ -98,7 +98,7 @@ func (a *alluvium) reopen(ctx context.Context, d *dataset) (time.Duration, error
 		if took := time.Since(start); err == nil && rows == d.Rows {
 			return took, nil
 		} else if took > time.Minute {
-			return 0, fmt.Errorf("a minute after the restart the table has %d rows: %w", rows, errors.Join(err, ctx.Err()))
+			return 0, fmt.Errorf("the table is still incomplete one minute after the restart (%d rows): %w", rows, errors.Join(err, ctx.Err()))
 		}
 	}
 }

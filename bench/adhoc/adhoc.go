@@ -90,7 +90,7 @@ func prepare(ctx context.Context, t *bench.Testbed) error {
 	for _, e := range t.Engines {
 		for _, table := range t.Tables {
 			if _, err := e.Time(ctx, "SELECT * FROM "+table+" WHERE random() < 0.0005"); err != nil {
-				return fmt.Errorf("warming %s in %s: %w", table, e.Name, err)
+				return fmt.Errorf("could not warm up table %s in %s: %w", table, e.Name, err)
 			}
 		}
 	}

@@ -178,7 +178,7 @@ func (r *familyResult) markdown(o *Options) []byte {
 	for i, e := range r.Engines {
 		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %d | %d | %d |\n", e.Name, e.LoadSeconds, e.LoadCPUSeconds, e.StoredBytes>>20, r.Memory[i].Now>>20, r.Memory[i].Peak>>20)
 	}
-	b.WriteString("\nMilliseconds of Alluvium / the best peer. For a query with fixed constants, only the first run counts as new.\n\n| Query |")
+	b.WriteString("\nTimes are in milliseconds: Alluvium / the fastest other engine. For a query with fixed constants, only the first run counts as new.\n\n| Query |")
 	for _, m := range metrics {
 		fmt.Fprintf(&b, " %s |", m.name)
 	}

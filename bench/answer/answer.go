@@ -50,14 +50,14 @@ func Format(answers map[string]Rows) ([]byte, error) {
 // match exactly, other numbers within a relative tolerance of 1e-9.
 func Same(a, b Rows) error {
 	if len(a) != len(b) {
-		return fmt.Errorf("%d rows and %d rows", len(a), len(b))
+		return fmt.Errorf("row counts differ: %d and %d", len(a), len(b))
 	}
 	if firstDifference(a, b) < 0 {
 		return nil
 	}
 	a, b = sortedRows(a), sortedRows(b)
 	if i := firstDifference(a, b); i >= 0 {
-		return fmt.Errorf("row %s and row %s", showRow(a[i]), showRow(b[i]))
+		return fmt.Errorf("row %s does not match row %s", showRow(a[i]), showRow(b[i]))
 	}
 	return nil
 }

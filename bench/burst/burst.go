@@ -59,9 +59,9 @@ type Options struct {
 func (o Options) check() error {
 	switch {
 	case min(o.Records, o.Indices, o.Partitions, len(o.Servers)) < 1:
-		return errors.New("a burst needs records, indices, partitions and servers")
+		return errors.New("--records, --indices, --partitions and --servers must each be at least 1")
 	case o.Cores == 0 && slices.Max(o.Servers) > 1:
-		return errors.New("several servers need a CPU limit, such as --cores 0.35")
+		return errors.New("running several servers requires a CPU limit, such as --cores 0.35")
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func openKinesis(ctx context.Context, name string, shards int) (*stream, error) 
 		return nil, errors.Join(err, fake.Close())
 	}
 	return &stream{
-		name: "a Kinesis fake without throughput limits",
+		name: "simulated Kinesis without throughput limits",
 		options: fmt.Sprintf("stream = kinesis, stream.topic = '%s', stream.region = 'us-east-1', stream.endpoint = '%s', "+
 			"stream.access_key = 'stand-in-key', stream.secret_key = 'stand-in-secret'", name, fake.URL()),
 		put:   func(index int, record []byte) error { return fake.Put(name, strconv.Itoa(index), record) },

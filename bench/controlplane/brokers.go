@@ -62,7 +62,7 @@ func (b *controllersBench) brokerOf(ctx context.Context, tenant string, port int
 	defer cmd.Wait() // killed
 	defer cmd.Process.Kill()
 	if err := b.until(ctx, "GET", at(port), "/health/readiness", ""); err != nil {
-		return 0, fmt.Errorf("the broker of tenant %s: %w", tenant, err)
+		return 0, fmt.Errorf("the broker of tenant %s did not become ready: %w", tenant, err)
 	}
 	return residentOf(cmd.Process.Pid), nil
 }

@@ -79,7 +79,7 @@ func Run(ctx context.Context, w io.Writer, o Options) (*Report, error) {
 	}
 	st = nil
 	runtime.GC()
-	fmt.Fprintf(w, "%d segments of %d columns, %d tables, %d servers made in %.1f s\n", o.Segments, o.Columns, o.Tables, o.Servers, time.Since(start).Seconds())
+	fmt.Fprintf(w, "%d segments of %d columns, %d tables, %d servers created in %.1f s\n", o.Segments, o.Columns, o.Tables, o.Servers, time.Since(start).Seconds())
 	return b.run(ctx)
 }
 
@@ -221,7 +221,7 @@ func (b *controllersBench) awaitVoters(ctx context.Context) error {
 			return nil
 		}
 		if !retry.Sleep(ctx, 50*time.Millisecond) {
-			return fmt.Errorf("not all controllers vote: %s %w", raw, errors.Join(ctx.Err(), err))
+			return fmt.Errorf("timed out waiting for all controllers to become Raft voters: %s %w", raw, errors.Join(ctx.Err(), err))
 		}
 	}
 }
@@ -346,7 +346,7 @@ func (b *controllersBench) change(ctx context.Context, n, servers int) (time.Dur
 			select {
 			case seen = <-s.seen:
 			case <-time.After(time.Minute):
-				return 0, errors.New("a server does not see a change")
+				return 0, errors.New("timed out waiting for a state change to reach all servers")
 			}
 		}
 	}
@@ -369,7 +369,7 @@ func (b *controllersBench) failover(ctx context.Context) (time.Duration, error) 
 		}
 	}
 	if leader == nil {
-		return 0, errors.New("no leader")
+		return 0, errors.New("no controller is the leader")
 	}
 	start := time.Now()
 	leader.kill()
@@ -392,15 +392,15 @@ func (b *controllersBench) stop() {
 
 // Print writes the figures as Markdown.
 func (r *Report) Print(w io.Writer, o Options) {
-	fmt.Fprintf(w, "\n%d segments, %d tables, %d servers, 2 copies; %s\n\n| what | figure |\n|---|---|\n", o.Segments, o.Tables, o.Servers, simd.Processor())
+	fmt.Fprintf(w, "\n%d segments, %d tables, %d servers, 2 replicas; %s\n\n| metric | value |\n|---|---|\n", o.Segments, o.Tables, o.Servers, simd.Processor())
 	for i, n := range r.Resident {
-		fmt.Fprintf(w, "| controller %d, resident | %.2f GB |\n", i, float64(n)/1e9)
+		fmt.Fprintf(w, "| controller %d, resident memory | %.2f GB |\n", i, float64(n)/1e9)
 	}
 	for _, m := range r.Brokers {
-		fmt.Fprintf(w, "| broker of a tenant with %d tables, resident | %.2f GB |\n", m.Tables, float64(m.Resident)/1e9)
+		fmt.Fprintf(w, "| broker of a tenant with %d tables, resident memory | %.2f GB |\n", m.Tables, float64(m.Resident)/1e9)
 	}
-	fmt.Fprintf(w, "| a change reaches all servers, p50 / p99 | %v / %v |\n", r.Reach50.Round(time.Millisecond), r.Reach99.Round(time.Millisecond))
+	fmt.Fprintf(w, "| propagation of a change to all servers, p50 / p99 | %v / %v |\n", r.Reach50.Round(time.Millisecond), r.Reach99.Round(time.Millisecond))
 	printCalls(w, r.Calls)
-	fmt.Fprintf(w, "| from the death of the leader to the next change | %v |\n", r.Failover.Round(time.Millisecond))
-	fmt.Fprintf(w, "| segments that one server is told of | %d |\n", r.ServerSegments)
+	fmt.Fprintf(w, "| failover time, from leader crash to the next committed change | %v |\n", r.Failover.Round(time.Millisecond))
+	fmt.Fprintf(w, "| segments in one server's view of the cluster state | %d |\n", r.ServerSegments)
 }

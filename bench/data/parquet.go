@@ -116,6 +116,6 @@ func appendArrow(b array.Builder, v *column.Vector) {
 			b.Append(string(v.Bytes(i)))
 		}
 	default:
-		panic(fmt.Sprintf("data: no column of type %T", b))
+		panic(fmt.Sprintf("data: unsupported column type %T", b))
 	}
 }

@@ -43,9 +43,9 @@ func Latency(ctx context.Context, w io.Writer, t *Target, o LatencyOptions) erro
 			return err
 		}
 	}
-	fmt.Fprint(w, "| Next to | Small queries | p50 ms | p90 ms | p99 ms | Max ms | Heavy queries or rows per second |\n|---|--:|--:|--:|--:|--:|--:|\n")
+	fmt.Fprint(w, "| Background load | Small queries | p50 ms | p90 ms | p99 ms | Max ms | Heavy queries or rows per second |\n|---|--:|--:|--:|--:|--:|--:|\n")
 	p := &latencyProbe{target: t, out: w}
-	if err := p.measure(ctx, "nothing", func() (int, error) { time.Sleep(o.Length / 4); return 0, nil }); err != nil {
+	if err := p.measure(ctx, "none", func() (int, error) { time.Sleep(o.Length / 4); return 0, nil }); err != nil {
 		return err
 	}
 	for _, q := range heavyQueries {

@@ -59,8 +59,8 @@ func Run(ctx context.Context, w io.Writer, o Options) error {
 		return err
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s. %d rows in cache, one core; million rows a second, best of 30 samples taken in turn.\n\n", report.Machine(), kernelRows)
-	fmt.Fprintf(&b, "| kernel | Alluvium | with `--simd off` | C | time against C |\n|---|---|---|---|---|\n")
+	fmt.Fprintf(&b, "%s. %d rows in cache, one core; million rows per second, best of 30 interleaved samples.\n\n", report.Machine(), kernelRows)
+	fmt.Fprintf(&b, "| kernel | Alluvium | with `--simd off` | C | time relative to C |\n|---|---|---|---|---|\n")
 	var mean report.Geomean
 	for _, l := range loops {
 		ours, plain, theirs, err := peer.compare(l)
@@ -109,7 +109,7 @@ type loopsInC struct {
 // a note.
 func startLoops(ctx context.Context, o Options) (*loopsInC, string, error) {
 	if _, err := exec.LookPath(o.CC); err != nil {
-		return nil, fmt.Sprintf("\nNo figures of C: %v.\n", err), nil
+		return nil, fmt.Sprintf("\nC was not measured: %v.\n", err), nil
 	}
 	dir, err := os.MkdirTemp("", "loops-")
 	if err != nil {
@@ -158,7 +158,7 @@ func (c *loopsInC) compare(l loop) (ours, plain, theirs float64, err error) {
 			return 0, 0, 0, fmt.Errorf("%s in C: %w", l.name, err)
 		}
 		if check != l.check() {
-			return 0, 0, 0, fmt.Errorf("%s: the results differ: %d and %d in C", l.name, l.check(), check)
+			return 0, 0, 0, fmt.Errorf("%s: the results differ: %d in Go, %d in C", l.name, l.check(), check)
 		}
 		theirs = max(theirs, rate)
 	}

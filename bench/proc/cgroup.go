@@ -25,16 +25,16 @@ func NewCgroup(name string, cores float64) (*Cgroup, error) {
 	if _, err := os.Stat(filepath.Join(root, "cgroup.controllers")); err == nil {
 		dir, limits = filepath.Join(root, name), [][2]string{{"cpu.max", fmt.Sprintf("%d %d", quota, period)}}
 		if err := os.WriteFile(filepath.Join(root, "cgroup.subtree_control"), []byte("+cpu"), 0o644); err != nil {
-			return nil, fmt.Errorf("limit the processor time of a process: %w", err)
+			return nil, fmt.Errorf("could not set the cgroup CPU limit: %w", err)
 		}
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("limit the processor time of a process: %w", err)
+		return nil, fmt.Errorf("could not set the cgroup CPU limit: %w", err)
 	}
 	for _, l := range limits {
 		if err := os.WriteFile(filepath.Join(dir, l[0]), []byte(l[1]), 0o644); err != nil {
 			os.Remove(dir)
-			return nil, fmt.Errorf("limit the processor time of a process: %w", err)
+			return nil, fmt.Errorf("could not set the cgroup CPU limit: %w", err)
 		}
 	}
 	return &Cgroup{dir}, nil

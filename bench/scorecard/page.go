@@ -68,7 +68,7 @@ func ReplaceSection(doc []byte, name string, body []byte) ([]byte, error) {
 	before, rest, ok1 := bytes.Cut(doc, []byte(begin))
 	_, after, ok2 := bytes.Cut(rest, []byte(end))
 	if !ok1 || !ok2 {
-		return nil, fmt.Errorf("no lines %q and %q", strings.TrimSpace(begin), end)
+		return nil, fmt.Errorf("could not find the section markers %q and %q", strings.TrimSpace(begin), end)
 	}
 	return slices.Concat(before, []byte(begin+"\n"), bytes.TrimSpace(body), []byte("\n\n"+end), after), nil
 }

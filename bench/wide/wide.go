@@ -55,7 +55,7 @@ var NameQueries = []Query{
 	{"a prefix", `SELECT count(*), sum(amount) FROM names WHERE name LIKE '00%'`},
 	{"distinct", `SELECT count(DISTINCT name) FROM names`},
 	{"another column", `SELECT class, sum(amount) FROM names GROUP BY class ORDER BY class`},
-	{"top of all", `SELECT name, sum(amount) AS s FROM names GROUP BY name ORDER BY s DESC, name LIMIT 10`},
+	{"top 10 groups", `SELECT name, sum(amount) AS s FROM names GROUP BY name ORDER BY s DESC, name LIMIT 10`},
 }
 
 // columnSource makes rows of Columns.

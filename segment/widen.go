@@ -15,7 +15,7 @@ func Widen(v *column.Vector, t schema.Type) (*column.Vector, error) {
 	case v.Kind() == t.Kind() && v.Type.Elem().Kind() == t.Elem().Kind() && sameScale(v.Type, t):
 		return &out, nil
 	case !schema.Widens(v.Type, t):
-		return nil, Unsupportedf("converting a column from type %v to type %v", v.Type, t)
+		return nil, Unsupportedf("cannot convert a column from type %v to type %v", v.Type, t)
 	case t.List:
 		var err error
 		out.Elems, err = Widen(v.Elems, t.Elem())

@@ -230,7 +230,7 @@ func testFilesWaitForDiskSpace(t *testing.T) {
 	for range 2 {
 		eventually(t, "the reason why there are no files", func() bool {
 			health, ready := c.srv.Health()
-			return ready && strings.Contains(health["segments"], "not enough disk space to store the segment")
+			return ready && strings.Contains(health["segments"], "not enough disk space for the segment")
 		})
 		c.awaitTier(true)
 		c.awaitEvents(1000)

@@ -52,7 +52,7 @@ func ReadPeriod(text string) (p Period, err error) {
 		p.Months, p.Days, p.Time = p.Months+n*unit.Months, p.Days+n*unit.Days, p.Time+time.Duration(n)*unit.Time
 	}
 	if p.Forever() {
-		return p, errors.New("the period must not be zero, which would expire all history immediately")
+		return p, errors.New("the period must not be zero, because all history would expire immediately")
 	}
 	return p, nil
 }

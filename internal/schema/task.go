@@ -77,7 +77,7 @@ func ParsePeriod(text string) (time.Duration, error) {
 		}
 		n, err := strconv.ParseInt(m[1], 10, 64)
 		if err != nil || n > int64(200*365*24*time.Hour/units[m[2]]) {
-			return 0, fmt.Errorf("%q is too long", text)
+			return 0, fmt.Errorf("duration %q is too long", text)
 		}
 		out += time.Duration(n) * units[m[2]]
 		rest = strings.TrimSpace(rest[len(m[0]):])

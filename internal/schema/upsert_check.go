@@ -25,7 +25,7 @@ func CheckKey(old, next *Schema, renamed map[string]string) error {
 		changed = next.PrimaryKey[i] != name || was < 0 || is < 0 || old.Fields[was].Type.Kind() != next.Fields[is].Type.Kind()
 	}
 	if changed {
-		return errors.New("the primary key and its types cannot change, because existing rows were deduplicated by it; create a new table")
+		return errors.New("cannot change the primary key or the types of its columns, because existing rows were deduplicated by that key; create a new table")
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func ParseLimit(s string) (Level, error) {
 		return 0, fmt.Errorf("invalid simd level %q: it must be auto, off, avx2 or avx512", s)
 	}
 	if l > Highest() {
-		return 0, fmt.Errorf("simd is %q, but this build supports at most %s on %s", s, Highest(), Processor())
+		return 0, fmt.Errorf("simd level %q was requested, but this build supports at most %s on %s", s, Highest(), Processor())
 	}
 	return l, nil
 }

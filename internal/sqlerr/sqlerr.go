@@ -122,7 +122,7 @@ var ErrQuota = errors.New("too many queries")
 var ErrDisabled = errors.New("table is disabled")
 
 // ErrTenant is wrapped by the errors of queries for tables of another broker tenant.
-var ErrTenant = errors.New("it is served by other brokers")
+var ErrTenant = errors.New("this broker does not serve that tenant")
 
 func (e *Error) Error() string { return e.Message }
 

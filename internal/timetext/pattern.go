@@ -59,7 +59,7 @@ const maxPattern = 1000
 // combinations of letters that would conflict when parsing.
 func CompileFormat(pattern, zone string) (*Pattern, error) {
 	if len(pattern) > maxPattern {
-		return nil, fmt.Errorf("it is longer than %d bytes", maxPattern)
+		return nil, fmt.Errorf("the pattern is longer than %d bytes", maxPattern)
 	}
 	loc, err := LoadZone(zone)
 	if err != nil {
@@ -72,7 +72,7 @@ func CompileFormat(pattern, zone string) (*Pattern, error) {
 		}
 	}
 	if len(p.ops) == 0 {
-		return nil, fmt.Errorf("it is empty")
+		return nil, fmt.Errorf("the pattern is empty")
 	}
 	p.finish()
 	return p, nil

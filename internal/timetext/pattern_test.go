@@ -101,7 +101,7 @@ func TestCompilePatternErrors(t *testing.T) {
 			t.Errorf("%q: %v, want %s", pattern, err, want)
 		}
 	}
-	f("", "", `time pattern "": it is empty`)
+	f("", "", `time pattern "": the pattern is empty`)
 	f("yyyy-WW", "", `time pattern "yyyy-WW": letter 'W' is not supported`)
 	f("yyyy-MM-dd zzzz", "", `time pattern "yyyy-MM-dd zzzz": 4 consecutive 'z' letters are not supported`)
 	f("ww-dd", "", `time pattern "ww-dd": week-based and month-based pattern letters cannot be combined`)

@@ -60,7 +60,7 @@ func (v *verifier) readHead(ctx context.Context, key string) (*attestation.Head,
 		err = signed.Open(v.Keys, head)
 	}
 	if err == nil && attestation.HeadKey(head.Cluster, head.Commit) != key {
-		err = fmt.Errorf("%w: it belongs to commit %d of cluster %s", attestation.ErrBadSignature, head.Commit, head.Cluster)
+		err = fmt.Errorf("%w: the file name does not match its content, which is signed for commit %d of cluster %s", attestation.ErrBadSignature, head.Commit, head.Cluster)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", key, err)
@@ -80,7 +80,7 @@ func (v *verifier) checkSignatures(ctx context.Context) error {
 		case err != nil:
 			return err
 		case head.Commit > last:
-			return fmt.Errorf("%w: commit %d is missing, and commit %d was signed", ErrTruncated, last+1, head.Commit)
+			return fmt.Errorf("%w: commit %d is missing, although the chain was signed up to commit %d", ErrTruncated, last+1, head.Commit)
 		case !v.hasHash(head.Commit, head.Hash):
 			return v.locateForgery(ctx, head)
 		}
@@ -93,7 +93,7 @@ func (v *verifier) checkSignatures(ctx context.Context) error {
 		return nil
 	}
 	if !v.hasHash(r.Head, r.HeadHash) {
-		return &ForgeryError{First: 1, Last: r.Head, Reason: "the hash chain differs from the chain of cluster " + r.Cluster + " that issued the receipt"}
+		return &ForgeryError{First: 1, Last: r.Head, Reason: "the hash chain does not match that of cluster " + r.Cluster + ", which issued the receipt"}
 	}
 	v.report.Signed = max(v.report.Signed, r.Head)
 	return nil
@@ -144,7 +144,7 @@ func (v *verifier) checkMetadata(context.Context) error {
 	next := uint64(1)
 	for _, r := range v.st.CommitLog().RunsFrom(0) {
 		if r.First != next || r.Last < next || r.Last >= v.report.Commits {
-			return forged(next, "the summary of archived commits has the wrong range")
+			return forged(next, "the summary of archived commits covers the wrong range of commit numbers")
 		}
 		if err := checkRun(r, v.commits[r.First-1:r.Last]); err != nil {
 			return err
@@ -158,7 +158,7 @@ func (v *verifier) checkMetadata(context.Context) error {
 	for _, d := range recorded.ChangesTo(clusterstate.CoveredDefinitions(v.st, recorded)) {
 		switch commit := v.definedBy[d.Id]; {
 		case d.Dropped:
-			return forged(commit, "%s %q is missing, and no commit dropped it", d.Kind, d.Name)
+			return forged(commit, "%s %q is missing, but no commit dropped it", d.Kind, d.Name)
 		case commit > 0:
 			return forged(commit, "%s %q differs from what the commit recorded", d.Kind, d.Name)
 		case d.Kind != clusterstate.KindTable || len(v.st.Table(d.Id).Ancestors) > 0: // a new table is recorded with its first commit

@@ -59,13 +59,13 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 	case failed != nil && failed.Code == sqlerr.PastForgotten:
 		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: %s", ErrExpired, failed.Message))
 	case erased > 0:
-		return cmp.Or(v.checkSigned(erased), fmt.Errorf("%w: the result cannot be recomputed after the ERASE of commit %d", ErrErased, erased))
+		return cmp.Or(v.checkSigned(erased), fmt.Errorf("%w: the result cannot be recomputed because commit %d erased rows", ErrErased, erased))
 	case expired > 0: // HISTORY and open time ranges omit expired versions without an error
-		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: the result cannot be recomputed after the expiry of commit %d", ErrExpired, expired))
+		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: the result cannot be recomputed because commit %d removed expired history", ErrExpired, expired))
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrResultMismatch, err)
 	}
-	return fmt.Errorf("%w: its hash is %s instead of %s", ErrResultMismatch, again.Result.Hash(), r.ResultHash)
+	return fmt.Errorf("%w: the recomputed result has hash %s, expected %s", ErrResultMismatch, again.Result.Hash(), r.ResultHash)
 }
 
 // laterRemoval returns the last commit after the receipt that has a matching removal from one of the

@@ -81,7 +81,7 @@ func (t *tableCheck) checkBucketCount() error {
 	}
 	if def.Buckets() != clusterstate.Buckets(t.table) {
 		commit := t.definedBy[t.table.Id] // 0 before the table's first commit
-		return &ForgeryError{First: cmp.Or(commit, 1), Last: cmp.Or(commit, t.report.Commits), Reason: fmt.Sprintf("the number of buckets of table %q differs from the recorded one", t.table.Name)}
+		return &ForgeryError{First: cmp.Or(commit, 1), Last: cmp.Or(commit, t.report.Commits), Reason: fmt.Sprintf("the bucket count of table %q differs from what the commit recorded", t.table.Name)}
 	}
 	for number, tc := range t.ownCommits {
 		if b := schema.BucketOfSeq(tc.FirstSeq); b >= def.Buckets() {
@@ -102,7 +102,7 @@ func (t *tableCheck) checkPlacement() error {
 	}
 	for block := range t.st.TableBlocks(t.table.Id) {
 		if b := schema.BucketOfSeq(block.FirstSeq); b >= buckets || schema.Bucket(block.Bucket) != b {
-			return t.damaged(block.FirstSeq, block.Rows, errors.New("a block is in the wrong bucket"))
+			return t.damaged(block.FirstSeq, block.Rows, errors.New("a block of committed rows is stored in the wrong bucket"))
 		}
 	}
 	return nil
@@ -167,7 +167,7 @@ func (t *bucketCheck) checkBounds() error {
 		return forged(last, "the row count of table %q differs from what the commit recorded", t.table.Name)
 	}
 	if h := t.table.Horizon; h.GetCommit() != horizon.GetCommit() || h.GetHasValid() != horizon.GetHasValid() || h.GetValid() != horizon.GetValid() {
-		return forged(last, "the retention boundary of table %q differs from the recorded one", t.table.Name)
+		return forged(last, "the retention boundary of table %q differs from what the commit recorded", t.table.Name)
 	}
 	return nil
 }
@@ -232,7 +232,7 @@ func (t *bucketCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
 		return damaged(err)
 	}
 	if meta.FirstSeq != seg.FirstSeq || schema.BucketOfPartition(meta.Partition) != t.rows.Bucket {
-		return damaged(errors.New("the file starts at a different row or belongs to a different bucket"))
+		return damaged(errors.New("the file's first row number or bucket does not match the cluster state"))
 	}
 	local.Uri, t.sealed = "file://"+filepath.ToSlash(path), append(t.sealed, seg)
 	return nil
@@ -293,7 +293,7 @@ func (t *bucketCheck) addBlocks(ctx context.Context) error {
 			return seg.FirstSeq <= first && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || first < seg.FirstSeq+seg.Rows)
 		}
 		if first < end && !slices.ContainsFunc(t.unsealed, receives) {
-			return t.damaged(b.FirstSeq, b.Rows, errors.New("the segment of an unsealed block is missing"))
+			return t.damaged(b.FirstSeq, b.Rows, errors.New("a block of committed rows does not belong to any segment"))
 		}
 		rows, err := t.readBlock(ctx, t.packs, b)
 		if err != nil {

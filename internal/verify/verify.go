@@ -28,8 +28,8 @@ import (
 var (
 	ErrTruncated      = errors.New("the hash chain ends too early")
 	ErrUnsigned       = errors.New("commits are not signed")
-	ErrExpired        = errors.New("the data of the receipt has expired")
-	ErrErased         = errors.New("the data of the receipt has been erased")
+	ErrExpired        = errors.New("the data that the receipt covers has expired")
+	ErrErased         = errors.New("the data that the receipt covers has been erased")
 	ErrResultMismatch = errors.New("the result does not match the receipt")
 )
 
@@ -121,14 +121,14 @@ func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 
 func openReceipt(opt Options, signed *attestation.SignedReceipt) (*attestation.Receipt, error) {
 	if err := decodeStrictly(opt.Receipt, signed); err != nil {
-		return nil, fmt.Errorf("not the output of a RECEIPT statement: %w", err)
+		return nil, fmt.Errorf("the file is not the output of a RECEIPT statement: %w", err)
 	}
 	r := &attestation.Receipt{}
 	if err := signed.Open(opt.Keys, r); err != nil {
 		return nil, err
 	}
 	if signed.Result != nil && signed.Result.Hash() != r.ResultHash {
-		return nil, fmt.Errorf("%w: the rows in the file do not have the signed hash", ErrResultMismatch)
+		return nil, fmt.Errorf("%w: the rows in the file do not match the signed hash", ErrResultMismatch)
 	}
 	return r, nil
 }
@@ -157,7 +157,7 @@ func (v *verifier) readState(ctx context.Context) error {
 func (v *verifier) checkSigned(commit uint64) error {
 	switch signed := v.report.Signed; {
 	case signed == 0:
-		return fmt.Errorf("%w: the deep store has no signed head; the controllers need --signing-key", ErrUnsigned)
+		return fmt.Errorf("%w: the deep store has no signature for the hash chain; start the controllers with --signing-key", ErrUnsigned)
 	case commit > signed && !v.AllowUnsigned:
 		return fmt.Errorf("%w: no signature covers commits %d to %d; if the cluster is running, retry or pass --allow-unsigned", ErrUnsigned, signed+1, commit)
 	}
@@ -196,5 +196,5 @@ func (v *verifier) droppedError(table uint32) error {
 			}
 		}
 	}
-	return fmt.Errorf("table %d of the receipt does not exist", table)
+	return fmt.Errorf("the receipt refers to table %d, which does not exist", table)
 }

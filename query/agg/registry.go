@@ -322,10 +322,10 @@ func (s *Spec) Validate() error {
 	}
 	castTo, ok := def.bind(s.Args, s.Dialect)
 	if !ok || !slices.Equal(castTo, s.Args) {
-		return fmt.Errorf("agg: %s does not accept %v", s.Name, s.Args)
+		return fmt.Errorf("agg: %s does not accept arguments of types %v", s.Name, s.Args)
 	}
 	if s.Distinct && len(s.Args) == 0 {
-		return fmt.Errorf("agg: %s(DISTINCT) without an argument", s.Name)
+		return fmt.Errorf("agg: %s(DISTINCT) requires an argument", s.Name)
 	}
 	if def.params != nil {
 		if _, err := def.params(s, s.Params); err != nil {

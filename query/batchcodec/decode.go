@@ -161,7 +161,7 @@ func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 		v = v.Elems
 	}
 	if v.Kind() != schema.KindDecimal {
-		return fmt.Errorf("%w: a numeric digit buffer follows a column of non-numeric type %s", ErrMalformed, v.Type)
+		return fmt.Errorf("%w: unexpected numeric digit buffer after a column of non-numeric type %s", ErrMalformed, v.Type)
 	}
 	v.Data = digits.Data
 	return nil

@@ -75,7 +75,7 @@ func validity(v *column.Vector) *memory.Buffer {
 func rebase(v *column.Vector) ([]int32, error) {
 	first := v.Offsets[0]
 	if v.Offsets[v.N]-first > math.MaxInt32 {
-		return nil, fmt.Errorf("%w: a column has %d bytes or array elements", ErrTooLarge, v.Offsets[v.N]-first)
+		return nil, fmt.Errorf("%w: the size of a column (%d bytes or array elements) exceeds the limit", ErrTooLarge, v.Offsets[v.N]-first)
 	}
 	out := make([]int32, v.N+1)
 	for i, o := range v.Offsets[:v.N+1] {

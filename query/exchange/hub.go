@@ -103,7 +103,7 @@ func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*
 		return nil, ErrReceiverDone
 	}
 	if port < 0 || port >= len(s.Ports) {
-		return nil, sqlerr.New(sqlerr.InternalError, "port %d is out of range for a stage with %d ports", port, len(s.Ports))
+		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", port, len(s.Ports))
 	}
 	p := s.Ports[port]
 	return &Inlet{ctx: ctx, port: p, wake: context.AfterFunc(ctx, p.wake), from: from}, nil

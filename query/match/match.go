@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	errNotCondition = errors.New("expected a single predicate on the rows of the table")
-	errAllRows      = errors.New("the condition must not be true for every row")
+	errNotCondition = errors.New("the condition must be a single predicate on the table's columns")
+	errAllRows      = errors.New("a condition that is true for every row is not allowed")
 )
 
 // Condition is a predicate bound to a table's schema and a fixed value of now(). It is not safe for

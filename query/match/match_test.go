@@ -21,9 +21,9 @@ func TestCheck(t *testing.T) {
 	f("a IN (5, 6) OR a IS NULL -- both", "")
 	f("b = 5", `"b" does not exist`)
 	f("true", "true for every row")
-	f("a = 5) LIMIT (3", "expected a single predicate")
+	f("a = 5) LIMIT (3", "must be a single predicate")
 	f("a = 5) GROUP BY (a", "GROUP BY")
-	f("a = 5) UNION ALL SELECT a FROM t WHERE (a = 7", "expected a single predicate")
-	f("a = $1", "expected a single predicate")
-	f("a = 5); SELECT 1 FROM t WHERE (a = 1", "expected a single predicate")
+	f("a = 5) UNION ALL SELECT a FROM t WHERE (a = 7", "must be a single predicate")
+	f("a = $1", "must be a single predicate")
+	f("a = 5); SELECT 1 FROM t WHERE (a = 1", "must be a single predicate")
 }

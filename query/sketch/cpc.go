@@ -67,7 +67,7 @@ func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 	}
 	le := binary.LittleEndian
 	if len(b) < 8 || b[3] > MaxLgK || le.Uint16(b[6:]) != thetaSeedHash {
-		return nil, malformed(b, cpcKind+" with the default seed and an lgK of at most 18")
+		return nil, malformed(b, cpcKind+" (the seed must be the default, and lgK at most 18)")
 	}
 	lgK, coupons := int(b[3]), cpcCoupons(b)
 	listed := coupons

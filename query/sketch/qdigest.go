@@ -137,7 +137,7 @@ func (s *QDigest) Merge(b []byte) error {
 	}
 	be := binary.BigEndian
 	if len(b) < qdigestHead || len(b) != qdigestHead+qdigestNode*int(be.Uint32(b[40:])) || !(bigFloat(b) >= 0 && bigFloat(b) <= 1) || bigFloat(b[8:]) != 0 {
-		return malformed(b, "q-digest without decay")
+		return malformed(b, "q-digest (exponential decay is not supported)")
 	}
 	if s.total == 0 {
 		s.maxError = bigFloat(b)

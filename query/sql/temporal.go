@@ -105,7 +105,7 @@ func (s *source) parsePoints() error {
 		}
 		for at, e := range parsed[0].extensions { // of a subquery
 			if e.Kind == extJoin { // JoinOf would attribute it to the join around the table
-				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN in a point in time").At(at)
+				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN inside a point-in-time expression").At(at)
 			}
 			if s.inCommand(at) || s.inTableCopy(at) { // these evaluate their points without the side table
 				return sqlerr.Unsupported("temporal syntax in a subquery of this statement").At(at)
@@ -416,7 +416,7 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	if name := s.nameAt(toks, i+3); name == "" || name == "system_time" {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME or the name of that period").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME or the name of the table's valid-time period").At(toks[i].start)
 	}
 	c := &TimeClause{}
 	next, err := s.timeClause(toks, i+4, c, true)

@@ -22,7 +22,7 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	case len(leaf.Joins) > 0:
 		return nil, nil, errors.New("it joins tables")
 	case !leaf.Aggregate || leaf.Sample != nil || leaf.Temporal != nil:
-		return nil, nil, errors.New("it is not an aggregate query, uses TABLESAMPLE, or reads a temporal table")
+		return nil, nil, errors.New("it uses TABLESAMPLE, reads a temporal table, or is not an aggregate query")
 	}
 	r := rollup{ctx: ctx, leaf: leaf, table: leaf.Table}
 	r.filter(leaf.Filter)
@@ -125,7 +125,7 @@ func (r *rollup) key(e plan.Expr) {
 		f := &r.table.Schema.Fields[i]
 		switch {
 		case isTime(f.Type):
-			r.fail("it uses time column %s without truncating it with date_trunc in UTC", f.Name)
+			r.fail("time column %s must be truncated with date_trunc in UTC", f.Name)
 		case !schema.CanSplitStarTree(f.Type) || r.table.Config != nil && slices.Contains(r.table.Config.Indexing.NoDictionary, f.Name):
 			r.fail("it uses column %s, which has no dictionary", f.Name)
 		}

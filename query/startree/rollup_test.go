@@ -64,7 +64,7 @@ func TestRollup(t *testing.T) {
 		`-SELECT shop, min(pieces) FROM sales GROUP BY 1`,
 		`-SELECT count(*) FROM sales WHERE pieces = 3`)
 	f("SELECT shop, count(DISTINCT pieces) FILTER (WHERE \"Price\" > 1) FROM sales GROUP BY 1", `shop,Price: COUNT(DISTINCT pieces)`)
-	f("SELECT at, count(*) FROM sales GROUP BY 1", "without truncating it")
+	f("SELECT at, count(*) FROM sales GROUP BY 1", "must be truncated")
 	f("SELECT count(*) FROM sales", "no GROUP BY clause")
 	f("SELECT shop FROM sales", "is not an aggregate query")
 	f("SELECT shop, array_agg(pieces ORDER BY pieces) FROM sales GROUP BY 1", "")

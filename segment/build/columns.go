@@ -77,7 +77,7 @@ func (s *columnSource) column(i int) (*data, error) {
 	}
 	d := &a.data
 	if d.n != s.src.Rows() {
-		return nil, fmt.Errorf("build: column %q has %d of %d rows", p.field.Name, d.n, s.src.Rows())
+		return nil, fmt.Errorf("build: column %q has %d rows, expected %d", p.field.Name, d.n, s.src.Rows())
 	}
 	if a.dict != nil {
 		d.dict = a.dict.values

@@ -299,7 +299,7 @@ func (e *encodedColumn) raw(d *data, p *plan) error {
 	case schema.KindList:
 		return e.list(d, p)
 	default:
-		return fmt.Errorf("build: cannot store %v", d.typ)
+		return fmt.Errorf("build: cannot store values of type %v", d.typ)
 	}
 	return nil
 }

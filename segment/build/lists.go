@@ -26,11 +26,11 @@ func (p *plan) planList() error {
 	p.dict, p.noDict = false, true
 	switch {
 	case inverted:
-		return segment.Unsupportedf("an inverted index on column %q, which has no dictionary", f.Name)
+		return segment.Unsupportedf("column %q cannot have an inverted index because it has no dictionary", f.Name)
 	case p.sorted:
-		return segment.Unsupportedf("sorting by column %q, because it is an array (type %v)", f.Name, f.Type)
+		return segment.Unsupportedf("cannot sort by column %q because it is an array (type %v)", f.Name, f.Type)
 	case p.elements.dict && (p.elements.noDict || noDictKind(f.Type.Elem().Kind())):
-		return segment.Unsupportedf("a dictionary or inverted index on column %q of type %v, which is stored without a dictionary", f.Name, f.Type)
+		return segment.Unsupportedf("column %q of type %v cannot have a dictionary or an inverted index because it uses raw encoding", f.Name, f.Type)
 	}
 	return nil
 }

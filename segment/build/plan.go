@@ -154,9 +154,9 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 	case k == schema.KindInvalid:
 		return p, fmt.Errorf("build: column %q has no type", f.Name)
 	case p.noDict && p.inverted:
-		return p, segment.Unsupportedf("an inverted index on column %q, which has no dictionary", f.Name)
+		return p, segment.Unsupportedf("column %q cannot have an inverted index because it has no dictionary", f.Name)
 	case p.noDict && p.dict && k != schema.KindBool:
-		return p, segment.Unsupportedf("a dictionary for column %q of type %v, which is stored without a dictionary", f.Name, f.Type)
+		return p, segment.Unsupportedf("column %q of type %v cannot have a dictionary because it uses raw encoding", f.Name, f.Type)
 	}
 	if k == schema.KindBool {
 		p.noDict = false // booleans are always stored as one-bit dictionary ids

@@ -139,7 +139,7 @@ func (r *rollupSource) dimension(f *schema.Field) (*data, error) {
 			}
 		}
 	default:
-		return nil, segment.Unsupportedf("time rounding on column %q of type %v", f.Name, f.Type)
+		return nil, segment.Unsupportedf("cannot apply time rounding to column %q of type %v", f.Name, f.Type)
 	}
 	d.manyValues = false
 	d.normalise()

@@ -112,7 +112,7 @@ func (r *rollupSource) fold(d *data, how Aggregate) (*data, error) {
 			out.values.AppendNumeric(n)
 		}
 	default:
-		return nil, segment.Unsupportedf("rollup of a metric of type %v", d.typ)
+		return nil, segment.Unsupportedf("cannot roll up a metric of type %v", d.typ)
 	}
 	out.nulls = roaring.New()
 	for g := range r.first {

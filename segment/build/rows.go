@@ -139,7 +139,7 @@ func appendRows(dst, src *column.Vector) error {
 	case schema.KindList:
 		return appendListRows(dst, src)
 	default:
-		return fmt.Errorf("build: cannot store %v", src.Type)
+		return fmt.Errorf("build: cannot store values of type %v", src.Type)
 	}
 	dst.N += n
 	return nil

@@ -43,7 +43,7 @@ func starTreePlan(cfg Config) (*starTrees, error) {
 		return nil, nil
 	}
 	if cfg.StarTrees == nil {
-		return nil, segment.Unsupportedf("building star-trees when no aggregation compiler is configured")
+		return nil, segment.Unsupportedf("cannot build star-trees because no aggregation compiler is configured")
 	}
 	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, retained: map[uint32]*treeDimension{}, raw: map[uint32]bool{}}
 	for i := range t.configs {
@@ -160,7 +160,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 		}
 		k := b.trees.retained[id]
 		if k == nil {
-			return nil, segment.Unsupportedf("using column %q as a star-tree dimension", n)
+			return nil, segment.Unsupportedf("cannot use column %q as a star-tree dimension", n)
 		}
 		kept = append(kept, k)
 		dims = append(dims, startree.Dimension{IDs: k.ids, Nulls: k.nulls, Cardinality: k.card, NoStar: slices.Contains(c.SkipStar, n)})
@@ -281,7 +281,7 @@ func (b *builder) foldMetric(shape *startree.Shape, m segment.StarTreeMetric) ([
 func (b *builder) values(id uint32) (*column.Vector, error) {
 	i := slices.IndexFunc(b.plans, func(p plan) bool { return p.field.ID == id })
 	if i < 0 {
-		return nil, segment.Unsupportedf("aggregating column %d, which is not in the schema", id)
+		return nil, segment.Unsupportedf("a star-tree aggregates column %d, which is not in the schema", id)
 	}
 	f := b.plans[i].field
 	d, err := b.src.load(f)

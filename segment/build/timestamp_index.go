@@ -14,7 +14,7 @@ func (b *builder) timestampIndex(d *data, p *plan) error {
 	for _, g := range p.granularities {
 		id, ok := segment.TruncatedColumnID(p.field.ID, g)
 		if !ok {
-			return segment.Unsupportedf("a timestamp index on column %q, whose id %d is too large", p.field.Name, p.field.ID)
+			return segment.Unsupportedf("column %q cannot have a timestamp index because its id %d is too large", p.field.Name, p.field.ID)
 		}
 		f := schema.Field{ID: id, Name: segment.TruncatedColumnName(p.field.Name, g), Type: p.field.Type}
 		if err := b.add(d.truncate(g), &plan{field: &f, dict: true}); err != nil {

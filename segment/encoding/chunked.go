@@ -349,7 +349,7 @@ func chunkEnd(v *column.Vector, from, target int) (to, maxLen int, err error) {
 	for to = from; to < v.N && to-from < chunkMaxRows; to++ {
 		n := len(v.Bytes(to))
 		if n > maxChunkBytes-8 {
-			return 0, 0, segment.Unsupportedf("oversized value of %d bytes", n)
+			return 0, 0, segment.Unsupportedf("a value of %d bytes exceeds the maximum chunk size", n)
 		}
 		if to > from && size+n > target {
 			break

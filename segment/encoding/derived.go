@@ -54,7 +54,7 @@ func NewDerived(buf []byte, base IDs, baseCard, card int) (IDs, error) {
 	case width == 4:
 		return newDerived[uint32](body, base, baseCard, card)
 	}
-	return nil, segment.Corruptf("invalid table entry size of %d bytes", width)
+	return nil, segment.Corruptf("invalid entry size of %d bytes in a dictionary id mapping", width)
 }
 
 // Rebased binds a reader that NewDerived returned for a nil base to base. The lookup table is

@@ -31,7 +31,7 @@ func NewRuns(buf []byte, n, cardinality int) (*Runs, error) {
 	starts := View[uint32](buf)
 	for i := 1; i < len(starts); i++ {
 		if starts[i] <= starts[i-1] {
-			return nil, segment.Corruptf("run %d is not in ascending order", i)
+			return nil, segment.Corruptf("run %d of a sorted column is out of order", i)
 		}
 	}
 	if starts[0] != 0 || starts[cardinality] != uint32(n) {

@@ -126,7 +126,7 @@ func (s *Stripe) Buffer() ([]byte, error) {
 }
 
 func (s *Stripe) corrupt() error {
-	return segment.Corruptf("invalid stripe of rows %d to %d in encoding %d", s.From, s.To, s.Encoding)
+	return segment.Corruptf("could not decode the column stripe for rows %d to %d (encoding %d)", s.From, s.To, s.Encoding)
 }
 
 // entriesOf returns a copy of the stripe's part of a table that has an entry for each block;

@@ -265,7 +265,7 @@ func (c *Column) readExtension(r *reader, limit uint64) {
 		c.readChild(e, limit)
 	default:
 		if flags&extensionRequired != 0 && r.err == nil {
-			r.b, r.err = nil, segment.Unsupportedf("extension %d of column %q", typ, c.Meta.Name)
+			r.b, r.err = nil, segment.Unsupportedf("unknown required extension %d in column %q", typ, c.Meta.Name)
 		}
 		return
 	}
@@ -311,7 +311,7 @@ func (c *Column) SetIndexNames() {
 func (c *Column) Unsupported() error {
 	for i := range c.Buffers {
 		if b := &c.Buffers[i]; b.Required && !b.Role.known() {
-			return segment.Unsupportedf("buffer %v of column %q", b.Role, c.Meta.Name)
+			return segment.Unsupportedf("unknown required buffer %v in column %q", b.Role, c.Meta.Name)
 		}
 	}
 	if c.Child != nil {

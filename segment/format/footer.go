@@ -85,7 +85,7 @@ func (f *Footer) section(typ, flags uint16, content []byte, limit uint64) error 
 		f.readStarTrees(r, limit)
 	default:
 		if flags&sectionRequired != 0 {
-			return segment.Unsupportedf("required footer section %d", typ)
+			return segment.Unsupportedf("unknown required footer section %d", typ)
 		}
 		return nil
 	}

@@ -52,7 +52,7 @@ func CheckHeader(b []byte) error {
 		return segment.Corruptf("not a segment file")
 	}
 	if b[8] != Version {
-		return segment.Unsupportedf("format version %d, which this version of Alluvium cannot read", b[8])
+		return segment.Unsupportedf("format version %d cannot be read by this version of Alluvium", b[8])
 	}
 	for _, x := range b[9:HeaderBytes] {
 		if x != 0 {
@@ -101,7 +101,7 @@ func ReadTrailer(b []byte, fileLength uint64) (Trailer, error) {
 		return t, segment.Corruptf("trailer checksum mismatch")
 	}
 	if v := b[trailerVersion]; v != Version {
-		return t, segment.Unsupportedf("format version %d, which this version of Alluvium cannot read", v)
+		return t, segment.Unsupportedf("format version %d cannot be read by this version of Alluvium", v)
 	}
 	t.FooterOffset = binary.LittleEndian.Uint64(b)
 	t.FooterLength = binary.LittleEndian.Uint64(b[8:])

@@ -55,7 +55,7 @@ func (b *Buffer) Stripes(rows uint32) (head Stripe, stripes []Stripe, err error)
 		at += s.Length
 	}
 	if r.err != nil || !valid || at != b.Length || len(r.b) > 0 {
-		return head, nil, segment.Corruptf("column stripes do not add up to the size of their buffer")
+		return head, nil, segment.Corruptf("the total size of a column's stripes does not match its buffer size")
 	}
 	return head, stripes, nil
 }

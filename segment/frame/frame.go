@@ -52,7 +52,7 @@ func Next(data []byte, verify bool) (r *Reader, rest []byte, err error) {
 	case verify && crc32c.Sum(data[8:size]) != binary.LittleEndian.Uint32(data[4:]):
 		return nil, nil, segment.Corruptf("frame checksum mismatch")
 	case data[20] != version:
-		return nil, nil, segment.Unsupportedf("frame version %d", data[20])
+		return nil, nil, segment.Unsupportedf("unknown frame version %d", data[20])
 	}
 	return &Reader{dir: data[headBytes : headBytes+dir], body: data[headBytes+padded(dir) : size]}, data[size:], nil
 }
@@ -73,7 +73,7 @@ func (r *Reader) Err() error { return r.err }
 func (r *Reader) Uint() uint64 {
 	x, n := binary.Uvarint(r.dir)
 	if n <= 0 {
-		r.fail("a number is missing or malformed")
+		r.fail("missing or malformed integer in the frame directory")
 		return 0
 	}
 	r.dir = r.dir[n:]
@@ -84,7 +84,7 @@ func (r *Reader) Uint() uint64 {
 func (r *Reader) Int() int64 {
 	x, n := binary.Varint(r.dir)
 	if n <= 0 {
-		r.fail("a number is missing or malformed")
+		r.fail("missing or malformed integer in the frame directory")
 		return 0
 	}
 	r.dir = r.dir[n:]

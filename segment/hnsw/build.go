@@ -22,7 +22,7 @@ const freeElements, maxExpansion = 32 << 20, 8
 
 // ErrSparse is returned if so few documents have vectors that the index would be many times larger
 // than the column. Scanning such a column is cheap.
-var ErrSparse = errors.New("too few documents have vectors for an index")
+var ErrSparse = errors.New("cannot build a vector index because too few documents have vectors")
 
 // Builder builds a Graph incrementally. The same sequence of Add calls produces the same graph, and
 // the graph can be searched between calls.

@@ -86,7 +86,7 @@ func (g *Graph) openRows() error {
 			g.unindexed = append(g.unindexed, doc)
 		}
 		if twin := r[rowDuplicate]; twin != none && (twin <= doc || twin >= g.Docs()) {
-			return segment.Corruptf("vector index: document %d has invalid duplicate reference %d", doc, twin)
+			return segment.Corruptf("vector index: document %d has an invalid reference to duplicate document %d", doc, twin)
 		}
 		if r[rowUpper] == none {
 			continue

@@ -108,7 +108,7 @@ func (c *Column) openConst() error {
 	v := c.entry.Const
 	if v == nil {
 		if c.meta.Nulls != c.rows {
-			return segment.Corruptf("constant column without a value")
+			return segment.Corruptf("the value of a constant column is missing")
 		}
 		c.vals = nullValues{}
 		return nil

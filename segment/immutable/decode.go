@@ -75,7 +75,7 @@ func decodeIDs(dict *index.Dictionary, ids []uint32, dst *column.Vector, at int)
 	case schema.KindBytes:
 		return decodeBytes(values, ids, dst)
 	default:
-		return segment.Unsupportedf("dictionary of type %v", dst.Kind())
+		return segment.Unsupportedf("cannot decode a dictionary of type %v", dst.Kind())
 	}
 	return nil
 }

@@ -32,11 +32,11 @@ func (c *Column) baseOf(raw []byte, f *format.Footer, byID map[uint32]int) (int,
 	}
 	i, ok := byID[id]
 	if !ok || c.rows != f.Meta.NumDocs || c.meta.Nulls != 0 {
-		return 0, segment.Corruptf("ids are derived from invalid column %d", id)
+		return 0, segment.Corruptf("dictionary ids are derived from invalid column %d", id)
 	}
 	m := f.Columns[i].Meta
 	if m.Encoding != segment.EncodingDict && m.Encoding != segment.EncodingRLE || m.Nulls != 0 {
-		return 0, segment.Corruptf("ids are derived from column %q, which has no stored ids", m.Name)
+		return 0, segment.Corruptf("cannot derive dictionary ids from column %q because it contains NULLs or does not store its own ids", m.Name)
 	}
 	return i, nil
 }

@@ -104,7 +104,7 @@ func (r *Remote) NumDocs() uint32 { return r.footer.Meta.NumDocs }
 
 // Column implements segment.Segment. It always fails; use a View.
 func (r *Remote) Column(uint32) (segment.Column, error) {
-	return nil, errors.New("the columns of a remote segment can be read only by queries")
+	return nil, errors.New("cannot read the columns of a remote segment outside a query")
 }
 
 // Retain implements segment.Segment.

@@ -11,7 +11,7 @@ type shreddedValues struct{ documents segment.JSONReader }
 func (c *Column) openShredded() error {
 	// The footer validates the sub-columns of top-level columns only.
 	if c.seg.byID == nil || c.seg.Metadata().Column(c.meta.ID) != c.meta {
-		return segment.Corruptf("a nested column has sub-columns")
+		return segment.Corruptf("only a top-level column can have JSON sub-columns")
 	}
 	c.vals = shreddedValues{c.meta.JSON.Open(c.seg, nil)}
 	return nil

@@ -49,7 +49,7 @@ func (c *Column) openValuesOf(raw []byte) (err error) {
 	case schema.KindBytes:
 		c.vals, err = c.openChunked(raw)
 	default:
-		err = segment.Unsupportedf("encoding %d for type %v", c.meta.Encoding, c.meta.Type)
+		err = segment.Unsupportedf("cannot read encoding %d for type %v", c.meta.Encoding, c.meta.Type)
 	}
 	return err
 }

@@ -70,7 +70,7 @@ func OpenDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	v := &column.Vector{Type: t, N: n}
 	want, ok := dictionaryBytes(t.Kind(), n)
 	if !ok {
-		return nil, segment.Unsupportedf("dictionary of type %v", t.Kind())
+		return nil, segment.Unsupportedf("cannot read a dictionary of type %v", t.Kind())
 	}
 	if n < 1 || len(buf) < want || t.Kind() != schema.KindBytes && len(buf) != want {
 		return nil, segment.Corruptf("wrong buffer size for a dictionary of %d values: got %d bytes", n, len(buf))

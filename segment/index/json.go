@@ -70,7 +70,7 @@ func OpenJSON(buf []byte, docs uint32) (*JSON, error) {
 		return nil, err
 	}
 	if docs == 0 && x.total != 0 {
-		return nil, segment.Corruptf("an empty JSON index contains flattened documents")
+		return nil, segment.Corruptf("a JSON index has no rows, but its count of flattened documents is not zero")
 	}
 	if x.records, err = encoding.NewFOR[int64](s[6], int(docs)+1); err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func (x *JSON) Check() error {
 	all := make([]int64, x.docs+1)
 	x.records.Read(0, all)
 	if all[0] != 0 || all[x.docs] != int64(x.total) || !sort.SliceIsSorted(all, func(i, j int) bool { return all[i] < all[j] }) {
-		return segment.Corruptf("the flattened documents of a JSON index do not match its rows")
+		return segment.Corruptf("a JSON index has an invalid mapping from rows to flattened documents")
 	}
 	return x.posts.Check()
 }

@@ -84,7 +84,7 @@ func OpenRange(buf []byte, docs uint32, float bool) (*Range, error) {
 func (x *Range) checkBounds() error {
 	for i := range x.low {
 		if x.low[i] > x.high[i] || i > 0 && x.low[i] <= x.high[i-1] {
-			return segment.Corruptf("range index bucket %d is not in ascending order", i)
+			return segment.Corruptf("the bounds of range index bucket %d are out of order", i)
 		}
 	}
 	return nil
@@ -95,18 +95,18 @@ func (x *Range) checkDocs(docs uint32) error {
 	pos := uint32(0)
 	for i, end := range x.starts {
 		if end < pos || int(end) > len(x.docs) {
-			return segment.Corruptf("range index list %d is out of bounds", i)
+			return segment.Corruptf("posting list %d of a range index is out of bounds", i)
 		}
 		if !ascending(x.docs[pos:end]) {
-			return segment.Corruptf("range index list %d is not in ascending order", i)
+			return segment.Corruptf("posting list %d of a range index is not in ascending order", i)
 		}
 		if block := uint32((i - 1) / len(x.low)); end > pos && block*segment.BlockRows+uint32(x.docs[end-1]) >= docs {
-			return segment.Corruptf("range index list %d refers to an invalid document", i)
+			return segment.Corruptf("posting list %d of a range index refers to an invalid document", i)
 		}
 		pos = end
 	}
 	if x.starts[0] != 0 || int(pos) != len(x.docs) {
-		return segment.Corruptf("range index lists cover %d of %d documents", pos, len(x.docs))
+		return segment.Corruptf("the posting lists of a range index cover %d documents, expected %d", pos, len(x.docs))
 	}
 	return nil
 }

@@ -365,7 +365,7 @@ func (j *Journal) readBlock(m *vfs.Mapping, k int, fresh bool) (*mutable.Block, 
 		return nil, err
 	}
 	if r.Text() != j.key || r.Uint() != uint64(k) {
-		return nil, segment.Corruptf("block belongs to another segment")
+		return nil, segment.Corruptf("journal block belongs to another segment")
 	}
 	return mutable.ReadBlock(r, j.cfg.Table.Schema, owner, fresh)
 }

@@ -134,7 +134,7 @@ func (o *recovery) restore(seg *mutable.Segment, name string, block int) error {
 		o.blocks = append(o.blocks, b)
 	}
 	if len(o.blocks) < block {
-		return segment.Corruptf("an earlier block is damaged")
+		return segment.Corruptf("cannot recover rows that follow a damaged journal block")
 	}
 	return segment.Guard(func() error { return seg.Restore(o.blocks[:block], rows, at) })
 }
@@ -149,7 +149,7 @@ func (o *recovery) readRows(raw []byte, block int) (rows []*column.Batch, at mut
 			break
 		}
 		if r.Text() != o.j.key || r.Uint() != uint64(block) {
-			return nil, at, segment.Corruptf("rows belong to another segment")
+			return nil, at, segment.Corruptf("journaled rows belong to another segment")
 		}
 		next := readPosition(r, at)
 		note := r.Text()

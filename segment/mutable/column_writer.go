@@ -74,11 +74,11 @@ func newColumnWriter(f *schema.Field, st storage) (*columnWriter, error) {
 	noDictionary := st.noDictionary || f.Type.Elem().Kind() == schema.KindInterval
 	switch {
 	case st.inverted && noDictionary:
-		return nil, segment.Unsupportedf("an inverted index on a column that has no dictionary")
+		return nil, segment.Unsupportedf("the column cannot have an inverted index because it has no dictionary")
 	case st.dictionary && noDictionary && f.Type.Elem().Kind() != schema.KindBool:
-		return nil, segment.Unsupportedf("a dictionary for a column of type %s that is stored without a dictionary", f.Type)
+		return nil, segment.Unsupportedf("the column (type %s) cannot have a dictionary because it uses raw encoding", f.Type)
 	case st.sorted && kind == schema.KindList:
-		return nil, segment.Unsupportedf("sorting by a multi-value column")
+		return nil, segment.Unsupportedf("cannot sort by a multi-value column")
 	}
 	if st.codec != "" {
 		codec, err := encoding.ParseCodec(st.codec)
@@ -164,7 +164,7 @@ func (w *columnWriter) check(e *column.Encoded, rows int) error {
 	v := e.Values
 	switch {
 	case v == nil || e.N != rows || e.IDs == nil && v.N != rows || e.IDs != nil && len(e.IDs) != rows:
-		return fmt.Errorf("%w: a vector is missing or does not have %d rows", ErrBatch, rows)
+		return fmt.Errorf("%w: a column vector is missing or does not have the expected %d rows", ErrBatch, rows)
 	case v.Kind() != w.typ.Kind() || v.Const:
 		return fmt.Errorf("%w: a vector of %s values (constant: %t) cannot be stored in a column of type %s", ErrBatch, v.Kind(), v.Const, w.typ)
 	case v.Kind() == schema.KindList && v.Elems.Kind() != w.typ.Elem().Kind():

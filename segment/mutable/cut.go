@@ -9,7 +9,7 @@ import (
 )
 
 // ErrCut is returned by Cut for a position beyond the view.
-var ErrCut = errors.New("the position is outside the segment")
+var ErrCut = errors.New("the requested end position is outside the segment")
 
 // Cut returns a new segment that is the view truncated to an earlier position, with the
 // dictionaries, marks and rejected records that it had at that point. Closed blocks are shared.

@@ -127,7 +127,7 @@ func readPages(r *frame.Reader, rows int, fresh bool) (*pagedValues, error) {
 	p.last = r.Array()
 	v := &column.Vector{Offsets: p.offsets}
 	if checkOffsets(v, len(p.full)*pageBytes+len(p.last)) != rows || p.offsets[0] != 0 || len(p.last) >= pageBytes {
-		return nil, segment.Corruptf("invalid block of %d offsets and %d pages", len(p.offsets), len(p.full))
+		return nil, segment.Corruptf("the value offsets of a block do not match its data (%d offsets, %d pages)", len(p.offsets), len(p.full))
 	}
 	return p, r.Err()
 }

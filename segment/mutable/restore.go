@@ -90,7 +90,7 @@ func (w *columnWriter) restoreDictionary(p *part, fresh *column.Vector, scratch 
 		}
 	}
 	if w.dict.size() != p.known || p.ids != nil && int(p.hi) >= max(p.known, 1) {
-		return segment.Corruptf("block does not match its dictionary: highest id %d, %d dictionary values, expected %d values", p.hi, w.dict.size(), p.known)
+		return segment.Corruptf("block does not match its dictionary: the highest id is %d and the dictionary has %d values, expected %d", p.hi, w.dict.size(), p.known)
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func ReadBlock(r *frame.Reader, s *schema.Schema, file any, fresh bool) (*Block,
 	for i := range fields {
 		f := &fields[i]
 		if id := r.Uint(); uint32(id) != f.ID && r.Err() == nil {
-			return nil, segment.Corruptf("block has column %d instead of %d", id, f.ID)
+			return nil, segment.Corruptf("block has column id %d, expected %d", id, f.ID)
 		}
 		if n := r.Uint(); n > 0 {
 			v, err := readVector(r, f.Type)
@@ -179,7 +179,7 @@ func readValues(r *frame.Reader, t schema.Type, fresh bool) (values, error) {
 		return readPages(r, segment.BlockRows, fresh)
 	}
 	if v.N != segment.BlockRows {
-		return nil, segment.Corruptf("invalid block of %d rows", v.N)
+		return nil, segment.Corruptf("block has an invalid row count of %d", v.N)
 	}
 	switch t.Kind() {
 	case schema.KindFloat32:

@@ -76,7 +76,7 @@ func readVector(r *frame.Reader, t schema.Type) (*column.Vector, error) {
 		have = checkOffsets(v, v.Elems.N)
 	}
 	if r.Err() == nil && have != v.N {
-		return nil, segment.Corruptf("vector of type %s has %d of %d rows", t, have, v.N)
+		return nil, segment.Corruptf("vector of type %s has %d rows, expected %d", t, have, v.N)
 	}
 	return v, r.Err()
 }

@@ -80,7 +80,7 @@ func OpenNodes(raw []byte, dims []Reader, records uint32) (*Nodes, error) {
 		n := t.node(uint32(i))
 		switch {
 		case n.start >= n.end || n.end > records || n.total >= records:
-			return nil, segment.Corruptf("invalid records in star-tree node %d", i)
+			return nil, segment.Corruptf("star-tree node %d has an invalid record range", i)
 		case n.children == 0:
 			continue
 		case int(depth[i]) >= len(dims) || uint64(n.child)+uint64(n.children) > uint64(len(depth)) || n.child <= uint32(i):
@@ -105,19 +105,19 @@ func (t *Nodes) checkChildren(i uint32, n node, d *Reader) error {
 		k := t.node(n.child + c)
 		switch {
 		case int64(k.value) <= last || k.value > d.Cardinality && k.value != starValue:
-			return segment.Corruptf("invalid values below star-tree node %d", i)
+			return segment.Corruptf("the children of star-tree node %d have invalid dimension values", i)
 		case k.value == starValue:
 			if c == 0 {
-				return segment.Corruptf("star-tree node %d has only a star child", i)
+				return segment.Corruptf("star-tree node %d has a star node as its first child, expected a regular node", i)
 			}
 			continue
 		case k.start != at:
-			return segment.Corruptf("invalid records below star-tree node %d", i)
+			return segment.Corruptf("the children of star-tree node %d have invalid record ranges", i)
 		}
 		at, last = k.end, int64(k.value)
 	}
 	if at != n.end {
-		return segment.Corruptf("invalid records below star-tree node %d", i)
+		return segment.Corruptf("the children of star-tree node %d have invalid record ranges", i)
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func (r *resolver) extended(s *source) (*view, error) {
 			col := s.from.col
 			if x.Kind == ValidTo {
 				if s.to == nil {
-					return nil, fmt.Errorf("segment %s: the end times of its valid-time periods are not available", s.seg.Metadata().Name)
+					return nil, fmt.Errorf("segment %s: the valid-time end column is not available", s.seg.Metadata().Name)
 				}
 				col = s.to.col
 			}

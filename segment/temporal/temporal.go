@@ -29,7 +29,7 @@ const (
 // Errors of Resolve, checked with errors.Is.
 var (
 	// ErrPartitions is returned for rows of several partitions, which have no common order.
-	ErrPartitions = errors.New("rows of a bitemporal table span several partitions")
+	ErrPartitions = errors.New("cannot resolve row versions across several partitions of a bitemporal table")
 )
 
 // Columns holds the IDs of a table's temporal columns.

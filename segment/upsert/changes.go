@@ -96,7 +96,7 @@ func (m *Merger) keyChangeSource(row int, justDeleted priorRow) priorRow {
 		return justDeleted
 	}
 	c.rejected = append(c.rejected, Rejection{row, m.fields[o.Columns[0]].Name +
-		": the event omits this unchanged value and no stored row has it; set REPLICA IDENTITY FULL on the source table"})
+		": the event omits this unchanged value, and the table has no previous row to copy it from; set REPLICA IDENTITY FULL on the source table"})
 	return priorRow{}
 }
 

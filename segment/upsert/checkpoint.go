@@ -57,7 +57,7 @@ const (
 
 // ErrMoved is returned by Save if the state at the requested row can no longer be reconstructed. A
 // later row may succeed.
-var ErrMoved = errors.New("the state of the primary key index at this row is no longer available")
+var ErrMoved = errors.New("cannot checkpoint the primary key index because it has advanced too far past the requested row")
 
 // mark captures the state at a segment's first row that the undo log cannot reconstruct.
 type mark struct {
@@ -317,4 +317,4 @@ func SavedAt(r io.Reader) (end uint64, err error) {
 	return binary.LittleEndian.Uint64(data[24:]), nil
 }
 
-var errDamaged = errors.New("the key checkpoint is damaged or has an unsupported version")
+var errDamaged = errors.New("the primary key checkpoint is damaged or has an unsupported version")

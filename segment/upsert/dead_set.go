@@ -11,7 +11,7 @@ import (
 )
 
 // ErrSnapshotTooOld is returned when the undo log no longer reaches back to a read position.
-var ErrSnapshotTooOld = errors.New("row visibility at that snapshot is no longer available")
+var ErrSnapshotTooOld = errors.New("snapshot too old: its row visibility information is no longer available")
 
 // deadSet is a bitmap of the rows that are invisible as of the partition's latest row. Its undo log
 // records which row superseded each one, so a reader at an earlier position can reconstruct

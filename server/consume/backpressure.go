@@ -47,7 +47,7 @@ func (c *Consumer) withCPUSlot(b *ingest.RawBatch, f func() error) error {
 	return c.rt.WithCPUSlot(f)
 }
 
-var errMemory = errors.New("consuming segment memory is at its limit: waiting for segments to be sealed and built")
+var errMemory = errors.New("consuming segments have reached their memory limit: waiting for segments to be sealed and built")
 
 // waitForMemory pauses the consumer briefly above the hard limit, and reports whether it did. An
 // empty segment proceeds if no build is pending, because waiting would free nothing.
@@ -76,6 +76,6 @@ func (s *Service) SealLargest() {
 		}
 	}
 	if largest != nil && !largest.forced.Swap(true) {
-		s.env.Log.Warn("consuming segment memory is over its limit; sealing early", "bytes", s.segments.Memory.Held.Load(), "keys", s.segments.Memory.Keys.Load(), "limit", s.segments.Memory.Limit.Load(), "segment", largest.Name())
+		s.env.Log.Warn("consuming segments exceed their memory limit; sealing early", "bytes", s.segments.Memory.Held.Load(), "keys", s.segments.Memory.Keys.Load(), "limit", s.segments.Memory.Limit.Load(), "segment", largest.Name())
 	}
 }

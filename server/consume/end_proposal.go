@@ -106,7 +106,7 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 		return
 	}
 	c.env.Metrics.StepErrors.WithLabelValues(metrics.StepSeal).Inc()
-	c.env.Log.Warn("could not propose segment end", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+	c.env.Log.Warn("could not propose the segment's end offset to the controller", "table", c.table.Name, "segment", c.seg.Name, "err", err)
 	refused := errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrFenced)
 	if !refused {
 		c.env.Health.Set("controller", err.Error())

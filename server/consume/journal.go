@@ -72,7 +72,7 @@ func (c *Consumer) note() string {
 	c.mu.Unlock()
 	raw, err := json.Marshal(n)
 	if err != nil {
-		panic("server: could not encode journal note: " + err.Error()) // unreachable
+		panic("server: could not encode journal metadata: " + err.Error()) // unreachable
 	}
 	return string(raw)
 }
@@ -161,7 +161,7 @@ const journalHealth = "consuming rows on disk"
 func (s *Service) journalFailed(name string, err error) {
 	s.env.Metrics.StepErrors.WithLabelValues(metrics.StepPersist).Inc()
 	s.env.Health.Set(journalHealth, fmt.Sprintf("segment %s: %v", name, err))
-	s.env.Log.Warn("could not journal rows of consuming segment; they will be re-ingested after a restart", "segment", name, "err", err)
+	s.env.Log.Warn("could not write the rows of a consuming segment to its journal; they will be re-ingested after a restart", "segment", name, "err", err)
 }
 
 // hasJournal reports whether a segment has journal files.

@@ -54,7 +54,7 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 
 // resumeAfterGap ends the segment and starts the next one after a gap.
 func (c *Consumer) resumeAfterGap(ctx context.Context, l *offsetSkip) (done bool, err error) {
-	c.env.Log.Error("resuming after gap", "table", c.table.Name, "partition", c.seg.Partition,
+	c.env.Log.Error("resuming ingestion after an offset gap", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "missing", l.missing)
 	c.clearStopped()
 	return c.endWithSkip(ctx, l, "gap")
@@ -98,7 +98,7 @@ func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResum
 	switch request.From {
 	case pinotconf.ResumeLast:
 		if truncated {
-			return nil, errors.New("the stream ends before the last consumed record")
+			return nil, errors.New("the stream was truncated and now ends before the last consumed record")
 		}
 		return l, nil
 	case "smallest":
@@ -207,7 +207,7 @@ func (c *Consumer) gapKey() string {
 func (c *Consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	if c.resumeRequest() != nil {
 		return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing,
-			reason: "rows written with SQL were lost on all replicas and abandoned manually"})
+			reason: "rows written with SQL were lost on all replicas and skipped at an operator's request"})
 	}
 	if c.copyJournalFromPeer(ctx) {
 		return true, nil

@@ -133,7 +133,7 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 		err = s.env.FS.Rename(tmp, dir)
 	}
 	if err != nil {
-		s.env.Log.Warn("could not fetch expired stream rows from another replica", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+		s.env.Log.Warn("records have expired from the stream, and their rows could not be copied from another replica", "table", c.table.Name, "segment", c.seg.Name, "err", err)
 		s.env.FS.RemoveAll(tmp)
 		return false
 	}

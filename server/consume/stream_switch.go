@@ -52,11 +52,11 @@ func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) (d
 	start := e.Start
 	if last := c.lastSegmentOf(e.Is); last != nil {
 		if !c.switchTimer.Confirm(e.Is) {
-			return false, fmt.Errorf("%w; the table has consumed the reported stream before, and will switch back to it if the source keeps reporting it", e)
+			return false, fmt.Errorf("%w; the source now points to a stream that the table consumed earlier; ingestion will switch back to that stream if this persists", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}
-	c.env.Log.Error("switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
+	c.env.Log.Error("stream was replaced; switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
 		"was", e.Was, "is", e.Is, "read", c.src.FormatOffset(c.next), "start", c.src.FormatOffset(start))
 	return c.endWithSkip(ctx, &offsetSkip{from: c.next, to: start, missing: -1, reason: c.switchReason(e), newGeneration: true, stream: e.Is}, "new_stream")
 }

@@ -55,7 +55,7 @@ func (c *Consumer) reportLateRows() {
 	c.env.Metrics.LateRows.WithLabelValues(c.table.Name).Add(float64(late))
 	if !c.lateRows.logged {
 		c.lateRows.logged = true
-		c.env.Log.Warn("rows arrived with times before the time boundary; they are visible only in the REALTIME table",
+		c.env.Log.Warn("ingested rows are older than the hybrid table's time boundary; they are visible only in the REALTIME table",
 			"table", c.table.Name, "segment", c.seg.Name, "rows", late)
 	}
 }

@@ -37,7 +37,7 @@ func (e *MismatchError) Error() string {
 type MisplacedRowError struct{ Seq uint64 }
 
 func (e *MisplacedRowError) Error() string {
-	return fmt.Sprintf("a row of bucket %d is stored in another bucket", schema.BucketOfSeq(e.Seq))
+	return fmt.Sprintf("a row that belongs to bucket %d is stored in another bucket", schema.BucketOfSeq(e.Seq))
 }
 
 // RowVerifier compares the stored rows of one bucket of a temporal table with the digests in its
@@ -244,7 +244,7 @@ func (v *RowVerifier) checkAddedColumns(r rowRange) error {
 			}
 			for i := range values.N {
 				if !values.IsNull(i) {
-					return v.mismatch(r.commit, r.commit, fmt.Sprintf("have a value in column %q, which was added later", f.Name))
+					return v.mismatch(r.commit, r.commit, fmt.Sprintf("have a value in column %q, which did not exist when they were committed", f.Name))
 				}
 			}
 		}
@@ -254,7 +254,7 @@ func (v *RowVerifier) checkAddedColumns(r rowRange) error {
 
 // checkRemainders compares the incomplete commits with the latest removal, which may be nil.
 func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, end uint64) error {
-	const unrecorded, changed = "are incomplete, and no recorded removal accounts for that", "do not match the digest that their last removal recorded"
+	const unrecorded, changed = "are incomplete, and no recorded erasure or expiry explains the missing rows", "do not match the digest recorded by the last erasure or expiry"
 	var rest []byte
 	groups := removal.GetRemainders()
 	sums, group := make([][]byte, len(groups)), 0

@@ -114,7 +114,7 @@ func needsTotalOrder(c ingest.Change) string {
 	case c.Op == ingest.ChangeTruncate:
 		return "TRUNCATE is not supported for a stream with more than one partition"
 	case c.Op == ingest.ChangeInsert && len(c.Unchanged) > 0:
-		return "a key change that omits values is not supported for a stream with more than one partition" + replicaIdentityHint
+		return "an event that changes the primary key must include all column values when the stream has more than one partition" + replicaIdentityHint
 	}
 	return ""
 }

@@ -88,7 +88,7 @@ func (r *eventRules) validate(rows []column.Encoded, i int) string {
 	case op == schema.OpClose && r.from < 0:
 		return "CLOSE does not apply to tables without valid time: use DELETE instead"
 	case op == schema.OpClose && r.to >= 0:
-		return "CLOSE applies only to tables without a valid-time end column: use DELETE with a period instead"
+		return "CLOSE does not apply to tables with a valid-time end column: use DELETE with a period instead"
 	case op == schema.OpPut:
 		for _, col := range r.needed {
 			if rows[col].IDs == nil && rows[col].Values.IsNull(i) {

@@ -306,7 +306,7 @@ func (r *partitionReader) skipTo(to ingest.Offset, stream string, g *pb.Gap) err
 	next := r.position(to, "")
 	next.Stream = stream
 	g.FromOffset, g.FromText, g.ToOffset, g.ToText = r.at.Offset, r.at.OffsetText, next.Offset, next.OffsetText
-	r.f.env.Log.Error("resuming after gap", "table", r.f.table.Name, "partition", r.part.ID, "from", g.FromText, "to", g.ToText, "missing", g.Missing)
+	r.f.env.Log.Error("resuming ingestion after an offset gap", "table", r.f.table.Name, "partition", r.part.ID, "from", g.FromText, "to", g.ToText, "missing", g.Missing)
 	return r.send(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
 }
 

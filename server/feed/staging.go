@@ -40,7 +40,7 @@ func (f *feeder) store(list []*pb.StageBlockRequest) error {
 			return context.Cause(f.ctx)
 		}
 		f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
-		f.feed.status.recordError(errors.Join(fmt.Errorf("no replica of bucket %d accepts rows", list[0].Block.Bucket), err))
+		f.feed.status.recordError(errors.Join(fmt.Errorf("could not write rows to any replica of bucket %d", list[0].Block.Bucket), err))
 		retry.Sleep(f.ctx, wait.Next())
 	}
 }
@@ -155,7 +155,7 @@ func (f *feeder) checkStaged(list []*pb.WriteBlock) error {
 	for _, b := range list {
 		replicas := t.Bucket(schema.Bucket(b.Bucket)).Segment().GetReplicas()
 		if len(b.Data) == 0 && !slices.ContainsFunc(b.Servers, func(id string) bool { return slices.Contains(replicas, id) }) {
-			return fmt.Errorf("bucket %d moved before its rows were committed", b.Bucket)
+			return fmt.Errorf("bucket %d moved to other servers before its rows were committed", b.Bucket)
 		}
 	}
 	return nil

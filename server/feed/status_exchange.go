@@ -89,7 +89,7 @@ func (fd *Feed) exchangeWith(server string, own *pb.FeederStatus) error {
 		return err
 	}
 	if peer.Server != server {
-		return fmt.Errorf("server %s has taken over the address of %s", peer.Server, server)
+		return fmt.Errorf("reached server %s instead of server %s, whose address has been reused", peer.Server, server)
 	}
 	fd.leases.observe(peer)
 	return nil

@@ -30,8 +30,8 @@ func (s *Service) Recheck(ctx context.Context, seg *pb.Segment) error {
 // restartUnbuilt drops an unbuilt segment whose journal is unreadable. The reconcile loop then
 // restores it from the intact part of the journal and from the stream.
 func (s *Service) restartUnbuilt(name string, cause error) {
-	s.env.Log.Error("could not read the journal of an unbuilt segment; restarting its recovery", "segment", name, "err", cause)
-	s.env.StartTask("take up "+name, func(context.Context) error {
+	s.env.Log.Error("could not read the journal of a segment that is not built yet; restarting its recovery", "segment", name, "err", cause)
+	s.env.StartTask("reload "+name, func(context.Context) error {
 		s.segments.Remove(name)
 		s.consumers.StopConsumer(name)
 		return nil

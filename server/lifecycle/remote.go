@@ -77,7 +77,7 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 		return nil, fmt.Errorf("%s: %w", seg.Uri, err)
 	}
 	if m := r.Metadata(); seg.RowSum != 0 && m.RowSum != seg.RowSum {
-		err = segment.Corruptf("%s does not contain the committed rows", seg.Uri)
+		err = segment.Corruptf("the row checksum of %s does not match the committed rows", seg.Uri)
 	} else {
 		err = checkIdentity(m, seg)
 	}
@@ -137,7 +137,7 @@ func (s *Service) RemoteFailure(ctx context.Context, tableID uint32, err error) 
 	}
 	text := err.Error()
 	s.reads.of(tableID).failure.Store(&text)
-	const only = "The segment is in a tier that is read from the deep store, and servers have no other copy of it."
+	const only = "The segment is in a remote tier, so its only copy is in the deep store."
 	switch {
 	case errors.Is(err, segment.ErrCorrupt):
 		return sqlerr.New(sqlerr.DataCorrupted, "the deep store has a damaged object: %s", text).WithHint("%s", only+" Restore the object, or delete the segment.")

@@ -113,9 +113,9 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 func (c *scrubTarget) metadataError() error {
 	switch {
 	case c.missing:
-		return errors.New("it is missing")
+		return errors.New("the file is missing")
 	case uint64(c.size) != c.seg.Bytes:
-		return fmt.Errorf("it has %d bytes, expected %d", c.size, c.seg.Bytes)
+		return fmt.Errorf("the file has %d bytes, expected %d", c.size, c.seg.Bytes)
 	}
 	return nil
 }

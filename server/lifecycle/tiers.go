@@ -147,7 +147,7 @@ const diskReserve = 4 << 30
 func (s *Service) checkDiskSpace(seg *pb.Segment) error {
 	used, total := s.cfg.DiskBytes(s.env.DataDir)
 	if reserve := min(total/10, diskReserve); total > 0 && used+seg.Bytes+reserve > total {
-		return fmt.Errorf("not enough disk space to store the segment and keep %d MiB free, so the segment is read from the deep store: add servers or disk space, or give the table an S3 tier", reserve>>20)
+		return fmt.Errorf("not enough disk space for the segment (%d MiB must stay free), so it is read from the deep store instead; add servers or disk space, or give the table an S3 tier", reserve>>20)
 	}
 	return nil
 }

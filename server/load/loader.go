@@ -46,7 +46,7 @@ func run(ctx context.Context, opt Options, inputs []file.Input, emit func(contex
 		return Summary{}, err
 	}
 	if opt.Name != "" && len(inputs) != 1 {
-		return Summary{}, fmt.Errorf("load: %d inputs given for the single segment %s", len(inputs), opt.Name)
+		return Summary{}, fmt.Errorf("load: got %d inputs, but exactly one is required to build segment %s", len(inputs), opt.Name)
 	}
 	if opt.FS == nil {
 		opt.FS = vfs.OS
@@ -435,7 +435,7 @@ func (t *rowLoader) full(l *partitionWriter) (bool, error) {
 		return l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= segmentMemory, nil
 	}
 	if l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= namedMemory {
-		return false, fmt.Errorf("too many rows for the single segment %s (memory limit %d MiB): use alluvium ingest to split the input into several segments", t.name(l), namedMemory>>20)
+		return false, fmt.Errorf("too many rows to fit in segment %s (memory limit %d MiB): use alluvium ingest to split the input into several segments", t.name(l), namedMemory>>20)
 	}
 	return false, nil
 }

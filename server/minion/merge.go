@@ -154,7 +154,7 @@ func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
 	late = make([]*roaring.Bitmap, len(w.Unit.Replaces))
 	for i, seg := range w.Unit.Replaces {
 		if late[i], err = clusterstate.UnionOfDead(seg.Dead); err != nil {
-			return nil, fmt.Errorf("segment %s: could not decode the bitmap of its late rows: %w", seg.Name, err)
+			return nil, fmt.Errorf("segment %s: could not decode the bitmap of its out-of-order rows: %w", seg.Name, err)
 		}
 	}
 	return late, nil

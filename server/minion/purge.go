@@ -71,7 +71,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 		return err
 	}
 	if err := upsert.Purged(rule, segs, late, gone); err != nil {
-		return fmt.Errorf("could not find the other rows of the purged keys: %w", err)
+		return fmt.Errorf("could not look up the other versions of the purged rows: %w", err)
 	}
 	var purged uint64
 	for _, docs := range gone {

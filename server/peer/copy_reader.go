@@ -17,7 +17,7 @@ const RowsFile = "rows"
 const ReplicaLag = 500 * time.Millisecond
 
 // ErrFewerRows is returned when a probed replica lacks rows.
-var ErrFewerRows = errors.New("its copy has fewer rows")
+var ErrFewerRows = errors.New("the other server's copy of the segment has too few rows")
 
 // RequireRows reads a probe response and returns ErrFewerRows if the replica is consuming and has
 // fewer than rows. Serving status does not prove this, because a server may have lost its disk.

@@ -137,7 +137,7 @@ func (p *Pool) FetchJournal(ctx context.Context, seg *pb.Segment, dir string) er
 			name, err := r.Next()
 			switch {
 			case errors.Is(err, io.EOF) && n == 0:
-				return errors.New("it has no rows")
+				return errors.New("the other server sent no rows for the segment")
 			case errors.Is(err, io.EOF):
 				return p.env.FS.SyncDir(dir)
 			case err != nil:

@@ -40,7 +40,7 @@ func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) er
 	}
 	late, err := clusterstate.UnionOfDead(sets)
 	if err != nil {
-		return fmt.Errorf("late rows of segment %s: %w", seg.Metadata().Name, err)
+		return fmt.Errorf("could not decode the bitmap of out-of-order rows in segment %s: %w", seg.Metadata().Name, err)
 	}
 	return x.IndexRowsExcept(seg, at, late)
 }
@@ -55,7 +55,7 @@ func (k *Partition) reconcileLateRows(t *clusterview.Table) {
 		x := k.Index()
 		rows := x.Late(first, lateRowsPerCommit)
 		if err := k.recordLateRows(ctx, rows); err != nil {
-			return fmt.Errorf("could not record late rows: %w", err)
+			return fmt.Errorf("could not record which rows arrived out of order: %w", err)
 		}
 		if x.UntrackLate(rows); len(rows) < lateRowsPerCommit {
 			k.lateRowsDue.Store(time.Now().Add(lateRowsInterval).UnixMicro())

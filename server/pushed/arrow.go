@@ -39,7 +39,7 @@ func (b *batcher) addArrow(body []byte) error {
 			return nil
 		}
 		if budget -= len(text); budget < 0 {
-			return invalidBody("the Arrow IPC stream expands to too much data; split it")
+			return invalidBody("the Arrow IPC stream expands to too much data when decoded; split it into smaller requests")
 		}
 		b.types = &rows.types
 		if err := b.add(bytes.Clone(text), line); err != nil {

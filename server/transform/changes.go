@@ -159,13 +159,13 @@ func (r *changeRules) unchangedColumns(p *pipeline, read []int) (columns []int, 
 		omitted[i] = p.levels[0].read[at]
 	}
 	if p.filter != nil && p.filter.availability(omitted) != available {
-		return nil, "the filter depends on an unchanged value that the event omits" + hint
+		return nil, "cannot evaluate the filter because the change event omits an unchanged value that the filter needs" + hint
 	}
 	for col, c := range p.columns {
 		switch a := c.availability(omitted); {
 		case a == available:
 		case a == unknown:
-			return nil, c.name + ": the column is computed from an unchanged value that the event omits" + hint
+			return nil, c.name + ": the column is computed from an unchanged value that is missing from the change event" + hint
 		case slices.Contains(r.key, col), !r.merges && !r.partial: // in a partial upsert, NULL keeps the value
 			return nil, c.name + ": the event omits this unchanged value" + hint
 		default:

@@ -50,7 +50,7 @@ func TestOmittedValues(t *testing.T) {
 		t.Errorf("%d rows, changes %v, rejected %v", out.Rows.N, out.Changes, out.Rejected)
 	}
 	expect(t, changeTable(t, "id:INT! x:INT", transforms("x", "length(body) + n"), upsert), omittedBody, "refused: x: the column is computed from")
-	expect(t, changeTable(t, "id:INT!", filter("body = 'x'"), upsert), omittedBody, "refused: the filter depends on")
+	expect(t, changeTable(t, "id:INT!", filter("body = 'x'"), upsert), omittedBody, "refused: cannot evaluate the filter")
 	tab = changeTable(t, "id:INT! body:STRING", "", upsert)
 	tab.Config.Stream.Writable = true
 	expect(t, tab, omittedBody, "refused: body: the event omits")

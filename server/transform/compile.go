@@ -177,7 +177,7 @@ func (c *compiler) field(name string) *schema.Field {
 // typeRule binds an expression after its dependencies.
 func (c *compiler) typeRule(r *rule) {
 	if r.typing {
-		c.fail(r.describe(), errors.New("it has a circular dependency on itself"))
+		c.fail(r.describe(), errors.New("the expression has a circular dependency on itself"))
 	}
 	if r.typing || r.types != nil {
 		return
@@ -340,7 +340,7 @@ func (c *compiler) raw(name string) *value {
 // emit compiles a rule. Non-NULL values of own take precedence over the rule's result.
 func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 	if r.emitted {
-		c.fail(r.describe(), errors.New("it has a circular dependency through an unnested array"))
+		c.fail(r.describe(), errors.New("the expression has a circular dependency through an unnested array"))
 		return &value{}
 	}
 	r.emitted = true

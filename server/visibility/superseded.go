@@ -64,7 +64,7 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 		case !m.Consuming && pkindex.ReplacedByPurge(s.env.View.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
 			return nil, &segstore.MissingError{Segments: []string{m.Name}}
 		case errors.Is(err, upsert.ErrSnapshotTooOld):
-			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: row visibility for table %q at that snapshot is no longer available", t.Name)
+			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: its row visibility information for table %q is no longer available", t.Name)
 		case errors.Is(err, upsert.ErrClosed):
 			return nil, k.NotReadyError(f.Segments)
 		case err != nil:

@@ -227,7 +227,7 @@ func (r *temporalRead) resolveAsOfJoin() (*plan.Leaf, error) {
 }
 
 // errNoLookup stops lookUp when one bucket cannot use it, because all buckets must run the same leaf.
-var errNoLookup = errors.New("the as-of join must resolve all versions")
+var errNoLookup = errors.New("cannot use key lookups for this as-of join")
 
 // lookUp is resolveAsOfJoin for join i.
 func (r *temporalRead) lookUp(i int, keys []*column.Vector, x asOfJoin) (*plan.Leaf, error) {

@@ -144,7 +144,7 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 		case errors.Is(err, ErrBlockLost):
 			return nil, r.lostRange(ctx, b)
 		case err != nil:
-			return nil, fmt.Errorf("rows %d to %d of a committed write: %w", b.FirstSeq, b.FirstSeq+b.Rows, err)
+			return nil, fmt.Errorf("could not read rows %d to %d of a committed write: %w", b.FirstSeq, b.FirstSeq+b.Rows, err)
 		}
 	}
 	r.w.store.Blocks.Committed(b.Id)

@@ -49,7 +49,7 @@ func TestAggregatedMetricsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for column, want := range map[string]string{"price": "", "prise": `column "prise" does not exist`, "city": "not one of metricFieldSpecs"} {
+	for column, want := range map[string]string{"price": "", "prise": `column "prise" does not exist`, "city": "must be listed in metricFieldSpecs"} {
 		err := Validate(&schema.TableConfig{Tasks: map[string]schema.TaskConfig{schema.TaskMerge: {column + ".aggregationType": "max"}}}, s)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", column, err, want)

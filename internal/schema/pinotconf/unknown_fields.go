@@ -20,7 +20,7 @@ func (v *validator) unknownFields(cfg *schema.TableConfig) {
 		case f.Type != schema.JSONB && f.Type != schema.JSON:
 			v.fail("column %q must have the type jsonb or json to store unknown fields", f.Name)
 		case cfg.ReadsChanges():
-			v.fail("column %q: unknown fields of change events cannot be stored", f.Name)
+			v.fail("column %q: storing unknown fields is not supported for change events", f.Name)
 		}
 	}
 	const path = "ingestionConfig.autoColumnLimit"
@@ -29,10 +29,10 @@ func (v *validator) unknownFields(cfg *schema.TableConfig) {
 	case cfg.AutoColumns < 0 || cfg.AutoColumns > maxAutoColumns:
 		v.fail("%s: must be between 0 and %d", path, maxAutoColumns)
 	case first < 0:
-		v.fail("%s: requires a column that stores unknown fields until they become columns (option unknown_fields)", path)
+		v.fail("%s: requires a column that stores unknown fields; name one with the option unknown_fields", path)
 	case cfg.Source() != schema.SourceStream:
 		v.fail("%s: requires a table that is populated only from a stream", path)
 	case slices.ContainsFunc(cfg.Ingestion.Privacy, func(p schema.Protection) bool { return p.Treatment != "" }):
-		v.fail("%s: cannot be combined with privacy treatments, which would not cover the new columns", path)
+		v.fail("%s: cannot be combined with privacy treatments, because automatically added columns would not be protected", path)
 	}
 }

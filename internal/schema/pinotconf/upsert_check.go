@@ -52,7 +52,7 @@ func (v *validator) comparisonColumn(path, column string, needed bool) {
 		return
 	}
 	if t := v.schema.Fields[i].Type; !schema.Comparable(t) {
-		v.fail("%s: %q of type %s is not supported; use a number of up to 64 bits or a time type", path, column, schema.DataTypeName(t))
+		v.fail("%s: column %q of type %s cannot be a comparison column; use a numeric type of up to 64 bits or a time type", path, column, schema.DataTypeName(t))
 	}
 }
 

@@ -71,7 +71,7 @@ func (v *validator) buckets(cfg *schema.TableConfig) {
 	case cfg.Buckets > schema.MaxBuckets:
 		v.fail("buckets: must be at most %d", schema.MaxBuckets)
 	case cfg.Buckets > 1 && cfg.Source() == schema.SourceStream:
-		v.fail("buckets: applies only to tables that accept SQL writes; this table is divided by the partitions of its stream")
+		v.fail("buckets: applies only to tables that accept SQL writes; this table uses the partitions of its stream instead")
 	}
 }
 
@@ -183,7 +183,7 @@ func (v *validator) timeColumn(cfg *schema.TableConfig) {
 	}
 	f := &v.schema.Fields[i]
 	if f.Role != schema.DateTime {
-		v.fail("%s: %q is not one of dateTimeFieldSpecs", path, f.Name)
+		v.fail("%s: column %q must be listed in dateTimeFieldSpecs", path, f.Name)
 	}
 }
 
@@ -199,7 +199,7 @@ func (v *validator) tasks(all map[string]schema.TaskConfig) {
 			path := fmt.Sprintf("task.taskTypeConfigsMap.%s.%s", kind, key)
 			v.columns(path, []string{column})
 			if i := v.schema.Index(column); i >= 0 && v.schema.Fields[i].Role != schema.Metric {
-				v.fail("%s: %q is not one of metricFieldSpecs", path, column)
+				v.fail("%s: column %q must be listed in metricFieldSpecs", path, column)
 			}
 		}
 	}

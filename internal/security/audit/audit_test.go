@@ -72,7 +72,7 @@ func TestVerifier(t *testing.T) {
 	f("entry 2 was modified", l[0], bytes.Replace(l[1], []byte(`"b"`), []byte(`"x"`), 1))
 	f("entry 3 does not contain the hash of", l[0], other[1], l[2])
 	f("followed by an unexpected entry", l[0], l[1], other[1])
-	f("not a valid entry", l[0], l[1][:40])
+	f("could not parse a line", l[0], l[1][:40])
 }
 
 func FuzzLines(f *testing.F) {

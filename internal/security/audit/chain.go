@@ -165,7 +165,7 @@ func parseLine(text []byte) (*Line, error) {
 	text = bytes.TrimSpace(text[max(bytes.Index(text, []byte(seqField)), 0):])
 	l := &Line{}
 	if err := json.Unmarshal(text, l); err != nil {
-		return nil, fmt.Errorf("a line is not a valid entry: %w", err)
+		return nil, fmt.Errorf("could not parse a line as an audit log entry: %w", err)
 	}
 	hashed, ok := bytes.CutSuffix(text, []byte(hashField+l.Hash+`"}`))
 	if sum := sha256.Sum256(hashed); !ok || hex.EncodeToString(sum[:]) != l.Hash {

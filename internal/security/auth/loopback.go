@@ -61,7 +61,7 @@ func RequireOwnHost(next http.Handler) http.Handler {
 func SameSite(next http.Handler) http.Handler {
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		writeError(w, http.StatusForbidden, "the request comes from another site")
+		writeError(w, http.StatusForbidden, "requests from another site are not allowed")
 	}))
 	guarded := protection.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -69,7 +69,7 @@ func SameSite(next http.Handler) http.Handler {
 		if reads && r.URL.RawQuery != "" && !strings.HasPrefix(r.URL.Path, "/ui/") && r.URL.Query().Has("sql") {
 			asked := *r
 			if asked.Method = http.MethodPost; protection.Check(&asked) != nil {
-				writeError(w, http.StatusForbidden, "the request comes from another site")
+				writeError(w, http.StatusForbidden, "requests from another site are not allowed")
 				return
 			}
 		}

@@ -243,7 +243,7 @@ func (f *writeOnceFile) Size() (int64, error) { return f.w.size, nil }
 // ReadAt implements vfs.File.
 func (f *writeOnceFile) ReadAt(p []byte, off int64) (int, error) {
 	if !errors.Is(f.w.err, errFinished) {
-		return 0, errors.New("cannot read an encrypted file before it is finished")
+		return 0, errors.New("cannot read an encrypted file that is still being written")
 	}
 	return chunkCipher{f.w.aead, f.w.size}.readAt(f.File, p, off)
 }

@@ -29,7 +29,7 @@ type LogCipher struct {
 const maxMessages = 1 << 24
 
 // errNoKey is returned when a nil LogCipher is given ciphertext.
-var errNoKey = fmt.Errorf("%w: it is encrypted, and this process has no --cluster-key", vfs.ErrLocked)
+var errNoKey = fmt.Errorf("%w: the data is encrypted, but this process was started without --cluster-key", vfs.ErrLocked)
 
 // NewLogCipher returns a LogCipher, or nil if ring is nil.
 func NewLogCipher(ctx context.Context, ring *keyring.Ring) (*LogCipher, error) {

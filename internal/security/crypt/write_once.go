@@ -98,7 +98,7 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	case n == len(p):
 		return nil
 	case errors.Is(err, io.EOF):
-		return corruptf("file ends after %d bytes", off+int64(n))
+		return corruptf("unexpected end of encrypted file after %d bytes", off+int64(n))
 	default:
 		return err
 	}

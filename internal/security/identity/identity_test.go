@@ -70,7 +70,7 @@ func TestTokens(t *testing.T) {
 	f(claimSet{"org.tenant": []any{"b", 7}}, "map[tenant:7,b]")
 	f(claimSet{"org.tenant": []string{"a,b", "c"}}, "contains a comma")
 	f(claimSet{"org.tenant": 1<<53 + 1}, "map[] true")
-	f(claimSet{"preferred_username": nil}, "no claim preferred_username")
+	f(claimSet{"preferred_username": nil}, "missing the claim preferred_username")
 	f(claimSet{"preferred_username": "a\nb"}, "usable user name")
 	f(claimSet{"aud": []string{"x", "api"}}, "oidc:ann")
 	f(claimSet{"aud": "another program"}, "not meant for this cluster")

@@ -204,9 +204,9 @@ func (o *OIDC) principal(c claims) (*auth.Principal, error) {
 	name, _ := c.find(o.cfg.UserClaim).(string)
 	switch {
 	case name == "":
-		return nil, auth.Rejectf("the token has no claim %s", o.cfg.UserClaim)
+		return nil, auth.Rejectf("the token is missing the claim %s", o.cfg.UserClaim)
 	case o.cfg.UserClaim == "email" && slices.Contains(c.values("email_verified"), "false"):
-		return nil, auth.Rejectf("the identity provider has not verified the address %q", name)
+		return nil, auth.Rejectf("the identity provider has not verified the email address %q", name)
 	}
 	groups := c.values(o.cfg.GroupsClaim)
 	return o.cfg.principal(oidcPrefix, name, func(g string) bool { return slices.Contains(groups, g) }, c.values)
@@ -265,7 +265,7 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 		return nil, err
 	}
 	if nonce, _ := all["nonce"].(string); !auth.SecretEqual(nonce, f.Nonce) {
-		return nil, auth.Rejectf("the token was issued for a different login")
+		return nil, auth.Rejectf("the token was issued for a different login attempt (nonce mismatch)")
 	}
 	return o.principal(all)
 }

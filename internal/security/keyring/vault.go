@@ -58,7 +58,7 @@ func (*vault) checkID(id string) error {
 	parts := strings.Split(id, "/")
 	for _, part := range parts {
 		if len(parts) < 2 || !plainName.MatchString(part) {
-			return errors.New("a Vault key must be a transit engine mount and a name, as in transit/orders")
+			return errors.New("a Vault key must have the form <transit mount>/<name>, such as transit/orders")
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@ func CheckStates(name string, types []schema.Type, groups []uint32, n int, state
 		}
 	}
 	if groups != nil && len(groups) < n {
-		return fmt.Errorf("%w: got %d group numbers for %d states", ErrCorruptState, len(groups), n)
+		return fmt.Errorf("%w: got only %d group numbers for %d states", ErrCorruptState, len(groups), n)
 	}
 	return nil
 }
@@ -46,7 +46,7 @@ func ReadHeader(b []byte, id ID) ([]byte, error) {
 		return nil, fmt.Errorf("%w: the header is truncated to %d bytes", ErrCorruptState, len(b))
 	}
 	if got := ID(binary.LittleEndian.Uint16(b)); got != id {
-		return nil, fmt.Errorf("%w: it belongs to aggregate %d, expected %d", ErrCorruptState, got, id)
+		return nil, fmt.Errorf("%w: the state has aggregate function id %d, expected %d", ErrCorruptState, got, id)
 	}
 	if b[2] != stateVersion {
 		return nil, fmt.Errorf("%w: unknown version %d", ErrCorruptState, b[2])

@@ -38,7 +38,7 @@ func unionOf(c *fn.Call, i int) error {
 			return err
 		}
 		if parts[k] = *g; g.Geography != parts[0].Geography {
-			return sqlerr.New(sqlerr.InvalidParameter, "cannot compute the union of geometries and geographies")
+			return sqlerr.New(sqlerr.InvalidParameter, "cannot mix geometry and geography values in a union")
 		}
 	}
 	if len(parts) == 0 {

@@ -70,5 +70,5 @@ func commitText(pick func(author, message string) string) func(*fn.Call, int) er
 
 func historyExpiredError(message string, args ...any) error {
 	return sqlerr.New(sqlerr.PastForgotten, message, args...).
-		WithHint("The join reads the temporal table as of a time taken from each row of the other table. Use WHERE to exclude rows whose time is before the retained history.")
+		WithHint("Each row of the joined table supplies its own AS OF time. Use WHERE to exclude rows whose time is older than the retained history.")
 }

@@ -21,7 +21,7 @@ func (w *encoder) exchange(f *plan.Fragment, version uint32) {
 	w.bool(f.Send != nil)
 	if s := f.Send; s != nil {
 		if version < structuredKeyFragment && slices.ContainsFunc(s.Keys, hasStructuredType) {
-			w.err = olderThan(structuredKeyFragment, "exchanges by jsonb or record keys")
+			w.err = olderThan(structuredKeyFragment, "exchanges partitioned by jsonb or record keys")
 		}
 		w.uvarint(uint64(s.Port))
 		w.exprs(s.Keys)
@@ -63,7 +63,7 @@ func (d *decoder) exchange(f *plan.Fragment) {
 		s.To = append(s.To, plan.Receiver{Instance: d.string(), Stage: d.string()})
 	}
 	if f.Send = s; len(s.To) == 0 {
-		d.fail("output has no receivers")
+		d.fail("the fragment's output has no receivers")
 	}
 	s.Split = d.split(s)
 }

@@ -25,7 +25,7 @@ const (
 const maxNodeDepth = 500
 
 func olderThan(version uint32, what string) error {
-	return fmt.Errorf("%w: %s require version %d or later", ErrFragment, what, version)
+	return fmt.Errorf("%w: %s require fragment version %d or later", ErrFragment, what, version)
 }
 
 // node appends an operator of a stage: its tag, its inputs, and then its fields. Column names are

@@ -171,7 +171,7 @@ func (s *SetFunctions) replace(old, now plan.Expr) {
 func (s *SetFunctions) checkSets() error {
 	for _, t := range s.Body.Targets {
 		if hasInnerSet(t.Expr) {
-			return sqlerr.Unsupported("a set-returning function nested in an expression alongside other set-returning functions")
+			return sqlerr.Unsupported("combining a nested set-returning function with other set-returning functions")
 		}
 	}
 	return nil

@@ -79,7 +79,7 @@ func setCTEColumns(d *logical.CTEDef, q *logical.Query, c *pg.CommonTableExpr) e
 func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *pg.SelectStmt, sc *scoping.Scope) error {
 	loc := int(c.Location)
 	if slices.ContainsFunc(sel.WithClause.GetCtes(), func(n *pg.Node) bool { return n.GetCommonTableExpr().Ctename == def.Name }) {
-		return sqlerr.Unsupported("a nested WITH query that has the name of the enclosing recursive query").At(loc)
+		return sqlerr.Unsupported("reusing the name of a recursive query in a nested WITH clause").At(loc)
 	}
 	if sel.Op != pg.SetOperation_SETOP_UNION {
 		return sqlerr.New(codeInvalidRecursion, "recursive query %q does not have the form non-recursive-term UNION [ALL] recursive-term", def.Name).At(loc)

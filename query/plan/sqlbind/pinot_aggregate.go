@@ -190,7 +190,7 @@ func (x *exprBinder) mode(f *pg.FuncCall) (plan.Expr, error) {
 		case "MAX":
 			order.SortbyDir = pg.SortByDir_SORTBY_DESC
 		default:
-			return nil, sqlerr.Unsupported("mode with a second argument other than 'MIN' or 'MAX'").At(sql.NodeLoc(f.Args[1]))
+			return nil, sqlerr.Unsupported("calling mode() with a second argument other than 'MIN' or 'MAX'").At(sql.NodeLoc(f.Args[1]))
 		}
 	}
 	c := sqltree.CallOf(f, "mode")
@@ -208,7 +208,7 @@ func distinctArg(f *pg.FuncCall) (bool, error) {
 			return text == "true" || f.AggDistinct, nil
 		}
 	}
-	return false, sqlerr.New(sqlerr.InvalidParameter, "the third argument must be true or false").At(sql.NodeLoc(f.Args[2]))
+	return false, sqlerr.New(sqlerr.InvalidParameter, "the third argument of listAgg or arrayAgg must be true or false").At(sql.NodeLoc(f.Args[2]))
 }
 
 // listAgg is LISTAGG(x, separator [, distinct]), also WITHIN GROUP.

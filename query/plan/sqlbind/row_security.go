@@ -221,7 +221,7 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 	// Only a plain policy is guaranteed to run in the leaf's filter before predicates that can
 	// fail.
 	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.leaks.PlainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
-		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: because %s has policies, a token's row filter can only compare columns with constants", rel.Table.Qualifier())
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: table %s has row-level security policies, so a token's row filter can only compare columns with constants", rel.Table.Qualifier())
 	}
 	return plan.FoldLogic(append(all, own...), false), nil
 }

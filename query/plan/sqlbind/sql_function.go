@@ -48,7 +48,7 @@ func (x *exprBinder) functionArgs(list []*plan.Function, f *pg.FuncCall) (*plan.
 	}
 	fun, args := typecheck.PickFunction(list, given, names)
 	if fun == nil {
-		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist for the given %d arguments", name, len(given)).At(loc)
+		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist with these %d arguments", name, len(given)).At(loc)
 		return nil, nil, e.WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
 	}
 	for i := range args {

@@ -56,7 +56,7 @@ func (x *exprBinder) asOuterValues(fields []plan.Expr, loc int) ([]plan.Expr, er
 	out := make([]plan.Expr, len(fields))
 	for i, f := range fields {
 		if plan.Contains(f, immovable) || logical.HasVolatile(f) {
-			return nil, sqlerr.Unsupported("a volatile, set-returning, grouping or window function in a row that is compared with a subquery").At(loc)
+			return nil, sqlerr.Unsupported("using a volatile, set-returning, grouping or window function in a row comparison with a subquery").At(loc)
 		}
 		out[i] = plan.Rewrite(f, func(e plan.Expr) plan.Expr {
 			if a, ok := e.(*logical.AggExpr); ok {

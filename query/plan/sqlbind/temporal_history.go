@@ -118,7 +118,7 @@ func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall,
 	case function == "diff":
 		return view.Diff(b.stmt.DiffOf(f), sc)
 	case len(f.Args) != 1 || b.stmt.Shadowed(f):
-		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY of a view accepts only the name of the view")
+		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY of a view does not accept additional arguments or WITH SHADOWED")
 	}
 	b.uncacheable = true // the plan depends on the current horizons
 	return view.History(b.Ctx)
@@ -137,10 +137,10 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, 
 		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
 	}
 	if d.Key != nil {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "DIFF accepts KEY only for a view")
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "the KEY clause of DIFF is allowed only for a view")
 	}
 	if d.ValidFromKind != sql.PointTime || d.ValidToKind != sql.PointTime {
-		return nil, sqlerr.Unsupported("TAG or VERSION as the valid time in DIFF of a table")
+		return nil, sqlerr.Unsupported("using TAG or VERSION as a VALID_TIME bound in DIFF of a table")
 	}
 	if d.Keys != "" {
 		if err := b.checkKeysPredicate(d.Keys, t.Temporal().Key, sql.Table(space, name, ""), sc); err != nil {

@@ -19,9 +19,9 @@ func PerRowClause(table *plan.Relation, system, valid *plan.TimeClause) (*plan.T
 	case logical.VariesByRow(valid):
 		what = "a column reference in FOR VALID_TIME"
 	case table.Table.Model() != schema.ModelTemporal:
-		what = "a column reference in FOR SYSTEM_TIME on a relation that is not a temporal table"
+		what = "a column reference in FOR SYSTEM_TIME on a view or non-temporal table"
 	case system.Kind != sql.TimeAsOf || system.To.Expr != nil:
-		what = "a column reference in a range of system time"
+		what = "a column reference in a FOR SYSTEM_TIME range"
 	case system.From.Kind == sql.PointTag:
 		what = "a tag name that varies by row"
 	default:

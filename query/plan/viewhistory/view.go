@@ -43,7 +43,7 @@ func Inspect(bind scoping.BindFunc, name *pg.RangeVar) (*View, error) {
 		}
 	}
 	if len(v.tables) == 0 {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "view %q does not read a temporal table", name.Relname)
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "view %q has no history because it does not read a temporal table", name.Relname)
 	}
 	for i, c := range q.VisibleCols() {
 		v.columns = append(v.columns, c.Name)

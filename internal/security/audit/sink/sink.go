@@ -83,7 +83,7 @@ func (t Target) Open(ctx context.Context, cluster string, o Options) (Sink, erro
 		return objects{store, cluster}, err
 	case "kafka":
 		if o.Kafka == nil {
-			return nil, fmt.Errorf("this controller cannot write to Kafka")
+			return nil, fmt.Errorf("this controller does not support Kafka as an audit log sink")
 		}
 		properties := map[string]string{"stream.kafka.broker.list": t.u.Host}
 		for name, values := range t.u.Query() {

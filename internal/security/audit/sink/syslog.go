@@ -59,7 +59,7 @@ func (s syslog) Send(ctx context.Context, _ uint64, lines [][]byte) error {
 		return err
 	}
 	if _, err := io.Copy(io.Discard, conn); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // TLS closed without close_notify
-		return fmt.Errorf("the receiver did not read all entries: %w", err)
+		return fmt.Errorf("the syslog server did not read all audit log entries: %w", err)
 	}
 	return nil
 }

@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-
 	pg "github.com/sqlc-dev/oliphant"
-
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -108,7 +106,7 @@ func (s *source) parsePoints() error {
 			if e.Kind == extJoin {
 				// JoinOf finds join keywords by position, and would attribute this one to the join
 				// that contains the table.
-				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN in a point in time").At(at)
+				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN inside a point-in-time expression").At(at)
 			}
 			if s.inCommand(at) || s.inTableCopy(at) {
 				// Commands and COPY evaluate time expressions without the side table, so they would
@@ -424,7 +422,7 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	if name := s.nameAt(toks, i+3); name == "" || name == "system_time" {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME or the name of that period").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME or the name of the table's valid-time period").At(toks[i].start)
 	}
 	c := &TimeClause{}
 	next, err := s.timeClause(toks, i+4, c, true)

@@ -28,8 +28,9 @@ import (
 const (
 	// callTimeout bounds a call whose context has no deadline.
 	callTimeout = 15 * time.Second
-	// watchGrace is added to WatchEvent.WithinMillis before a watch counts as dead. Their sum must
-	// stay below the three seconds that a query waits for a lagging server, or reads fail when all
+	// watchGrace is how long a watch may stay silent beyond the interval that the controller
+	// promised in WatchEvent.WithinMillis before it counts as dead. The sum of both must stay below
+	// the three seconds that a query waits for a lagging server. Otherwise reads fail when all
 	// replicas watch a controller that has become unreachable.
 	watchGrace = 1250 * time.Millisecond
 	// attemptTimeout bounds one attempt at one controller.
@@ -46,7 +47,7 @@ const (
 type Client struct {
 	addrs   []string
 	conns   []*grpc.ClientConn
-	current atomic.Uint32 // index modulo len(conns)
+	current atomic.Uint32 // counts failovers; calls go to conns[current%len(conns)]
 	working atomic.Uint32 // the highest value of current at which a call has succeeded
 }
 
@@ -346,8 +347,9 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		}
 		return FromStatus(err)
 	}
-	// The first event has no deadline, because a healthy controller may have to catch up first. A
-	// frozen controller is recognized by calls that have failed over and succeeded elsewhere.
+	// The first event has no deadline, because a healthy controller may have to catch up first. To
+	// detect a hung controller in the meantime, abandon the watch as soon as the client's other
+	// calls have failed over and succeeded at another controller.
 	safego.Daemon(&wg, func() {
 		for retry.Sleep(ctx, watchGrace) && !started.Load() {
 			if c.failedOverFrom(n) {

@@ -30,8 +30,8 @@ type AllOptions struct {
 	Page string
 	// Commit identifies the source of the binary under test.
 	Commit string
-	// Suites limits the run to the named suites, and keeps the results of the others if the last
-	// run measured the same binary. Empty means all suites.
+	// Suites limits the run to the named suites. Empty means all suites. The saved results of the
+	// remaining suites are kept if they were measured with the same binary.
 	Suites []string
 	// Kafka is the address of a broker; empty starts an in-memory one.
 	Kafka string
@@ -65,7 +65,8 @@ func All(ctx context.Context, log io.Writer, o AllOptions) error {
 			return err
 		}
 	}
-	// Report a missing page or marker before any time is spent.
+	// Fail early if the results page or one of its section markers is missing, instead of after a
+	// long benchmark run.
 	if _, err := results.UpdatedPage(o.Page); err != nil {
 		return err
 	}

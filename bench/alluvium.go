@@ -97,7 +97,8 @@ func (a *alluvium) rows(ctx context.Context, q *query) ([][]*string, error) {
 	return fetchText(ctx, a.conn, q.check())
 }
 
-// fetchText runs a query by the simple protocol, whose values are text.
+// fetchText runs a query with the simple query protocol and returns its values in text format, with
+// nil for NULL.
 func fetchText(ctx context.Context, conn *pgx.Conn, sql string) ([][]*string, error) {
 	res, err := conn.PgConn().Exec(ctx, sql).ReadAll()
 	if err != nil {

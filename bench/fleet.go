@@ -162,7 +162,7 @@ func (f *fleet) close() error {
 	var errs []error
 	for _, cmd := range append(f.servers, f.others...) {
 		cmd.Process.Signal(syscall.SIGKILL)
-		cmd.Wait() // only reports the kill
+		cmd.Wait() // the error would only say that the process was killed
 	}
 	for _, s := range f.cgroups {
 		errs = append(errs, s.Close())

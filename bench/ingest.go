@@ -20,7 +20,8 @@ import (
 type IngestOptions struct {
 	Rows       int
 	Partitions int
-	// Kafka is the address of a broker; "" starts kfake in a process of its own.
+	// Kafka is the address of a Kafka broker. If it is empty, an in-memory broker (kfake) is
+	// started in a separate process.
 	Kafka string
 }
 

@@ -59,7 +59,7 @@ func (s *store) insertRows(ctx context.Context, w io.Writer, o InsertOptions) er
 			return err
 		}
 		defer conns[i].Close(ctx)
-		if err := insertOne(ctx, conns[i], i); err != nil { // prepares the statement
+		if err := insertOne(ctx, conns[i], i); err != nil { // warm-up, which prepares the statement
 			return err
 		}
 	}

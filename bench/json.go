@@ -23,7 +23,8 @@ import (
 type JSONOptions struct {
 	// Rows is the number of documents, and Runs the number of timed runs per query.
 	Rows, Runs int
-	// Python, Peers and Scratch are as in Options.
+	// Python and Peers locate the interpreter and the scripts that run the competing engines.
+	// Scratch is the directory for temporary files.
 	Python, Peers, Scratch string
 	// CPU reports the CPU time of queries instead of their median latency.
 	CPU bool

@@ -32,7 +32,7 @@ func startLatencyProxy(endpoint string) (*latencyProxy, error) {
 	d := &latencyProxy{addr: l.Addr().String()}
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host // keep the signed Host header
+			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host // leave the Host header unchanged, because the S3 signature covers it
 		},
 		ModifyResponse: func(r *http.Response) error {
 			if r.Request.Method == http.MethodGet {

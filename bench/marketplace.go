@@ -160,7 +160,9 @@ func (m *marketplaceBench) run(ctx context.Context, s *store, conn *pgx.Conn) (t
 			return paced(ctx, end, func(due time.Time) error {
 				args := []any{due.UTC().Add(-m.Window), string(appendAddress(nil))}
 				_, err := conn.Exec(ctx, q.sql, args[:strings.Count(q.sql, "$")]...)
-				took[i] = append(took[i], report.Millis(time.Since(due))) // avoids coordinated omission
+				// Measure from the scheduled start rather than the actual start, so that a stall
+				// counts against every query that it delays (no coordinated omission).
+				took[i] = append(took[i], report.Millis(time.Since(due)))
 				return err
 			})
 		})

@@ -138,7 +138,8 @@ func peerType(t schema.Type) string {
 	return "text"
 }
 
-// sqlFor returns the query, or its totally ordered form, in the peer's dialect.
+// sqlFor returns the SQL of q in the competing engine's dialect. If check is true, it returns the
+// variant with a deterministic row order.
 func (p *peer) sqlFor(q *query, check bool) string {
 	switch {
 	case p.kind.module == "chdb" && q.ClickHouse != "":

@@ -25,7 +25,7 @@ type postgres struct {
 	o    *TemporalOptions
 	bin  string // directory of the binaries
 	dir  string
-	as   []string // command prefix that drops root
+	as   []string // command prefix that switches from root to the postgres user
 	conn *pgx.Conn
 }
 
@@ -107,7 +107,8 @@ func (p *postgres) close() {
 	os.RemoveAll(p.dir)
 }
 
-// begin regenerates the commits in COPY text format and creates the table. It is not timed.
+// begin writes the generated price history to files in COPY text format, one per commit, and
+// creates the table. It is not timed.
 func (p *postgres) begin(ctx context.Context) error {
 	h := &history{o: p.o, r: 1}
 	for c := 1; c <= h.commits(); c++ {

@@ -1,6 +1,7 @@
 // Package bench measures Alluvium from the outside: it starts alluvium processes, feeds them from a
-// stream, queries them over the network and reports the results as Markdown. Peer databases are
-// measured in the same run on the same data. cmd/alluvium-bench is its command line.
+// stream, queries them over the network and reports the results as Markdown. Competing engines such
+// as DuckDB and ClickHouse, called peers, are measured in the same run on the same data.
+// cmd/alluvium-bench is its command line.
 package bench
 
 import (

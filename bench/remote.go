@@ -27,7 +27,8 @@ type RemoteOptions struct {
 	Latency           time.Duration
 	// Length is how long each engine repeats each query, cold and then warm.
 	Length time.Duration
-	// Python and Peers are as in Options.
+	// Python and Peers locate the interpreter and the scripts that run the competing engines, as in
+	// Options.
 	Python, Peers string
 }
 
@@ -58,7 +59,7 @@ func (q *remoteQuery) from(day, days int) *query {
 // remoteEngine is an engine that reads S3.
 type remoteEngine struct {
 	engine
-	// dropCaches clears all cached data except footers.
+	// dropCaches clears all data that the engine has cached, except the footers of the files.
 	dropCaches func() error
 }
 

@@ -79,8 +79,9 @@ func (t *table) queries(w io.Writer) {
 	t.geomeans(w, means)
 }
 
-// geomeans writes the last table row. means holds one entry per peer, followed by Alluvium's time,
-// the best time, the time ratio and the CPU time ratio.
+// geomeans writes the last table row, which has the geometric means. means holds one entry per
+// competing engine, followed by Alluvium's time, the best competitor's time, the time ratio and the
+// CPU time ratio.
 func (t *table) geomeans(w io.Writer, means []report.Geomean) {
 	n := len(means) - 4
 	fmt.Fprintf(w, "| **geometric mean** | **%s** | | | |", report.Number(means[n].Value(), means[n].N > 0))
@@ -91,7 +92,8 @@ func (t *table) geomeans(w io.Writer, means []report.Geomean) {
 		report.Number(means[n+3].Value(), means[n+3].N > 0))
 }
 
-// cpuRatio returns Alluvium's CPU time for a query relative to the lowest CPU time of any peer.
+// cpuRatio returns Alluvium's CPU time for a query relative to the lowest CPU time of any competing
+// engine.
 func (t *table) cpuRatio(query string) (float64, bool) {
 	least := math.Inf(1)
 	var ours float64

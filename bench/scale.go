@@ -265,7 +265,8 @@ func (p *pauseWatch) run(ctx context.Context, f *fleet) error {
 	return nil
 }
 
-// ballastFiles is the number of files per gigabyte.
+// ballastFiles is the number of files per gigabyte of filler data, which gives a rebalance
+// something to move.
 const ballastFiles = 4
 
 // addBallast loads a quarter of a gigabyte of incompressible data.

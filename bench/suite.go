@@ -25,7 +25,8 @@ type Options struct {
 	// Rounds is the number of passes over the queries, and Runs the number of timed runs per query
 	// and pass.
 	Rounds, Runs int
-	// Budget, if positive, reduces Runs for slow queries: a round stops after about this long.
+	// Budget, if positive, reduces Runs for slow queries: in each round, a query is repeated only
+	// for about this long.
 	Budget time.Duration
 	// Python is an interpreter that has the packages of the competing engines. Peers is the
 	// directory of the scripts that run these engines.
@@ -37,7 +38,8 @@ type Options struct {
 	// Cache is the directory for datasets and results. Scratch holds temporary files; empty means
 	// the system default.
 	Cache, Scratch string
-	// ReusePeers reuses the peers' measurements from the last run on the same data.
+	// ReusePeers reuses the measurements of the competing engines from the last run on the same
+	// data.
 	ReusePeers bool
 	// Answers is an optional output file for DuckDB's results, which tests use as golden data.
 	Answers string
@@ -54,7 +56,8 @@ type suite struct {
 	Variants []variant
 	// Unsupported names the competing engines that cannot run the suite.
 	Unsupported []string
-	// Inexact names the peers whose differing results are reported but do not fail the run.
+	// Inexact names the competing engines whose results may differ from DuckDB's. Such differences
+	// are reported but do not fail the run.
 	Inexact []string
 	// Remark optionally returns an extra line for the report.
 	Remark func(*scorecard.Result) string
@@ -113,7 +116,7 @@ type runner struct {
 	data    []*dataset
 	self    *alluvium
 	engines []engine
-	// reused holds the peers' measurements from an earlier run.
+	// reused holds the measurements of the competing engines from an earlier run.
 	reused []scorecard.EngineResult
 	// answers holds Alluvium's results by query name.
 	answers map[string]answer.Rows
@@ -151,7 +154,7 @@ func (r *runner) path() string {
 	return filepath.Join(r.opts.Cache, "results", fmt.Sprintf("%s-%d.json", r.suite.Name, r.result.Rows))
 }
 
-// reuse loads the peers' last measurements if ReusePeers is set.
+// reuse loads the last measurements of the competing engines if ReusePeers is set.
 func (r *runner) reuse(context.Context) error {
 	if !r.opts.ReusePeers {
 		return nil
@@ -188,7 +191,7 @@ func (r *runner) save() error {
 	return os.WriteFile(r.path(), raw, 0o644)
 }
 
-// startPeers starts the selected peers that are installed.
+// startPeers starts the selected competing engines, and skips any that are not installed.
 func (r *runner) startPeers(ctx context.Context) error {
 	if r.opts.ReusePeers {
 		return nil
@@ -399,7 +402,8 @@ func (r *runner) variant(ctx context.Context, v *variant) error {
 	return nil
 }
 
-// sameAnswer compares a variant's result with the result of the main measurement.
+// sameAnswer checks that a query returns the same rows under an alternative configuration as in the
+// main measurement.
 func (r *runner) sameAnswer(ctx context.Context, self *alluvium, q *query) error {
 	if r.failed(self.name(), q.Name) {
 		return nil

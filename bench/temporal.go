@@ -19,14 +19,17 @@ import (
 
 // TemporalOptions configures Temporal.
 type TemporalOptions struct {
-	// Periods is the number of periods per instrument, with one commit per period. Ten commits of
-	// corrections add another 10% of rows, followed by one small commit.
+	// Instruments is the number of financial instruments with a price history. Periods is the
+	// number of valid-time periods per instrument; each period is written in one commit. Ten
+	// commits of retroactive corrections then add another 10% of rows, followed by one small
+	// commit.
 	Instruments, Periods int
 	Runs                 int // timed executions per query
 	// Commits is the number of commits up to which measureCommitGrowth grows a table's history; 0
 	// skips that measurement.
 	Commits int
-	// Python and Peers are as in Options.
+	// Python and Peers locate the interpreter and the scripts that run the competing engines, as in
+	// Options.
 	Python, Peers string
 	// Only names the competing engines to measure; empty means all.
 	Only []string
@@ -52,7 +55,8 @@ type temporalEngine interface {
 const temporalQueryBudget = 20 * time.Second
 
 // Temporal measures writes, retroactive corrections and as-of queries on a bitemporal table. The
-// peers store an event table, and resolve versions at query time.
+// competing engines store a plain table of change events, and work out the valid version of a row
+// at query time.
 func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 	dir, err := os.MkdirTemp(o.Scratch, "temporal-")
 	if err != nil {
@@ -96,8 +100,10 @@ type temporalRun struct {
 
 // temporalStats holds an engine's write rates, and the wall and CPU milliseconds of each query.
 type temporalStats struct {
-	name               string
-	periods, corrected [2]float64 // rows per wall second and per CPU second
+	name string
+	// periods and corrected are the write rates of the initial load and of the corrections, each in
+	// rows per wall second and per CPU second.
+	periods, corrected [2]float64
 	bytes              int64
 	took, cpu          []float64
 }

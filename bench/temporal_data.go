@@ -39,8 +39,8 @@ var eventFields, probeFields = func() (ev, probes *schema.Schema) {
 	return ev, probes
 }()
 
-// history generates the commits: one per period for all instruments, then corrections of past
-// periods.
+// history generates the commits of a price history: one commit per valid-time period with the
+// prices of all instruments, followed by commits that correct past periods.
 type history struct {
 	o   *TemporalOptions
 	r   data.Rand

@@ -49,7 +49,8 @@ func (h alluviumHistory) write(ctx context.Context, file string) error {
 	return err
 }
 
-// settle seals the consuming segments.
+// settle loads the probe rows of the as-of joins, seals the price table's consuming segments, and
+// returns the table's size in bytes.
 func (h alluviumHistory) settle(ctx context.Context, rows int, probes string) (int64, error) {
 	if _, err := h.conn.Exec(ctx, "CREATE TABLE probes (id int, instrument int, day date, known_at int)"); err != nil {
 		return 0, err

@@ -9,7 +9,8 @@ import (
 type temporalQuery struct {
 	Name, Wanted string
 	// Own is the SQL for Alluvium. Events is the equivalent SQL for engines that store the history
-	// as a plain table of change events. Words overrides Events by engine name.
+	// as a plain table of change events. Overrides replaces Events for individual engines, by
+	// engine name.
 	Own, Events string
 	Overrides   map[string]string
 }

@@ -39,8 +39,8 @@ func OpenTestbed(ctx context.Context, tables []data.Table, o Options) (*Testbed,
 	return openTestbed(ctx, &suite{Tables: tables, Unsupported: []string{"ClickHouse"}}, &o)
 }
 
-// OpenTPCDS is like OpenTestbed for the TPC-DS tables, and also returns the queries by name. See
-// TPCDS for maker.
+// OpenTPCDS is like OpenTestbed for the TPC-DS tables, and also returns the queries by name. maker
+// is the Python interpreter that generates the data.
 func OpenTPCDS(ctx context.Context, maker string, o Options) (*Testbed, map[string]string, error) {
 	s, err := tpcdsSuite(ctx, maker, &o)
 	if err != nil {

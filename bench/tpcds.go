@@ -17,8 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 )
 
-// dsParameters holds replacement pairs by query name: the parameter from the DuckDB
-// extension, and one that yields a non-empty result at scale factor 0.1.
+// dsParameters holds string replacements for the TPC-DS queries, by query name. Each pair has a
+// constant in the query text that DuckDB's extension generates, and a substitute that yields a
+// non-empty result at scale factor 0.1.
 //
 //go:embed tpcds.json
 var dsParameters []byte
@@ -97,7 +98,8 @@ func (s *suite) addTPCDS(ctx context.Context, dir string, scale float64) error {
 	return nil
 }
 
-// inferDataset infers the columns of a file for the peers. Alluvium loads it without a config.
+// inferDataset infers the schema of a Parquet file, which the competing engines need to create
+// their tables. Alluvium loads the file without a config.
 func inferDataset(ctx context.Context, table string, rows int, path string) (*dataset, error) {
 	inputs, err := file.Find(ctx, []string{path}, file.Options{})
 	if err != nil {

@@ -20,7 +20,7 @@ type UpsertOptions struct {
 	Rows, Keys int
 	Partitions int
 	Rounds     int
-	Kafka      string // "" starts kfake in a process of its own
+	Kafka      string // broker address; "" starts an in-memory broker
 }
 
 const upsertSchema = `{"schemaName":%q,"primaryKeyColumns":["id"],

@@ -1,6 +1,7 @@
 // Package broker assembles the broker role. A broker watches the cluster state, plans statements,
-// scatters their leaves to servers, and serves clients over the PostgreSQL wire protocol and
-// Pinot's HTTP API. It stores no table data and has no durable state.
+// sends the leaves of each plan (the parts that read a table's segments) to servers, and merges the
+// results. It serves clients over the PostgreSQL wire protocol and Pinot's HTTP API. It stores no
+// table data and has no durable state.
 package broker
 
 import (
@@ -79,7 +80,8 @@ type Config struct {
 	LogConstants bool
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
 	SlowQueryThreshold time.Duration
-	// Signer signs receipts. If it is nil, RECEIPT is rejected.
+	// Signer signs query receipts, which attest to a query's result. If it is nil, the RECEIPT
+	// statement is rejected.
 	Signer attestation.Signer
 	// Files gives COPY access to server-side files.
 	Files stmt.Files
@@ -342,8 +344,8 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
 		inst.Audits = true
-		// Brokers report the segment format too, because it implies which storage tiers they
-		// support.
+		// Brokers read no segments, but must report the segment format too, because the controller
+		// uses it to recognize instances of releases that are too old.
 		inst.SegmentFormat = segment.FormatVersion
 		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err

@@ -31,7 +31,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// source implements catalog.Source on the broker's view of the cluster.
+// source implements sysinfo.Source on the broker's view of the cluster.
 type source struct {
 	b        *Broker
 	servers  scatter.Servers
@@ -47,7 +47,7 @@ type tableList struct {
 
 var _ sysinfo.Source = (*source)(nil)
 
-// Tables implements catalog.Source.
+// Tables implements sysinfo.Source.
 func (s *source) Tables() ([]*schema.Table, uint64) {
 	st := s.b.view.State()
 	if l := s.listed.Load(); l != nil && l.version == st.TablesVersion {
@@ -58,7 +58,8 @@ func (s *source) Tables() ([]*schema.Table, uint64) {
 	return out, st.TablesVersion
 }
 
-// tablesOf lists the tables that statements can name.
+// tablesOf lists the tables that SQL statements can refer to, in ID order. It omits tables whose
+// creating transaction has not committed.
 func tablesOf(st *clusterview.State) []*schema.Table {
 	out := make([]*schema.Table, 0, len(st.Tables))
 	// If the definition of one part of a hybrid table cannot be decoded, hide both parts, so that
@@ -78,7 +79,7 @@ func tablesOf(st *clusterview.State) []*schema.Table {
 	return out
 }
 
-// Objects implements catalog.Source.
+// Objects implements sysinfo.Source.
 func (s *source) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 	return objectsOf(s.b.view.State()), nil
 }
@@ -87,16 +88,16 @@ func objectsOf(st *clusterview.State) []*pb.SQLObject {
 	return slices.SortedFunc(maps.Values(st.Objects), func(a, b *pb.SQLObject) int { return cmp.Compare(a.Id, b.Id) })
 }
 
-// Database implements catalog.Source.
+// Database implements sysinfo.Source.
 func (s *source) Database() string { return Database }
 
-// Broker implements catalog.Source.
+// Broker implements sysinfo.Source.
 func (s *source) Broker() string { return s.b.cfg.Instance.Id }
 
-// Users implements catalog.Source.
+// Users implements sysinfo.Source.
 func (s *source) Users() []*pb.User { return slices.Collect(maps.Values(s.b.view.State().Users)) }
 
-// Instances implements catalog.Source.
+// Instances implements sysinfo.Source.
 func (s *source) Instances() []sysinfo.Instance {
 	var out []sysinfo.Instance
 	for _, i := range s.b.view.State().Instances {
@@ -130,15 +131,15 @@ func micros(us int64) time.Time {
 	return time.UnixMicro(us).UTC()
 }
 
-// Commits implements catalog.Source.
+// Commits implements sysinfo.Source.
 func (s *source) Commits() commitlog.Log { return s.b.writer.Log() }
 
-// Erasures implements catalog.Source.
+// Erasures implements sysinfo.Source.
 func (s *source) Erasures(table uint32, after uint64) []uint64 {
 	return s.b.writer.Erasures(table, after)
 }
 
-// Segments implements catalog.Source.
+// Segments implements sysinfo.Source.
 func (s *source) Segments() []sysinfo.Segment {
 	var out []sysinfo.Segment
 	st := s.b.view.State()
@@ -193,10 +194,10 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) sysinfo.Segment {
 	return c
 }
 
-// Observe implements catalog.Source.
+// Observe implements sysinfo.Source.
 func (s *source) Observe(ctx context.Context) sysinfo.Observation { return s.observer.get(ctx) }
 
-// QueryStats implements catalog.Source.
+// QueryStats implements sysinfo.Source.
 func (s *source) QueryStats() []sysinfo.QueryStat {
 	var out []sysinfo.QueryStat
 	for _, q := range s.b.engine.QueryStats() {
@@ -205,7 +206,7 @@ func (s *source) QueryStats() []sysinfo.QueryStat {
 	return out
 }
 
-// Routes implements catalog.Source.
+// Routes implements sysinfo.Source.
 func (s *source) Routes() []sysinfo.Route {
 	var out []sysinfo.Route
 	for _, p := range s.b.scatter.Peers() {
@@ -217,7 +218,7 @@ func (s *source) Routes() []sysinfo.Route {
 	return out
 }
 
-// Jobs implements catalog.Source.
+// Jobs implements sysinfo.Source.
 func (s *source) Jobs() []sysinfo.Job {
 	var out []sysinfo.Job
 	jobs := s.b.view.State().Jobs
@@ -232,7 +233,7 @@ func (s *source) Jobs() []sysinfo.Job {
 	return out
 }
 
-// Gaps implements catalog.Source.
+// Gaps implements sysinfo.Source.
 func (s *source) Gaps() []sysinfo.Gap {
 	st := s.b.view.State()
 	var out []sysinfo.Gap
@@ -247,10 +248,10 @@ func (s *source) Gaps() []sysinfo.Gap {
 	return out
 }
 
-// Rules implements catalog.Source.
+// Rules implements sysinfo.Source.
 func (s *source) Rules() *resource.Rules { return s.b.view.State().Rules }
 
-// Control implements catalog.Source.
+// Control implements sysinfo.Source.
 func (s *source) Control() sysinfo.Control {
 	st := s.b.view.State()
 	out := sysinfo.Control{Settings: st.Settings, Paused: map[uint32]string{}, Boundaries: map[string]string{}}
@@ -270,7 +271,7 @@ func (s *source) Control() sysinfo.Control {
 	return out
 }
 
-// Queries implements catalog.Source.
+// Queries implements sysinfo.Source.
 func (s *source) Queries() []sysinfo.Query {
 	var out []sysinfo.Query
 	for _, q := range s.b.engine.Running() {
@@ -279,7 +280,7 @@ func (s *source) Queries() []sysinfo.Query {
 	return out
 }
 
-// Sessions implements catalog.Source.
+// Sessions implements sysinfo.Source.
 func (s *source) Sessions(ctx context.Context) []sysinfo.Session {
 	var out []sysinfo.Session
 	for _, a := range s.b.activities(ctx) {
@@ -289,7 +290,7 @@ func (s *source) Sessions(ctx context.Context) []sysinfo.Session {
 	return out
 }
 
-// Settings implements catalog.Source.
+// Settings implements sysinfo.Source.
 func (s *source) Settings() []sysinfo.Setting {
 	var out []sysinfo.Setting
 	for _, x := range settings.Defaults() {
@@ -355,7 +356,7 @@ func (s *source) queryServer(ctx context.Context, st *clusterview.State, id, tab
 
 func text(b *column.Batch, col, i int) string { return string(b.Cols[col].Bytes(i)) }
 
-// Consumers implements catalog.Source. Partitions on unreachable servers are listed with an unknown
+// Consumers implements sysinfo.Source. Partitions on unreachable servers are listed with an unknown
 // state.
 func (s *source) Consumers(ctx context.Context) ([]sysinfo.Consumer, error) {
 	var out []sysinfo.Consumer
@@ -394,7 +395,7 @@ func unreachableConsumers(st *clusterview.State, failed map[string]error) []sysi
 	return out
 }
 
-// IngestionErrors implements catalog.Source.
+// IngestionErrors implements sysinfo.Source.
 func (s *source) IngestionErrors(ctx context.Context) ([]sysinfo.IngestionError, error) {
 	var out []sysinfo.IngestionError
 	failed := s.queryServers(ctx, clusterstate.SystemIngestionErrors, func(_ string, b *column.Batch, i int) {
@@ -409,7 +410,7 @@ func (s *source) IngestionErrors(ctx context.Context) ([]sysinfo.IngestionError,
 	return out, replicaErrors(s.b.view.State(), failed)
 }
 
-// IngestionMismatches implements catalog.Source. It reports a column as never filled only if no
+// IngestionMismatches implements sysinfo.Source. It reports a column as never filled only if no
 // server has seen a value for it.
 func (s *source) IngestionMismatches(ctx context.Context) ([]sysinfo.IngestionMismatch, error) {
 	type key struct{ table, kind, name string }
@@ -437,7 +438,7 @@ func (s *source) IngestionMismatches(ctx context.Context) ([]sysinfo.IngestionMi
 	return out, replicaErrors(s.b.view.State(), failed)
 }
 
-// StreamReads implements catalog.Source. It fails if a server with segments is unreachable, because
+// StreamReads implements sysinfo.Source. It fails if a server with segments is unreachable, because
 // totals would be too low.
 func (s *source) StreamReads(ctx context.Context) ([]sysinfo.StreamRead, error) {
 	var out []sysinfo.StreamRead
@@ -455,7 +456,7 @@ func (s *source) StreamReads(ctx context.Context) ([]sysinfo.StreamRead, error) 
 	return out, replicaErrors(s.b.view.State(), failed)
 }
 
-// RemoteReads implements catalog.Source. Unreachable servers are omitted.
+// RemoteReads implements sysinfo.Source. Unreachable servers are omitted.
 func (s *source) RemoteReads(ctx context.Context) []sysinfo.RemoteReads {
 	var out []sysinfo.RemoteReads
 	s.queryServers(ctx, clusterstate.SystemRemoteReads, func(inst string, b *column.Batch, i int) {

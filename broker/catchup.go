@@ -27,7 +27,9 @@ const (
 	catchUpBackoff = 2 * time.Second
 )
 
-// catchUp implements session.Config.CatchUp.
+// catchUp waits until the broker's cluster state includes everything that was committed before the
+// call. mode determines whether the wait may be skipped and whether a timeout is an error. It
+// implements session.Config.CatchUp.
 func (b *Broker) catchUp(mode stmt.CatchUpMode) error {
 	limit, must := strictCatchUpTimeout, mode == stmt.CatchUpStrict || mode == stmt.CatchUpBeforeWrite
 	if mode == stmt.CatchUpBeforeWrite {

@@ -97,7 +97,7 @@ type sessionSource struct {
 	own     atomic.Pointer[tableList] // cached result of Tables
 }
 
-// Tables implements catalog.Source. The version is unique to this catalog.
+// Tables implements sysinfo.Source. The version is unique to this catalog.
 func (p *sessionSource) Tables() ([]*schema.Table, uint64) {
 	const bits = 36
 	st := p.b.view.State()
@@ -110,12 +110,12 @@ func (p *sessionSource) Tables() ([]*schema.Table, uint64) {
 	return l.tables, version
 }
 
-// Objects implements catalog.Source.
+// Objects implements sysinfo.Source.
 func (p *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 	return objectsOf(p.b.view.State().With(p.changes)), p.temps
 }
 
-// Users implements catalog.Source.
+// Users implements sysinfo.Source.
 func (p *sessionSource) Users() []*pb.User {
 	return slices.Collect(maps.Values(p.b.view.State().With(p.changes).Users))
 }

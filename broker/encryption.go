@@ -8,17 +8,20 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 )
 
-// Keys implements catalog.Source. The broker does not contact key providers, so it assumes that a
-// key is available unless the key has locked the table.
+// Keys implements sysinfo.Source. The broker does not contact key providers, so it reports an
+// encryption key as available unless the table has been disabled (locked) because that key is
+// unusable.
 func (s *source) Keys() (out []sysinfo.Key) {
 	st := s.b.view.State()
-	clusterKey, _ := clusterstate.ClusterKey(maps.Values(st.Instances)) // the controllers' health check reports instances that disagree
+	// The error means that instances use different keys. Ignore it here, because the controllers'
+	// health check reports it.
+	clusterKey, _ := clusterstate.ClusterKey(maps.Values(st.Instances))
 	for _, t := range sortedTables(st) {
 		uses, lock := clusterstate.KeyUses(t.Def.Config.Encryption, clusterKey, slices.Values(t.Sorted())), t.Disabled()
 		locked := lock.GetCode() == clusterstate.TableLocked
 		if locked && !slices.ContainsFunc(uses, func(u clusterstate.KeyUse) bool { return u.Key == lock.Key }) {
-			// The table is locked by a key that it does not use directly. That is the cluster key,
-			// which every table needs.
+			// The unusable key that disabled the table is not among the table's own keys, so it
+			// must be the cluster key, which every table needs. List it as well.
 			uses = append(uses, clusterstate.KeyUse{Key: lock.Key})
 		}
 		for _, u := range uses {

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// JSONPaths implements catalog.Source. It fails if a server with segments does not respond, because
+// JSONPaths implements sysinfo.Source. It fails if a server with segments does not respond, because
 // the counts would be too low.
 func (s *source) JSONPaths(ctx context.Context) ([]sysinfo.JSONPath, error) {
 	found, documents := map[[4]string]sysinfo.JSONPath{}, map[[2]string]int64{}

@@ -18,7 +18,7 @@ const lateRowsWarning = "has late rows: the OFFLINE table already covered the st
 // tables, covers nothing.
 type offlineCoverage struct {
 	boundary int64
-	steps    []coverageStep // by ascending time and commit
+	steps    []coverageStep // sorted in ascending order of both time and committedMicros
 }
 
 // coverageStep records that a commit at committedMicros extended the OFFLINE table to rows with

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Lineage implements catalog.Source.
+// Lineage implements sysinfo.Source.
 func (s *source) Lineage() []sysinfo.LineageEntry {
 	var out []sysinfo.LineageEntry
 	for _, t := range sortedTables(s.b.view.State()) {

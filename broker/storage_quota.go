@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// QuotaStatuses implements catalog.Source.
+// QuotaStatuses implements sysinfo.Source.
 func (s *source) QuotaStatuses() []resource.QuotaStatus { return s.b.budgets.Statuses(s.Rules()) }
 
 // quotaWriter rejects writes to tables that exceed a storage quota.

@@ -19,8 +19,9 @@ import (
 // an unknown table, which may have just been created.
 const missingWait = time.Second
 
-// latestIndexFetcher fetches the controllers' latest log index. Concurrent callers share a request,
-// but only one that started after they arrived, so the index is never older than the call.
+// latestIndexFetcher fetches the controllers' latest Raft log index. Concurrent callers share
+// requests, but a caller only accepts the result of a request that started after its own call. The
+// index therefore covers everything that was committed before the call.
 type latestIndexFetcher struct {
 	lock  chan struct{} // cancelable mutex that guards the fields below
 	began time.Time     // start of the last request
@@ -56,7 +57,7 @@ func (l *latestIndexFetcher) get(ctx context.Context, c api.Controller) uint64 {
 	return index
 }
 
-// Missing implements catalog.Source. It waits up to missingWait for tables that were created, or
+// Missing implements sysinfo.Source. It waits up to missingWait for tables that were created, or
 // assigned to this broker's tenant, before the call.
 func (s *source) Missing(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, missingWait)

@@ -17,7 +17,8 @@ const (
 	CodeKeyReferenced = http.StatusFailedDependency
 	// CodeNoUniqueKey means that the referenced columns are not a unique key.
 	CodeNoUniqueKey = http.StatusExpectationFailed
-	// CodeHeadMoved means that an IF HEAD condition failed.
+	// CodeHeadMoved means that a conditional commit (IF HEAD) failed because there is a newer
+	// commit than the client expected.
 	CodeHeadMoved = http.StatusPreconditionRequired
 	// CodeKeysMayConflict means that key hashes could not rule out a conflict on a temporal table.
 	// The proposer can compare the keys themselves, and propose again with a later base commit.
@@ -31,7 +32,8 @@ const (
 // MaxCommitKeys is the maximum number of hashes in a pb.CommitKeys.
 const MaxCommitKeys = 4096
 
-// RollbackToEmpty is the rollback target that precedes all commits.
+// RollbackToEmpty is a special commit number: rolling a table back to it restores the empty state
+// before the table's first commit.
 const RollbackToEmpty = math.MaxUint64
 
 // HashFormat is the format of commit hashes once every node has been upgraded.

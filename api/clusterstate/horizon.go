@@ -12,9 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A temporal table's horizon is the oldest commit and valid time that it retains. Tags and legal
-// holds pin older ranges that were still retained when the horizon moved. The stored horizon alone
-// determines what is readable and what may be removed; RETAIN only determines when it advances.
+// A temporal table's horizon is the oldest commit and valid time that it retains. Tags (named
+// snapshots) and legal holds pin ranges of commits, which then stay readable when the horizon moves
+// past them. The stored horizon alone determines what is readable and what may be removed. The
+// table's RETAIN clause only determines when the horizon advances.
 
 // SQL object kinds that pin the history of temporal tables.
 const (
@@ -29,7 +30,7 @@ const CodeHistoryExpired = http.StatusGone
 type Tag struct {
 	Commit uint64 `json:"commit"`
 	Valid  string `json:"valid,omitempty"` // valid time, "" for all
-	Table  uint32 `json:"table,omitempty"` // 0 for all tables
+	Table  uint32 `json:"table,omitempty"` // ID of the tagged table, 0 for all tables
 	Note   string `json:"note,omitempty"`
 }
 
@@ -68,7 +69,8 @@ func ParseTagOrHold(o *pb.SQLObject) (*Tag, *Hold) {
 
 // CommitTimes maps between commit numbers and timestamps.
 type CommitTimes interface {
-	// CommitAt returns the latest commit up to a time in µs, 0 for none.
+	// CommitAt returns the number of the latest commit at or before micros (Unix microseconds), or
+	// 0 if there is none.
 	CommitAt(micros int64) uint64
 	// CommitMicros returns the time of a commit, 0 for none.
 	CommitMicros(commit uint64) int64
@@ -78,8 +80,8 @@ type CommitTimes interface {
 // years ahead therefore expires history at most this much too early.
 const maxCommitGap = 92 * 24 * time.Hour
 
-// DueHorizon returns the horizon that RETAIN requires at now, or nil if the table retains
-// everything.
+// DueHorizon returns the oldest commit and valid time that the table's RETAIN clause requires it to
+// keep as of now, or nil if the table retains everything.
 func DueHorizon(t *schema.Table, now time.Time, past CommitTimes) *pb.Horizon {
 	x := t.Temporal()
 	if x == nil || x.RetainSystem.Forever() && x.RetainValid.Forever() {

@@ -20,6 +20,6 @@ func OwnCommit(t *pb.Table, id uint32, commit uint64) bool {
 	return id == t.GetId() || slices.ContainsFunc(t.GetAncestors(), func(a *pb.Ancestor) bool { return a.TableId == id && commit <= a.Last })
 }
 
-// LedgerPrefix is the deep store prefix under which tables with an S3 source record the files that
-// they have discovered, by lineage.
+// LedgerPrefix is the deep store prefix under which a table that ingests from S3 records the files
+// that it has discovered. The records are keyed by the table's Lineage.
 const LedgerPrefix = "sources/"

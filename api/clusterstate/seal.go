@@ -5,7 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// NextSegments returns the segments that receive the rows written after a seal, one per bucket.
+// NextSegments returns, for each bucket of a table, the segment that receives the rows written
+// after the point-in-time snapshot that seal describes.
 func NextSegments(seal *pb.Seal) []*pb.Segment {
 	if seal.Next == nil {
 		return seal.FurtherNext

@@ -68,8 +68,8 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	return schema.NewTable(t.GetId(), t.GetVersion(), name, typ, sch, cfg), nil
 }
 
-// ingestionAt sets cfg.Ingestion to the ingestion rules that applied at a schema version, rewritten
-// to use the current column names.
+// ingestionAt sets cfg.Ingestion to the ingestion rules that applied at a schema version, adjusted
+// for columns that have been renamed since.
 func ingestionAt(t *pb.Table, version uint32, cfg *schema.TableConfig) error {
 	for _, h := range t.GetSchemaHistory() {
 		if h.GetVersion() < version || len(h.GetConfigJson()) == 0 {

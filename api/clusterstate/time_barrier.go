@@ -4,9 +4,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// TimeBarrier returns the command that closes system time up to micros (µs since 1970). When it
-// succeeds, every commit with a timestamp up to micros has been applied, and all further commits get
-// later timestamps. It is encoded as an empty batch, which changes no state.
+// TimeBarrier returns a command that makes the history up to micros (µs since 1970) final. When it
+// succeeds, every commit with a timestamp up to micros has been applied, and all further commits
+// get later timestamps. It is encoded as an empty batch, which changes no state.
 func TimeBarrier(micros int64) *pb.Command {
 	return &pb.Command{TimeMicros: micros, Body: &pb.Command_Batch{Batch: &pb.Batch{}}}
 }

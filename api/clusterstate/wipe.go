@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Job kinds that instances other than the leader act on.
+// Kinds of background jobs in which other instances take part in addition to the lead controller.
 const (
 	// JobPurge removes rows from a table's segments.
 	JobPurge = "purge"

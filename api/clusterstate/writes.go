@@ -13,19 +13,21 @@ import (
 // opposed to rows consumed from a stream. See schema.WritePartition.
 const WritePartition = schema.WritePartition
 
-// StagedFor is how long after its first write a transaction can be committed. Servers keep
-// staged blocks somewhat longer, so that no commit names one that is gone.
+// StagedFor is how long after its first write a transaction can still be committed. Servers keep
+// the transaction's staged (uncommitted) row blocks somewhat longer, so that a commit never refers
+// to a block that has been deleted.
 const StagedFor = 6 * time.Hour
 
 // BlockCopies is how many servers must persist a block, if the table has that many replicas.
 const BlockCopies = 2
 
-// Small blocks are inlined in their commit (WriteBlock.data) instead of being staged on servers.
+// A small block of written rows is inlined in its Raft commit command (WriteBlock.data) instead of
+// being uploaded to servers first.
 const (
 	// MaxInlineBlockBytes is the maximum size of an inline block.
 	MaxInlineBlockBytes = 16 << 10
-	// Brokers stop inlining when the state holds MaxInlineTableBytes for the table or
-	// MaxInlineTotalBytes overall.
+	// Brokers stop inlining row blocks in commits when the inline blocks in the cluster state reach
+	// MaxInlineTableBytes for one table or MaxInlineTotalBytes overall.
 	MaxInlineTableBytes = 4 << 20
 	MaxInlineTotalBytes = 64 << 20
 )
@@ -34,7 +36,8 @@ const (
 // own uncommitted rows. block identifies the first block of these rows.
 func UncommittedSegment(block string) string { return "transaction " + block }
 
-// WriteOffset encodes a row's sequence number as an offset in the write partition.
+// WriteOffset encodes a row's sequence number as an offset in the write partition, which holds the
+// rows written with SQL or HTTP.
 func WriteOffset(seq uint64) []byte { return binary.BigEndian.AppendUint64(nil, seq) }
 
 // ParseWriteOffset is the inverse of WriteOffset. It returns 0 for invalid input.
@@ -61,7 +64,8 @@ func InPlace(tableType string, seg *pb.Segment) bool {
 // Buckets returns the number of a table's buckets, which is at least 1.
 func Buckets(tab *pb.Table) schema.Bucket { return schema.Bucket(tab.GetLastBucket()) + 1 }
 
-// WritePartitions returns the partitions to propose before a table's first write, one per bucket.
+// WritePartitions returns the partitions that must be created before a table's first direct write,
+// one per hash bucket.
 func WritePartitions(buckets schema.Bucket) []*pb.Partition {
 	out := make([]*pb.Partition, buckets)
 	for b := range buckets {

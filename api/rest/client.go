@@ -114,8 +114,8 @@ func (c *Client) Download(ctx context.Context, method, path string, out io.Write
 	return err
 }
 
-// authenticate adds the credentials, if any, to a request. An explicit password takes precedence
-// over a token or certificate, and those over the admin password in the environment.
+// authenticate adds the credentials, if any, to a request. In order of precedence, it uses an
+// explicit password, a token or client certificate, or the admin password from the environment.
 func (c *Client) authenticate(req *http.Request) error {
 	if c.External {
 		if c.Authorization != "" {

@@ -208,7 +208,7 @@ type LoadInfo struct {
 	Bytes      uint64          `json:"bytes"`
 	Replaced   uint64          `json:"replaced"`
 	Version    uint32          `json:"tableVersion"`            // table version when the load began
-	Format     uint32          `json:"segmentFormat,omitempty"` // format version to build
+	Format     uint32          `json:"segmentFormat,omitempty"` // segment format version that the client must write
 	Superseded bool            `json:"superseded,omitempty"`
 	Reason     string          `json:"reason,omitempty"`
 	Created    int64           `json:"createdMillis"`
@@ -239,8 +239,8 @@ type BeginRequest struct {
 	Again bool     `json:"again,omitempty"` // allow files that were already loaded
 }
 
-// KnownFiles gives the status of each requested file (new, loaded or changed), and the loads that
-// contain the loaded ones.
+// KnownFiles gives the status of each requested input file (new, loaded or changed), and the
+// earlier batch loads that ingested any of the files.
 type KnownFiles struct {
 	Files []string   `json:"files"`
 	Loads []LoadInfo `json:"loads"`

@@ -1,9 +1,10 @@
 // Package adhoc measures queries that the engines have not seen before, on tables with default
-// settings: the workload families, TPC-DS and the performance fuzzer.
+// settings. The queries come from the workload families (generated datasets with query templates,
+// see package workload), from TPC-DS and from a performance fuzzer.
 //
-// Disabling the result cache leaves the plan cache, predicate matches and document bitmaps enabled,
-// so repeating a query says little about a new one. This package therefore draws new constants for
-// each run, and reports repeated runs separately.
+// Disabling the result cache leaves the caches of plans, predicate matches and document bitmaps
+// enabled, so repeating a query says little about a new one. This package therefore picks new
+// constants for each run, and reports repeated runs separately.
 package adhoc
 
 import (
@@ -25,7 +26,8 @@ import (
 // Options configures Families and Fuzz.
 type Options struct {
 	bench.Options
-	// Families selects families by name; empty means the six generated ones.
+	// Families selects workload families (a dataset with its queries) by name. Empty means the six
+	// families of package workload.
 	Families []string
 	// Match selects queries by name.
 	Match *regexp.Regexp
@@ -45,7 +47,8 @@ const (
 	reference = 1
 )
 
-// noiseMillis is the difference below which a query does not count as an outlier.
+// noiseMillis is the smallest difference between two engines' times for which a query can count as
+// an outlier. Smaller differences are treated as noise.
 const noiseMillis = 10
 
 var errFailed = errors.New("queries failed or results differ")
@@ -121,7 +124,7 @@ func median(runs []bench.Timing) bench.Timing {
 	return bench.Timing{Wall: report.Median(wall), CPU: report.Median(cpu)}
 }
 
-// comparison holds Alluvium's and a peer's time for a query, in milliseconds.
+// comparison holds the times of Alluvium and of a competing engine for one query, in milliseconds.
 type comparison struct{ Own, Peer float64 }
 
 func (c comparison) ratio() float64 {

@@ -162,7 +162,7 @@ var metrics = []struct {
 	{"CPU, new constants", func(r queryRuns) float64 { return r.Fresh.CPU }},
 }
 
-// compare compares Alluvium with the best peer that can run the query.
+// compare compares Alluvium with the fastest competing engine that can run the query.
 func (q queryResult) compare(millis func(queryRuns) float64) comparison {
 	c := comparison{Own: millis(q.Engines[self]), Peer: math.Inf(1)}
 	for _, peer := range q.Engines[reference:] {

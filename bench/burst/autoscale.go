@@ -105,7 +105,8 @@ type queryStats struct {
 	firstErr      error
 }
 
-// run counts the rows of the first day, which are in every bucket, until ctx ends.
+// run repeats a query until ctx ends and records its latency and failures. The query counts the
+// rows of the first day, which are spread over all buckets, so it involves every server.
 func (q *queryStats) run(ctx context.Context, c *Cluster, want int) error {
 	conn, err := c.Connect(ctx)
 	if err != nil {

@@ -179,8 +179,9 @@ func measure(ctx context.Context, env Env, s *stream, servers int, o Options) (*
 	return r, r.timeQueries(ctx, conn, s, max(o.Records/o.Indices, 1))
 }
 
-// awaitIdle waits, for at most a minute, until the servers have finished their background work. That
-// work would slow down the queries of small clusters most, and so flatter the scaling.
+// awaitIdle waits, for at most a minute, until the servers have finished their background work.
+// That work would slow down the queries of small clusters most, which would make scaling look
+// better than it is.
 func awaitIdle(ctx context.Context, servers []*exec.Cmd) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

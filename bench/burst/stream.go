@@ -20,7 +20,7 @@ import (
 // stream is a Kafka topic or a fake Kinesis stream. It is not safe for concurrent use.
 type stream struct {
 	name    string // shown in reports
-	options string // table options that read the stream
+	options string // CREATE TABLE options that connect a table to the stream
 	// put appends a record to the stream partition of the given financial index. flush waits until
 	// all records are stored.
 	put   func(index int, record []byte) error

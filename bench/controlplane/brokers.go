@@ -43,7 +43,8 @@ func (b *controllersBench) brokers(ctx context.Context) ([]BrokerMemory, error) 
 	}
 	for k := range out {
 		var err error
-		// Use a new address each time, because a registered instance keeps its tags.
+		// Give each broker its own port. A broker on the same address would count as the same
+		// instance and keep the previous broker's tenant tag.
 		if out[k].Resident, err = b.brokerOf(ctx, out[k].Tenant, 10*k+5); err != nil {
 			return nil, err
 		}
@@ -59,7 +60,7 @@ func (b *controllersBench) brokerOf(ctx context.Context, tenant string, port int
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}
-	defer cmd.Wait() // only reports the kill
+	defer cmd.Wait() // the error would only say that the process was killed
 	defer cmd.Process.Kill()
 	if err := b.until(ctx, "GET", at(port), "/health/readiness", ""); err != nil {
 		return 0, fmt.Errorf("the broker of tenant %s: %w", tenant, err)

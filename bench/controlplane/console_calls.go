@@ -29,7 +29,7 @@ type CallTime struct {
 func (b *controllersBench) callTimes(ctx context.Context) ([]CallTime, error) {
 	var all []CallTime
 	for _, path := range consoleCalls {
-		if err := b.until(ctx, "GET", b.members[0].http, path, ""); err != nil { // a new leader is still warming up
+		if err := b.until(ctx, "GET", b.members[0].http, path, ""); err != nil { // untimed retries, because a new leader may not be ready yet
 			return nil, err
 		}
 		t := CallTime{Path: path}

@@ -54,7 +54,7 @@ type Report struct {
 	Reach50         time.Duration // median time until all servers have seen a change
 	Reach99         time.Duration
 	Failover        time.Duration // from the death of the leader to the next accepted change
-	ServerSegments  int           // most segments sent to one server
+	ServerSegments  int           // largest number of segment records that any server's watch received
 	Calls           []CallTime    // latencies of the console's endpoints, slowest first
 	MaxServerEvents int64
 }
@@ -153,7 +153,7 @@ func (m *benchController) kill() {
 	switch {
 	case m.cmd != nil:
 		m.cmd.Process.Kill()
-		m.cmd.Wait() // only reports the kill
+		m.cmd.Wait() // the error would only say that the process was killed
 	case m.node != nil:
 		m.node.Close()
 	}

@@ -28,8 +28,9 @@ type Table struct {
 	// LowCardinality names the text columns with few distinct values, for engines that need the
 	// hint.
 	LowCardinality []string
-	// Set names the multi-table dataset that the table belongs to, and Rows is its size there. Both
-	// are zero for a standalone table of any size.
+	// Set names the multi-table dataset, such as TPC-H, that the table belongs to, and Rows is the
+	// table's row count in that dataset. Both are zero for a standalone table, whose size the
+	// caller chooses.
 	Set  string
 	Rows int
 	// Files is the number of input files, and so the minimum number of segments. Zero means 4.

@@ -112,7 +112,7 @@ type view struct {
 	site, page           int
 	referer              []byte
 	refererHash          int64
-	phrase               int // -1 for none
+	phrase               int // number of the search phrase, -1 for none
 	engine, adv, traffic int32
 }
 

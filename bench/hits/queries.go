@@ -42,7 +42,7 @@ func Queries(rows int) []Query {
 	add(`SELECT count(*) FROM hits`)
 	add(`SELECT count(*) FROM hits WHERE AdvEngineID <> 0`)
 	add(`SELECT sum(AdvEngineID), count(*), avg(ResolutionWidth) FROM hits`)
-	// ClickHouse sums integers modulo 2^64.
+	// ClickHouse's integer sum would overflow, so its variant casts to float first.
 	add(`SELECT avg(UserID) FROM hits`, "", `SELECT avg(toFloat64(UserID)) FROM hits`)
 	add(`SELECT count(DISTINCT UserID) FROM hits`)
 	add(`SELECT count(DISTINCT SearchPhrase) FROM hits`)
@@ -64,7 +64,8 @@ func Queries(rows int) []Query {
 	add(`SELECT count(*) FROM hits WHERE URL LIKE '%google%'`)
 	tie(`SELECT SearchPhrase, min(URL), count(*) AS c FROM hits WHERE URL LIKE '%google%' AND SearchPhrase <> '' GROUP BY SearchPhrase ORDER BY c DESC LIMIT 10`, `SearchPhrase`)
 	tie(`SELECT SearchPhrase, min(URL), min(Title), count(*) AS c, count(DISTINCT UserID) FROM hits WHERE Title LIKE '%Google%' AND URL NOT LIKE '%.google.%' AND SearchPhrase <> '' GROUP BY SearchPhrase ORDER BY c DESC LIMIT 10`, `SearchPhrase`)
-	// Column order differs between engines, so the checked form lists the columns.
+	// The column order of SELECT * differs between engines, so the variant used for comparing
+	// results lists the columns explicitly.
 	const byTime = ` FROM hits WHERE URL LIKE '%google%' ORDER BY EventTime`
 	add(`SELECT *`+byTime+` LIMIT 10`, `SELECT `+allColumns()+byTime+`, WatchID LIMIT 10`)
 	tie(`SELECT SearchPhrase FROM hits WHERE SearchPhrase <> '' ORDER BY EventTime LIMIT 10`, `SearchPhrase`)

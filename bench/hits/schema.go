@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// config is the table config of the benchmark: sorted by the day, as the
-// peers' tables are, with an inverted index on the site.
+// config is the table config of the benchmark. The table is sorted by date, as in the competing
+// engines, and has an inverted index on the site ID.
 //
 //go:embed hits.table.json
 var config []byte

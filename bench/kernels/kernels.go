@@ -80,8 +80,8 @@ func Run(ctx context.Context, w io.Writer, o Options) error {
 	return report.WriteAll(w, b.Bytes())
 }
 
-// bestRate returns the best of several samples in million rows a second, since
-// other work only slows a loop down.
+// bestRate returns a kernel's throughput in million rows per second. It takes the best of several
+// samples, because interference from other processes can only slow a loop down.
 func bestRate(l loop) float64 {
 	best := time.Duration(1 << 60)
 	for range 10 {

@@ -49,7 +49,7 @@ type Job struct {
 // Result holds the throughput and latencies of a Job.
 type Result struct {
 	Queries  int
-	Asked    int // includes warm-up and failed queries
+	Asked    int // all queries sent, including warm-up and failed queries
 	Errors   int
 	Error    string // the first error
 	QPS      float64

@@ -61,7 +61,7 @@ func (m *Meter) Stop() (peak, anon int64) {
 // MemoryUsage holds the resident sizes of a process, in bytes.
 type MemoryUsage struct{ Now, Peak, Anon int64 }
 
-// Memory returns zeros for a process that has ended.
+// Memory returns the resident memory of a process, or zeros if the process has exited.
 func Memory(pid int) (s MemoryUsage) {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
@@ -93,7 +93,7 @@ func CPUTime(pid int) time.Duration {
 	for _, f := range files {
 		raw, err := os.ReadFile(f)
 		if err != nil {
-			continue // a thread that ended meanwhile
+			continue // the thread has exited since it was listed
 		}
 		first, _, _ := bytes.Cut(raw, []byte(" "))
 		n, _ := strconv.ParseInt(string(first), 10, 64)

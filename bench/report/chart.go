@@ -19,7 +19,8 @@ type Chart struct {
 // ChartGroup holds the bars of one workload.
 type ChartGroup struct {
 	Label string
-	// Ratios maps a series to Alluvium's time divided by the peer's. A missing series has no bar.
+	// Ratios holds, for each competing engine in Chart.Series, Alluvium's time divided by that
+	// engine's time. A missing entry has no bar.
 	Ratios map[string]float64
 }
 

@@ -112,10 +112,11 @@ func (rr *RunResults) describe() string {
 	return b.String()
 }
 
-// peerNames returns the names of all peers, whether or not they ran.
+// peerNames returns the names of all competing engines, whether or not they ran.
 func peerNames() []string { return []string{DuckDB, ClickHouse, Hyper} }
 
-// comparison holds the median times of one query in Alluvium and in a peer, in milliseconds.
+// comparison holds the median times of one query in Alluvium and in a competing engine (the peer),
+// in milliseconds.
 type comparison struct {
 	query, peer  string
 	ours, theirs float64
@@ -156,7 +157,8 @@ func (r *Result) queryRatio(peer string) (float64, bool) {
 	return mean.Value(), mean.N > 0
 }
 
-// loadRatio returns Alluvium's load time divided by the peer's, not counting the peer's merge.
+// loadRatio returns Alluvium's load time divided by a competing engine's. The time that the other
+// engine spends on merging its data after the load is not counted.
 func (r *Result) loadRatio(peer string) (ratio float64, ok bool) {
 	for _, p := range r.Peers() {
 		if peer == p.Name || peer == fastestPeer {

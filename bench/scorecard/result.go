@@ -1,5 +1,5 @@
 // Package scorecard holds the results of the benchmark suites and publishes them on the benchmark
-// page.
+// page. A peer is a competing engine, such as DuckDB, that runs the same queries.
 package scorecard
 
 import (

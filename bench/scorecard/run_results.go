@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// SuiteNames lists the suites of All in the order in which they run. TPC-DS is the longest, so an
-// interrupted run loses the least if it comes last.
+// SuiteNames lists the suites of bench.All in the order in which they run. TPC-DS takes longest and
+// comes last, so that an interrupted run has finished as many suites as possible.
 var SuiteNames = []string{"ingest", "freshness", "qps", "tpch", "flat", "ssb-joined", "hits", "tpcds"}
 
 // Environment records what was measured, where and when.

@@ -1,7 +1,7 @@
-// Package ssb generates the denormalised table of the Star Schema Benchmark
-// (O'Neil, O'Neil, Chen: "Star Schema Benchmark", revision 3) with 41 columns,
-// in lineorder order with random dates, and holds its queries. Row i is the
-// same on every machine, whatever the number of rows asked for.
+// Package ssb generates the denormalized (flat) table of the Star Schema Benchmark (O'Neil, O'Neil,
+// Chen: "Star Schema Benchmark", revision 3) and the equivalent star schema, and holds the queries.
+// The flat table has 41 columns and is in order key order, with random dates. For a given row
+// count, the data is the same on every machine.
 package ssb
 
 import (
@@ -32,7 +32,8 @@ type Generator struct {
 	line, lines          int
 	rng                  data.Rand
 	head                 orderHead
-	// star omits the columns of the dimension tables.
+	// star is true when generating the fact table of the star schema, which omits the columns of
+	// the dimension tables.
 	star bool
 }
 

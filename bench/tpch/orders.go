@@ -48,8 +48,8 @@ func (l *line) status() string {
 	return "F"
 }
 
-// lineCount returns the number of line items of an order. It must be the first draw from the
-// order's generator.
+// lineCount returns the number of line items of an order. It must consume the first value of the
+// order's random generator, so that scale.lines can count the line items without generating them.
 func lineCount(r *data.Rand) int { return r.Between(1, maxLines) }
 
 // lines returns the total number of line items in all orders.

@@ -48,7 +48,7 @@ func writeNation(w *data.Writer, i int) {
 	w.Bytes(comment(&r, 31, 114))
 }
 
-// partyFields are the columns that suppliers and customers share.
+// partyFields appends the columns that the supplier and customer tables have in common.
 func partyFields(s *schema.Schema, prefix, key string) {
 	data.Fields(s, schema.Int32, schema.Dimension, prefix+key)
 	data.Fields(s, schema.Text, schema.Dimension, prefix+"name", prefix+"address")

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// money is the type of amounts; generators count in cents.
+// money is the column type of monetary amounts. The generators write its values as integer cents.
 var money = schema.NumericOf(15, 2)
 
 // scale holds the sizes of the tables.

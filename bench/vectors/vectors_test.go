@@ -154,7 +154,8 @@ func write(b *testing.B, path string, vectors, asked [][]float32) {
 	must(b, os.WriteFile(path+".json", text, 0o666))
 }
 
-// answers returns the exact nearest neighbors of the verified queries, for each filter.
+// answers returns, for each filter, the exact nearest neighbors of the queries on which recall is
+// measured.
 func answers(vectors [][]float32, lots *column.Vector, asked [][]float32) map[string][][]uint32 {
 	want := map[string][][]uint32{}
 	for _, f := range filters {

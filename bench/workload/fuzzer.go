@@ -48,7 +48,8 @@ func (g *fuzzer) addJoins(t *table) {
 
 var symbolPattern = regexp.MustCompile(`([$#])([a-z]+)(\d?)`)
 
-// expansion is the SQL of a symbol and, for a column, the template of a typical constant.
+// expansion is the SQL to which a grammar symbol expands. If the symbol is a column, constant is a
+// Template fragment for a typical value of that column.
 type expansion struct{ sql, constant string }
 
 // expand replaces the symbols of a production. It fails if the tables lack a required column.

@@ -17,7 +17,7 @@ var start = time.Date(2025, 3, 1, 0, 0, 0, 0, time.UTC)
 
 const span = 30 * 24 * time.Hour
 
-// role tells the fuzzer how queries use a column.
+// role describes how the query fuzzer may use a column.
 type role int
 
 const (
@@ -87,7 +87,7 @@ func uniform(r *data.Rand, _, n int) int  { return r.Below(n) }
 func zipf(r *data.Rand, _, n int) int     { return r.Zipf(n) }
 func cyclic(_ *data.Rand, row, n int) int { return row % n }
 
-// skewed favors low values, without the dominant values of zipf.
+// skewed is a distribution that favors low values. Unlike with zipf, no single value dominates.
 func skewed(r *data.Rand, _, n int) int { return r.Below(1 + r.Below(n)) }
 
 // clustered returns a distribution whose value increases by one every perValue rows, minus a random

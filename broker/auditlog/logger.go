@@ -71,7 +71,7 @@ func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Valu
 		return nil, nil
 	}
 	kind := KindOf(p.Parsed)
-	if syntax.EndsFailedBlock(p.Parsed.Node) { // COMMIT or ROLLBACK
+	if syntax.EndsFailedBlock(p.Parsed.Node) { // COMMIT and ROLLBACK take the kind of the transaction's changes
 		kind = l.TxnKind
 	}
 	if kind == "" || !policy.Records(kind, l.env.Authz.User) {
@@ -95,9 +95,9 @@ func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Valu
 func (l *Logger) entryOf(policy *audit.Policy, kind audit.Kind, parsed *sql.Statement) audit.Entry {
 	e := l.newEntry(kind, actionOf(parsed))
 	text := parsed.Text[parsed.Offset:parsed.End]
-	// Strip constants, so that written rows and erased keys do not leak into the log. A long text
-	// is normalized before it is truncated, so that comments cannot push the statement out of the
-	// entry.
+	// Strip constants, so that written rows and erased keys do not leak into the audit log. Long
+	// SQL is normalized too before it is truncated. Otherwise a user could hide the statement
+	// behind a long comment.
 	if kind == audit.Write || kind == audit.Erasure || kind == audit.Query && policy.RedactsConstants() || len(text) > audit.MaxText {
 		text = sql.Shape(text)
 	}
@@ -237,7 +237,8 @@ func (w *Auditor) Close() {
 	if len(e.Tables) == 0 {
 		e.Tables = tablesNamed(r.Prepared.Parsed)
 	}
-	_ = w.record(e) // the statement has already failed or been abandoned
+	// The error is ignored, because the statement has already failed or been abandoned.
+	_ = w.record(e)
 }
 
 // LogFailure logs a failed statement that has no Auditor. Permission errors are always logged.
@@ -255,7 +256,8 @@ func (l *Logger) LogFailure(parsed *sql.Statement, err error, unprepared bool) {
 	e.Tables = tablesNamed(parsed)
 	setFailure(&e, err)
 	w := Auditor{rec: l.rec, synchronous: policy.IsSynchronous(kind)}
-	_ = w.record(e) // the client receives an error in any case
+	// The error is ignored, because the client receives the statement's own error in any case.
+	_ = w.record(e)
 }
 
 // setFailure records why a statement failed. Only permission errors keep their message, because
@@ -277,7 +279,9 @@ func (l *Logger) AuthorizeRead(q *stmt.Running) error {
 		if e.Outcome = audit.OK; q != nil {
 			e.Statement = sql.Redact(q.Text, true, audit.IsSecret)
 		}
-		l.rec.Add(e) // asynchronous, so that the log stays readable while it rejects writes
+		// Log the read asynchronously, so that users can still read the audit log while writes to
+		// it are failing.
+		l.rec.Add(e)
 	}
 	return nil
 }

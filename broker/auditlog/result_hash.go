@@ -78,7 +78,9 @@ func (w *auditedRows) pull() (*column.Batch, error) {
 	}
 	e := of.outcome(audit.OK)
 	e.Rows, e.AnswerHash = &w.digest.Rows, w.digest.String()
-	if !of.synchronous || e.ID != "" { // the client has already received rows
+	if !of.synchronous || e.ID != "" {
+		// The client may already have received rows, because auditing is asynchronous or the start
+		// of the query was logged (which sets e.ID).
 		return nil, unrecorded(of.record(e))
 	}
 	err = of.rec.Require(e)

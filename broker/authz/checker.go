@@ -1,6 +1,10 @@
 // Package authz decides what a session may read, write and define. It resolves the current role,
 // checks privileges and ownership, and supplies row-level security policies and column masks to the
-// planner. Package access holds the model, and stmt/grant changes it.
+// planner. Package access holds the roles, grants and policies, and package stmt/grant changes
+// them.
+//
+// An author is a user who wrote SQL that another user's session runs, such as a view or a dashboard
+// query. That SQL is also limited to the author's privileges.
 package authz
 
 import (
@@ -36,7 +40,7 @@ type Checker struct {
 	settings   *settings.Values
 	shared     catalog.Reader
 	catalog    func() catalog.Reader
-	cached     atomic.Pointer[Identity] // cache; expressions read it from other goroutines
+	cached     atomic.Pointer[Identity] // last result of Identity; atomic because query workers also read it
 	authorRole string                   // role that wrote the running SQL; set by LimitToOwner
 }
 
@@ -80,8 +84,10 @@ func (az *Checker) Identity() *Identity {
 // identityFor computes the identity for values of session_authorization and role.
 func (az *Checker) identityFor(m *access.Model, authorization, role string) *Identity {
 	a := &Identity{Model: m, authorization: authorization, role: role, authorRole: az.authorRole, Session: az.loginRights(m), SessionUser: az.User}
-	// Validate the settings again: SET is not their only source, and a membership can have been
-	// revoked since.
+	// Check that the session may assume the roles in session_authorization and role, although SET
+	// has already checked that. The settings can come from other sources, and the role membership
+	// may have been revoked since. An invalid setting leaves the session with an anonymous
+	// identity.
 	nobody := m.Of(&auth.Principal{})
 	switch {
 	case authorization == az.User || authorization == "":
@@ -194,8 +200,9 @@ func (az *Checker) RightsOf(user string) *access.Rights {
 	return az.Rights()
 }
 
-// TokenFilters returns the row filters of the login token for a table. It fails if any filter names
-// an unknown table, because a rename would otherwise lift the filter.
+// TokenFilters returns the row filters that the session's login token imposes on a table. It fails
+// if any filter names an unknown table, because renaming a table would otherwise disable its
+// filter.
 func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []string, err error) {
 	for name, cond := range az.Rights().Filters() {
 		v := syntax.RangeVarOf(strings.SplitN(name, ".", 2))

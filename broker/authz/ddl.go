@@ -118,8 +118,9 @@ var ownersOptions = map[string]bool{
 	"upsertConfig": true, "dedupConfig": true, "temporalConfig": true, "isDimTable": true, "routing": true, "uniqueKey": true, "buckets": true,
 }
 
-// checkConfig requires OPERATE, or KEYS for encryption, to change options that reach outside the
-// table: streams, buckets, secrets and tenants.
+// checkConfig authorizes a change of a table config from before to after. Options that reach
+// outside the table, such as streams, object store locations, secrets and tenants, require the
+// OPERATE privilege. Encryption options require the KEYS privilege.
 func (az *Checker) checkConfig(before, after []byte) error {
 	old, next := privilegedOptions(before), privilegedOptions(after)
 	for _, parts := range []map[string]any{next, old} {
@@ -183,7 +184,7 @@ func (az *Checker) checkModify(o *pb.SQLObject) error {
 	switch o.GetKind() {
 	case "":
 		return sqlerr.New(sqlerr.SerializationFailure, "the object to be modified was concurrently dropped")
-	case access.KindACL, catalog.KindSettings: // package grant authorizes these
+	case access.KindACL, catalog.KindSettings: // package grant authorizes changes to ACLs and stored settings
 		return nil
 	case catalog.KindTag, catalog.KindHold:
 		return az.Require(access.Operate)

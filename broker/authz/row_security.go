@@ -91,7 +91,9 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	if !ok {
 		return nil, g.unprotected(r)
 	}
-	rights := g.az.Rights() // read now, because name resolution may have waited for a newer catalog
+	// Fetch the privileges here instead of caching them in the guard, because name resolution may
+	// have waited for a newer catalog.
+	rights := g.az.Rights()
 	view, inView := c.Protected(cmp.Or(use.View, g.view))
 	if inView {
 		rights = rights.Model().OfRole(rights.Model().Owner(view.ID))

@@ -11,9 +11,9 @@ type Watch struct {
 	az     *Checker
 	rights *access.Rights
 	shared *access.Model
-	reads  []uint32 // object ids
-	// authorization and role are the settings at the start. A cursor keeps the identity that opened
-	// it.
+	reads  []uint32 // OIDs of the relations that the statement reads
+	// authorization and role are the values of the settings session_authorization and role when the
+	// statement began. A cursor keeps the identity that opened it, even after SET ROLE.
 	authorization, role string
 	ended               error
 }

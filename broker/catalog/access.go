@@ -26,8 +26,8 @@ type Viewer interface {
 	Rights() *access.Rights
 }
 
-// rightsOf returns the privileges of the querying session, or nil without a session. It panics if
-// the session is not a Viewer, because nil would disclose everything.
+// rightsOf returns the privileges of the querying session, or nil if there is no session. It panics
+// if the session does not implement Viewer, because callers treat nil as unrestricted access.
 func rightsOf(ctx *fn.Context) *access.Rights {
 	if ctx.Session == nil {
 		return nil
@@ -41,7 +41,7 @@ type role struct {
 	oid uint32
 }
 
-// roleSet holds the roles and privileges of one snapshot.
+// roleSet holds the roles and privileges of one catalog snapshot.
 type roleSet struct {
 	model *access.Model
 	roles []role // user-defined roles sorted by name, then predefined roles
@@ -278,7 +278,7 @@ func (c *Catalog) Allowed(rights *access.Rights, q fn.PrivilegeCheck) (allowed, 
 		o, protected = access.Cluster, true
 	}
 	if !protected {
-		own := c.snapshot().byOID[q.Object] != nil // a temporary table
+		own := c.snapshot().byOID[q.Object] != nil // a user relation without an ACL is the session's own temporary table
 		return rights.Superuser() || own || !q.Option && builtinPrivileges[q.Kind].Has(want), true
 	}
 	columns := []uint32{0}

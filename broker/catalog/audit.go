@@ -19,8 +19,9 @@ import (
 // auditBatch is the batch size of system.audit in rows.
 const auditBatch = 2048
 
-// auditRows implements plan.Virtual.Where for system.audit. It streams entries, newest first.
-// Predicates on seq and at prune blocks.
+// auditRows implements plan.Virtual.Where for system.audit, and returns nil for other relations. It
+// streams the audit log entries, newest first. Predicates on the columns "seq" and "at" limit which
+// blocks of the log are fetched.
 func (c *Catalog) auditRows(d *vtable.Def) func(*fn.Context, []int, plan.Expr) (func() (*column.Batch, error), error) {
 	if d.Schema != "system" || d.Name != "audit" {
 		return nil

@@ -28,7 +28,9 @@ type Catalog struct {
 	virtual map[string]map[string]*plan.Virtual // by schema and name
 	defs    map[uint32]*vtable.Def
 	current atomic.Pointer[snapshot]
-	model   atomic.Pointer[access.Model] // latest model; the next one reuses its unchanged parts
+	// model is the most recently built access model. Building the next model reuses the parts that
+	// have not changed.
+	model atomic.Pointer[access.Model]
 }
 
 var _ plan.Catalog = (*Catalog)(nil)
@@ -100,7 +102,8 @@ func (c *Catalog) snapshot() *snapshot {
 	return s
 }
 
-// Version changes whenever a name may resolve differently.
+// Version returns the catalog version, which changes whenever a name may resolve differently than
+// before.
 func (c *Catalog) Version() uint64 {
 	_, v := c.src.Tables()
 	return v

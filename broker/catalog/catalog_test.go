@@ -182,7 +182,8 @@ func TestSystemTables(t *testing.T) {
 	f("select setting, enumvals from pg_settings where name = 'float_sum'", "fast|{exact,fast}")
 	f("select relname, n_live_tup from pg_stat_user_tables order by 1", "WebLog|0", "events|1012")
 
-	// Unreported values are NULL, not 0.
+	// Without heartbeats from the servers, the system tables must show the unknown values as NULL,
+	// not 0.
 	c.src.(*fakeSource).silent = true
 	f("select state, rows, online_replicas from system.segments order by 1", "CONSUMING||", "DURABLE|1000|")
 	f("select rows, bytes from system.tables where table_name = 'events'", "|")

@@ -18,7 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// ParseTag reads the definition of a tag.
+// ParseTag decodes the definition of a tag, which is a name for a commit in the history of temporal
+// tables.
 func ParseTag(o *pb.SQLObject) (*clusterstate.Tag, error) {
 	d := Definition{}
 	if err := json.Unmarshal(o.Definition, &d); err != nil || d.Tag == nil {
@@ -34,7 +35,9 @@ func (c *Catalog) commitAccess(ctx *fn.Context, tables []string) commitview.Acce
 		return commitview.Everything
 	case !rights.Can(access.Monitor) && !c.readsAny(rights, tables):
 		return commitview.Nothing
-	case c.seesValues(ctx, tables...) || rights.Can(access.Audit): // AUDIT already reveals the statements themselves
+	case c.seesValues(ctx, tables...) || rights.Can(access.Audit):
+		// A user with the AUDIT privilege can already read the committed statements in the audit
+		// log.
 		return commitview.Everything
 	case c.holdsForAll(ctx, (*access.Rights).CanViewStats, tables...):
 		return commitview.Counts

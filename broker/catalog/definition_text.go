@@ -35,8 +35,8 @@ func (s *snapshot) definedText(o *object, path []string) string {
 	return out.String() + text[at:]
 }
 
-// currentName returns the replacement text for a reference. ok is false if the reference stays as
-// written.
+// currentName returns the SQL that replaces a table or function name in a stored definition, which
+// reflects any renames since its creation. ok is false if the name stays as written.
 func (s *snapshot) currentName(refs []Ref, r *sql.Reference, path []string) (text string, ok bool) {
 	i := slices.IndexFunc(refs, func(x Ref) bool {
 		return strings.EqualFold(x.Schema, r.Schema) && strings.EqualFold(x.Name, r.Name) && x.ID != 0 && r.Function == s.isFunction(x.ID)

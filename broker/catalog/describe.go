@@ -125,7 +125,8 @@ var serialTypes = map[string]string{"smallint": "smallserial", "integer": "seria
 func columnSQL(e *entry, f *schema.Field) string {
 	typ, clause := columnTypeSQL(f), generatedClause(f)
 	if value, ok := defaultOf(e, f).(string); ok && clause == "" {
-		// The sequence of a serial column is dropped with the table, so a DEFAULT could not name it.
+		// Print the column as serial instead of with its DEFAULT. Its sequence is dropped together
+		// with the table, so it would not exist when the printed statement is run.
 		if serial := serialTypes[typ]; serial != "" && strings.HasPrefix(value, "nextval(") && strings.Contains(value, e.name+"_"+f.Name+"_seq") {
 			typ = serial
 		} else {

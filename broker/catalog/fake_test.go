@@ -28,7 +28,7 @@ type fakeSource struct {
 	tables  []*schema.Table
 	objects []*pb.SQLObject
 	version uint64
-	silent  bool // simulates a missing leader
+	silent  bool // simulates a cluster without a lead controller, so no heartbeats are known
 	// late is a table that appears only after Missing is called for it.
 	late *schema.Table
 }

@@ -17,7 +17,7 @@ type userProc struct {
 	names    []string
 	modes    []string
 	result   uint32
-	defaults []string // for the trailing parameters
+	defaults []string // default expressions of the trailing parameters
 }
 
 const oidRecord = 2249

@@ -12,8 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// index is an index as clients see it: it belongs to a key constraint or was named by CREATE INDEX.
-// Unnamed indexes in the table config are not shown.
+// index is an index that is listed in the system catalogs: it either backs a key constraint or was
+// created with CREATE INDEX. Indexes that are only configured in the table config have no name and
+// are not listed.
 type index struct {
 	oid       uint32
 	name      string
@@ -163,7 +164,7 @@ func (x *index) option(i int) string {
 	return x.def.Options[i]
 }
 
-// order is a part's entry in pg_index.indoption: 1 for DESC, 2 for NULLS FIRST.
+// order returns the pg_index.indoption flags of key part i: 1 for DESC plus 2 for NULLS FIRST.
 func (x *index) order(i int) int16 {
 	o := x.option(i)
 	switch down := strings.Contains(o, " DESC"); {

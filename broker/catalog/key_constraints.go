@@ -91,7 +91,7 @@ type constraint struct {
 	oid, index, other uint32
 	name, kind        string
 	columns, keys     []int16
-	onDelete          string // one of actionCodes
+	onDelete          string // a pg_constraint action code; see actionCodes
 	onUpdate          string
 	definition        string // text before the referenced table's name
 	to                *entry // referenced table, or nil

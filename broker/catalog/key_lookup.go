@@ -13,8 +13,8 @@ import (
 // Clients usually query the catalog for one table among thousands. Building the rows of a few
 // tables on demand is faster than scanning the rows of all tables, and needs no cache.
 
-// keyColumns lists the columns that support lookups: names, and the OIDs of tables and their
-// dependent objects.
+// keyColumns lists the columns of catalog relations by which rows can be looked up without a full
+// scan: names, and the OIDs of tables and their dependent objects.
 var keyColumns = map[string]bool{
 	"pg_attribute.attrelid": true, "pg_class.oid": true, "pg_class.relname": true, "pg_class.reltype": true, "pg_index.indrelid": true,
 	"pg_index.indexrelid": true, "pg_constraint.conrelid": true, "pg_constraint.confrelid": true, "pg_constraint.oid": true, "pg_description.objoid": true,
@@ -142,7 +142,8 @@ func (c *Catalog) keysOf(d *vtable.Def) func(int) *column.Vector {
 	}
 }
 
-// allNames lists the names of tables, their indexes and the system's relations.
+// allNames returns the distinct names of all user relations, indexes and built-in relations as a
+// vector of type t.
 func (s *snapshot) allNames(t schema.Type) *column.Vector {
 	s.mu.Lock()
 	defer s.mu.Unlock()

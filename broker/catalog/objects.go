@@ -37,7 +37,7 @@ const (
 // Definition is the JSON form of a SQL object in the cluster state. The object's kind determines
 // which fields are set.
 type Definition struct {
-	SQL string `json:"sql"` // a SELECT
+	SQL string `json:"sql"` // the SELECT statement of a view or function
 	// Columns lists the output columns of a view or table function.
 	Columns []Column `json:"columns,omitempty"`
 	// Named is true if CREATE VIEW had a column list.
@@ -102,13 +102,16 @@ type Ref struct {
 	Name   string `json:"name"`
 	// ID identifies the table or object. It is 0 for a built-in relation.
 	ID uint32 `json:"id,omitempty"`
-	// Half is set if the name has an _OFFLINE or _REALTIME suffix.
+	// Half identifies the OFFLINE or REALTIME part of a hybrid table if the name has the
+	// corresponding suffix, and is otherwise empty.
 	Half schema.TableType `json:"half,omitempty"`
-	// Columns lists the table's columns at the time of the definition.
+	// Columns lists the columns that the referenced table had when the view or function was
+	// created.
 	Columns []RefColumn `json:"columns,omitempty"`
 }
 
-// RefColumn is a column's ID and its name at the time of the definition.
+// RefColumn is the ID of a table's column and the name that it had when a view or function that
+// uses the table was created.
 type RefColumn struct {
 	ID   uint32 `json:"id"`
 	Name string `json:"name"`
@@ -136,7 +139,7 @@ func readObject(o *pb.SQLObject) *object {
 	if o.Kind == KindFunction { // the stored name includes the parameter types
 		out.name, _, _ = strings.Cut(out.name, "(")
 	}
-	if o.Kind == access.KindACL { // decoded by package access
+	if o.Kind == access.KindACL { // package access decodes ACL definitions itself
 		return out
 	}
 	if err := json.Unmarshal(o.Definition, &out.Definition); err != nil {
@@ -337,7 +340,7 @@ func FunctionOf(name string, d *Definition, stmt *sql.Statement, c plan.Catalog)
 	for _, a := range d.Args {
 		arg := plan.FunctionArg{Name: a.Name, Type: columnOf(a).Type}
 		if a.Default != "" {
-			if list, err := sql.Parse("SELECT "+a.Default, false); err == nil { // validated by CREATE FUNCTION
+			if list, err := sql.Parse("SELECT "+a.Default, false); err == nil { // CREATE FUNCTION has validated the expression
 				arg.Default = &list[0]
 			}
 		}
@@ -359,7 +362,8 @@ func ObjectID(oid uint32) uint32 {
 	return (oid - firstUserOID) / oidsPerTable
 }
 
-// boundCatalog resolves the names in a stored definition through its Refs.
+// boundCatalog resolves the names in a stored view, function or policy to the objects that they
+// referred to at its creation (see Ref), even if the objects have been renamed.
 type boundCatalog struct {
 	c    *Catalog
 	refs []Ref

@@ -93,7 +93,7 @@ type classRow struct {
 	name, kind         string
 	columns            int
 	hasIndex           bool
-	options            any // WITH (…), nil for none
+	options            any // reloptions, the options of the WITH clause; nil for none
 	checks             int
 	empty              bool // unpopulated materialized view
 	rules, triggers    bool
@@ -221,7 +221,7 @@ type physical struct {
 	collation      int64
 }
 
-// physicals caches physicalOf for the few types that exist.
+// physicals holds the storage attributes of each built-in type, by type OID.
 var physicals = func() map[uint32]physical {
 	m := map[uint32]physical{}
 	for _, t := range pgtype.PGTypes() {

@@ -13,9 +13,14 @@ const (
 	oidPgAttrdef    = 2604
 )
 
-// dependRows builds pg_depend. A key's index depends on its constraint, constraints and other
-// indexes on their columns, a row type on its table, a default on its sequences, a sequence on its
-// owning column, and views and functions on the objects they use.
+// dependRows builds pg_depend, which records that:
+//
+//   - the index of a key depends on the key's constraint;
+//   - constraints and other indexes depend on their columns;
+//   - a row type depends on its table;
+//   - a default depends on the sequences that it uses;
+//   - a sequence depends on the column that owns it;
+//   - views and functions depend on the objects that they use.
 func dependRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "classid", "objid", "refclassid", "refobjid", "refobjsubid", "deptype")
 	s.extensionParts(r)

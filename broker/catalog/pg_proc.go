@@ -42,7 +42,7 @@ type proc struct {
 
 type procTable struct {
 	list   []proc
-	sorted []*proc // by object id
+	sorted []*proc // the entries of list, sorted by OID
 	byName map[string]uint32
 	byOID  map[uint32]string
 }

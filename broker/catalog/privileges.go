@@ -89,8 +89,9 @@ func (s *snapshot) aclItems(acl *access.ACL, kind access.Kind, column uint32) an
 
 func (s *snapshot) ownerOID(acl *access.ACL) uint32 { return cmp.Or(s.roleOID(acl.Owner), oidOwner) }
 
-// eachGrant calls f for each privilege in some that is granted on the relation or on the given
-// column. A nil e is a built-in relation, which PUBLIC may read.
+// eachGrant calls f for each privilege that is granted on the relation or on the given column,
+// restricted to the privileges in the mask some. A nil e stands for a built-in relation, which
+// PUBLIC may read.
 func (s *snapshot) eachGrant(e *entry, column uint32, some access.Privileges, f func(grantor, grantee, privilege, grantable string)) {
 	acl := access.ACL{Grants: []access.Grant{{Role: access.Public, Privileges: access.Select}}}
 	if e != nil {
@@ -210,7 +211,8 @@ func maskRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 // publicSystemTables lists the system tables that need no privilege.
 var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true}
 
-// exposesRowValues lists the system tables that expose row values.
+// exposesRowValues lists the system tables that can contain data from the rows of user tables, such
+// as a rejected record.
 var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true, "json_paths": true}
 
 // visibleRows removes the rows of a system table that the session may not see. Statistics about a
@@ -244,7 +246,9 @@ func (c *Catalog) CanViewSize(rights *access.Rights, oid uint32) bool {
 // hasHiddenSource reports whether a relation is a materialized view whose size would leak
 // information about hidden rows.
 func (c *Catalog) hasHiddenSource(rights *access.Rights, oid uint32) bool {
-	from, _, _ := c.MaterializedSources(oid) // the sources are valid even if the view's query is not
+	// The error only means that the view's query cannot be parsed. The list of source tables is
+	// still valid.
+	from, _, _ := c.MaterializedSources(oid)
 	return slices.ContainsFunc(from, func(o access.Object) bool { return rights.Restricted(o) && !rights.CanViewStats(o) })
 }
 

@@ -61,7 +61,9 @@ func (c *Catalog) tableSizes(ctx context.Context) map[string]tableStats {
 	seen, sizes := c.src.Observe(ctx), map[string]tableStats{}
 	ctx, cancel := context.WithTimeout(ctx, consumingRowsTimeout)
 	defer cancel()
-	consumers, _ := c.src.Consumers(ctx) // falls back to the heartbeats of servers that do not respond
+	// Ignore errors: for a server that does not respond, the row counts from its last heartbeat are
+	// used.
+	consumers, _ := c.src.Consumers(ctx)
 	for _, k := range consumers {
 		if key := (segmentKey{rawName(k.Table), k.Segment}); k.Rows >= 0 {
 			current[key] = max(current[key], k.Rows)

@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Sequence is the JSON form of a sequence in the cluster state. Values are allocated as offsets
-// from Last.
+// Sequence is the JSON form of a sequence in the cluster state. Brokers reserve ranges of offsets
+// that count from Last, and Value converts an offset to a sequence value.
 type Sequence struct {
 	Type      string `json:"type"`
 	Start     int64  `json:"start"`

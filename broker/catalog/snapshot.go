@@ -17,12 +17,12 @@ import (
 type entry struct {
 	namespace string        // schema name
 	name      string        // unqualified
-	view      *object       // set for a view; table has its columns
-	temp      *plan.Virtual // a temporary table of the session; table has its columns
+	view      *object       // set for a view; the table field then holds the view's columns
+	temp      *plan.Virtual // set for a temporary table; the table field then holds its columns
 	seq       *object       // set for a sequence
 	store     *schema.Table // backing table of a materialized view, or nil
 	table     *schema.Table // defines the columns
-	realtime  *schema.Table // nil when there is none
+	realtime  *schema.Table // the REALTIME part of a table, or nil
 	offline   *schema.Table
 	oid       uint32
 	indexes   []*index // sorted by OID
@@ -37,7 +37,7 @@ func tableOID(id uint32) uint32 { return firstUserOID + id*oidsPerTable }
 func (e *entry) indexOID() uint32      { return e.oid + 1 }
 func (e *entry) constraintOID() uint32 { return e.oid + 2 }
 func (e *entry) rowTypeOID() uint32    { return e.oid + 3 }
-func (e *entry) arrayTypeOID() uint32  { return e.rowTypeOID() + 1 } // as in schema.RowOf
+func (e *entry) arrayTypeOID() uint32  { return e.rowTypeOID() + 1 } // must match the OID that schema.RowOf assumes
 func (e *entry) ruleOID() uint32       { return e.oid + 5 }
 
 // hasPrimaryKey reports whether the table has an enforced primary key.
@@ -62,14 +62,14 @@ type snapshot struct {
 	folded  map[string][]*entry   // by lower-case name
 	byOID   map[uint32]*entry     // by the OIDs of the table, its primary key and that key's index
 	byHalf  map[uint32]*entry     // hybrid tables by OFFLINE and REALTIME table ID
-	indexed map[uint32]*entry     // by the OIDs of other indexes
+	indexed map[uint32]*entry     // tables by the OIDs of their indexes other than the primary key's
 	refers  map[string][]Referrer // foreign keys by referenced table
 
 	namespaces []namespace
 	objects    map[uint32]*object
 	functions  map[string][]*object // by lower-case name
 	comments   map[commentKey]string
-	settings   map[string]*object // by role@database
+	settings   map[string]*object // session defaults, keyed by "role@database"
 
 	roleSet func() *roleSet
 	defs    []*vtable.Def              // built-in relations

@@ -72,7 +72,7 @@ func (e *entry) defaultOID(i int) uint32 {
 
 func (e *entry) checkOID(i int) uint32 { return firstCheckOID | e.id()<<8&ruleMask | uint32(i) }
 
-// check returns the constraint with an OID, nil for none.
+// check returns the CHECK constraint with the given OID, or nil.
 func (c *Catalog) check(oid uint32) *schema.Check {
 	if oid&^ruleMask != firstCheckOID {
 		return nil
@@ -115,8 +115,9 @@ func checkConstraintRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(map[string]any{"constraint_catalog": c.src.Database()})
 }
 
-// objectsOf returns the OIDs of the sequences and user functions that a stored expression
-// uses. Calls are matched by name, so a function that has overloads is not found.
+// objectsOf returns the OIDs of the sequences and user-defined functions that a stored expression,
+// such as a column default, uses. Calls are matched by name only, so overloaded functions are
+// omitted.
 func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
 	sequenceNames, functionNames := storedexpr.ReferencedObjects(expression)
 	for _, name := range sequenceNames {

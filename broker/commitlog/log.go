@@ -1,6 +1,7 @@
 // Package commitlog gives a broker random access to the commit records of temporal tables. Recent
-// records are in the cluster state. Older ones are archived in runs, which the broker fetches and
-// verifies only when a statement needs one of their commits.
+// records are in the cluster state. Older records are archived in runs, which are compressed groups
+// of consecutive commits (pb.CommitRun). The broker fetches and verifies a run only when a
+// statement needs one of its commits.
 package commitlog
 
 import (
@@ -33,7 +34,7 @@ type Summary struct {
 func Summarize(c *pb.Commit) Summary {
 	s := Summary{Author: c.GetAuthor(), Message: c.GetMessage()}
 	for _, t := range c.GetTables() {
-		if !slices.Contains(s.Tables, t.TableId) { // each bucket has its own entry
+		if !slices.Contains(s.Tables, t.TableId) { // a table appears once for each bucket that the commit wrote
 			s.Tables = append(s.Tables, t.TableId)
 		}
 	}
@@ -62,8 +63,8 @@ func (l Log) Record(ctx context.Context, number uint64) (*pb.Commit, error) {
 	return list[number-r.First], nil
 }
 
-// Summary returns the summary of a commit, or zero if the commit does not exist. It is much more
-// likely to be cached than the record.
+// Summary returns the summary of a commit, or the zero value if the commit does not exist. Prefer
+// it to Record: summaries are much smaller than full records, so they are more likely to be cached.
 func (l Log) Summary(ctx context.Context, number uint64) (Summary, error) {
 	r := l.runOf(number)
 	if r == nil {

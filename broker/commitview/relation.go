@@ -19,11 +19,11 @@ import (
 // Access is how much of a commit a session may see.
 type Access uint8
 
-// Each level includes the previous ones.
+// The levels of access to a commit. Each level also reveals everything that the lower levels do.
 const (
 	Nothing   Access = iota
-	Existence        // number, time, tables and rollback target
-	Counts           // numbers of rows
+	Existence        // the commit's number, time, tables and rollback target
+	Counts           // the numbers of rows that the commit added and removed
 	// Everything also reveals the author, message, idempotency token and hash. The message and
 	// token can contain row values, and the hash can confirm a guess about the rows.
 	Everything
@@ -62,7 +62,8 @@ func New(d *vtable.Def, log func() commitlog.Log, access func(ctx *fn.Context, t
 	return v
 }
 
-// find implements plan.Virtual.Find for commit numbers and for a single token.
+// find implements plan.Virtual.Find. It looks up commits by number or by a single idempotency
+// token, and returns nil if a scan is needed.
 func (r relation) find(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error) {
 	log := r.log()
 	var numbers []uint64

@@ -47,12 +47,12 @@ type Cursor struct {
 	watch *authz.Watch
 	// broken is true if the query failed or the cursor is closed.
 	broken bool
-	// held reports whether the cursor has outlived its transaction.
+	// held is true for a WITH HOLD cursor whose transaction has committed.
 	held bool
 	// saves is the number of savepoints that existed when the cursor was declared.
 	saves int
 
-	spool *spool // nil if only batch is retained
+	spool *spool // nil for a forward-only cursor, which retains only its latest batch
 	// batch is the query's latest batch, which starts at row number first.
 	batch *column.Batch
 	first int64

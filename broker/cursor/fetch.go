@@ -82,8 +82,8 @@ func abs(n int64) int64 {
 	return max(n, -n)
 }
 
-// absolute moves the cursor to row n. A negative n counts from the end, and 0 is the position
-// before the first row.
+// absolute prepares the fetch to return row n. A negative n counts from the end, and 0 is the
+// position before the first row.
 func (f *fetchedRows) absolute(n int64) error {
 	c := f.c
 	if n < 0 {

@@ -19,8 +19,8 @@ type spool struct {
 	blocks      []spoolBlock
 	memoryBytes int
 	file        *resource.SpillFile
-	// latest is the index of the decoded block in batch. It is cached because clients fetch a few
-	// rows at a time.
+	// batch caches the most recently decoded block, because clients fetch only a few rows at a
+	// time. latest is that block's index in blocks.
 	latest int
 	batch  *column.Batch
 }

@@ -1,9 +1,6 @@
 package ddl
 
 import (
-	"slices"
-	"strings"
-	pg "github.com/sqlc-dev/oliphant"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -12,6 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
+	pg "github.com/sqlc-dev/oliphant"
+	"slices"
+	"strings"
 )
 
 // Alter applies one ALTER TABLE subcommand.
@@ -320,7 +320,8 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 	})
 }
 
-// Rewrite is a type change in which the new column Next is backfilled and then replaces Column.
+// Rewrite is a column type change that must convert the existing rows. A temporary column named
+// Next is added and backfilled, and then replaces the column named Column.
 type Rewrite struct {
 	Column, Next string
 	Using        string // SQL expression over the old columns

@@ -173,7 +173,9 @@ func (t *Table) checkRules() error {
 			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").WithHint("To compute column %s from other columns, use GENERATED ALWAYS AS (…) STORED.", f.Name)
 		}
 	}
-	if t.UniqueKey() && t.isUpsertOrDedup() { // servers enforce the key
+	if t.UniqueKey() && t.isUpsertOrDedup() {
+		// In an upsert or dedup table, the servers enforce the primary key during ingestion, so
+		// writes need no uniqueness check.
 		delete(t.config, "uniqueKey")
 	}
 	if t.LooseKeys && len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0 {

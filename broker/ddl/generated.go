@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
-// generated is the schema.Field.Identity of a GENERATED ALWAYS AS (expression) STORED column.
-// Computed holds the expression, which the writer evaluates.
+// generated is the value of schema.Field.Identity that marks a GENERATED ALWAYS AS (expression)
+// STORED column. Field.Computed holds the expression, which is evaluated when a row is written.
 const generated = schema.GeneratedStored
 
 // Generated reports whether f is a stored generated column.

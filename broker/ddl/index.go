@@ -24,7 +24,7 @@ var indexKeys = map[string]string{
 type Index struct {
 	Method  string   `json:"method"`
 	Columns []string `json:"columns"`
-	// IDs identifies Columns across renames.
+	// IDs holds the column ID of each entry in Columns, so that the index survives column renames.
 	IDs []uint32 `json:"ids,omitempty"`
 	// Lists gives, for each column, the key of the list in tableIndexConfig to which the column was
 	// added. If Lists is absent, the key is derived from Method.
@@ -33,8 +33,9 @@ type Index struct {
 	Paths map[int]string `json:"paths,omitempty"`
 	// Unique is true if the schema has a unique key with the index's name.
 	Unique bool `json:"unique,omitempty"`
-	// Parts and Where are the SQL of a non-unique expression or partial index. Names maps the
-	// columns that they reference to IDs.
+	// Parts and Where hold the key expressions and the predicate of a non-unique expression or
+	// partial index, as SQL. Names maps the column names in that SQL to column IDs, so that the SQL
+	// can be updated after a rename.
 	Parts []string          `json:"parts,omitempty"`
 	Where string            `json:"where,omitempty"`
 	Names map[string]uint32 `json:"names,omitempty"`

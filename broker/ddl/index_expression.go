@@ -44,7 +44,8 @@ func (t *Table) expressionIndex(x *pg.IndexStmt, name string) (*schema.UniqueInd
 	return out, err
 }
 
-// describe records the key parts, the predicate and the columns that they reference.
+// describe stores the key expressions and the predicate of an expression or partial index in x,
+// along with the IDs of the columns that they reference.
 func (x *Index) describe(s *schema.Schema, special *schema.UniqueIndex) {
 	x.Parts, x.Where, x.Names = special.Parts, special.Where, map[string]uint32{}
 	for _, i := range storedexpr.ReferencedFields(s, special.Expressions()...) {
@@ -113,7 +114,8 @@ func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
 	return ok
 }
 
-// indexExpression indexes the JSON path or else the column of a single-column expression.
+// indexExpression configures a segment index for an index expression over a single column. If the
+// expression extracts a JSON path, that path is indexed. Otherwise the column itself is indexed.
 func (t *Table) indexExpression(x *Index, part string, expr *pg.Node) error {
 	fields := storedexpr.ReferencedFields(t.Schema, part)
 	if len(fields) > 1 {

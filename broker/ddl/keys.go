@@ -34,7 +34,9 @@ func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc in
 			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column %q appears twice in %s", name, what).At(loc)
 		}
 		switch f := &t.Schema.Fields[t.Schema.Index(name)]; {
-		case !f.Type.Keyable() && f.Type.ID != schema.TypeJSON: // PostgreSQL cannot compare json either
+		case !f.Type.Keyable() && f.Type.ID != schema.TypeJSON:
+			// The type json gets the error below instead, because PostgreSQL does not allow it in a
+			// key either.
 			return nil, sqlerr.Unsupported("a key column of type " + f.Type.String()).At(loc)
 		case !f.Type.Keyable():
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be part of %s", f.Name, f.Type, what).At(loc)
@@ -55,7 +57,9 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	}
 	for _, name := range names {
 		f := &t.Schema.Fields[t.Schema.Index(name)]
-		if t.exists && !f.NotNull { // existing columns stay nullable; writers check the key for NULLs
+		if t.exists && !f.NotNull {
+			// When a key is added to an existing table, its columns stay nullable in the schema.
+			// Existing rows are checked for NULLs now, and each later write checks its own rows.
 			t.requireNotNull(f)
 		} else {
 			f.NotNull = true

@@ -233,8 +233,8 @@ func (t *Table) CheckStreamOptions(known func(cfg *schema.StreamConfig, key stri
 	return nil
 }
 
-// Set applies table options. It applies the stream type first, because the config keys of other
-// options depend on it.
+// Set applies table options. It applies time_column, stream and mode first, because other options
+// depend on them.
 func (t *Table) Set(list []*pg.Node) error {
 	values := map[string]string{}
 	for _, n := range list {
@@ -295,7 +295,7 @@ func OptionText(n *pg.Node) string {
 		return v.Float.Fval
 	case *pg.Node_Boolean:
 		return strconv.FormatBool(v.Boolean.Boolval)
-	case *pg.Node_TypeName: // a bare word
+	case *pg.Node_TypeName: // the parser represents an unquoted word as a type name
 		return v.TypeName.Names[len(v.TypeName.Names)-1].GetString_().GetSval()
 	case nil:
 		return "true"
@@ -429,7 +429,8 @@ func (t *Table) setStreamKey(key, value string) error {
 	return t.setStreamProperty(option, option, value)
 }
 
-// setStreamProperty sets a key of streamConfigs on behalf of an option.
+// setStreamProperty sets a key of streamConfigs. option is the name of the SQL option that sets the
+// key, for error messages.
 func (t *Table) setStreamProperty(option, key, value string) error {
 	if kind, _ := t.streams()["streamType"].(string); kind == "" {
 		return sqlerr.New(sqlerr.InvalidParameter, "option %q requires stream = %s", option, schema.FormatStreamKinds("'"))

@@ -58,7 +58,9 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	}
 	delete(def.config, "tableName")
 	delete(def.config, "tableType")
-	delete(def.config, "uniqueKey") // implied by PRIMARY KEY, which may be added later
+	// Omit uniqueKey, because the PRIMARY KEY constraint sets it. A dump may add that constraint
+	// only after CREATE TABLE.
+	delete(def.config, "uniqueKey")
 	if rest := pruned(def.config); rest != nil {
 		if doc, err := json.Marshal(rest); err == nil {
 			found["config"] = string(doc)

@@ -30,7 +30,8 @@ type Table struct {
 	Renamed map[string]string
 	// Notices lists messages for the client about clauses that were ignored or adapted.
 	Notices []string
-	// LooseKeys omits foreign keys and accepts constraints that cannot be enforced.
+	// LooseKeys is true if enforce_constraints is off. Foreign keys are then omitted, and
+	// constraints that the table cannot enforce are ignored instead of rejected.
 	LooseKeys bool
 	// Versioning holds the temporal clauses of CREATE TABLE, or nil. It must be set before Create.
 	Versioning *sql.Versioning

@@ -133,8 +133,9 @@ func (t *Table) checkSystemTimeChecks() error {
 	return nil
 }
 
-// checkComputedOnRead rejects user-defined functions in columns that are computed on read. Replacing
-// such a function would change the table's history.
+// checkComputedOnRead rejects user-defined functions in the generated columns that a temporal table
+// computes at query time. Replacing such a function would change the results of queries on the
+// table's history.
 func (t *Table) checkComputedOnRead() error {
 	for i := range t.Schema.Fields {
 		f := &t.Schema.Fields[i]
@@ -149,7 +150,9 @@ func (t *Table) checkComputedOnRead() error {
 		q := sql.Select{Columns: []*pg.Node{value}, From: sql.From(sql.Table("", "t", ""))}
 		opt := plan.Options{Catalog: plan.OneTable{Table: &schema.Table{Schema: t.Schema}}, Dialect: fn.Postgres}
 		_, err = sqlbind.Statement(&fn.Context{Context: context.Background(), Dialect: fn.Postgres}, tree.Statement(q.Node()), opt)
-		if sqlerr.Code(err) == sqlerr.UndefinedFunction { // the session reports other errors
+		if sqlerr.Code(err) == sqlerr.UndefinedFunction {
+			// The expression was bound without user-defined functions, so it calls one or an
+			// unknown function. The session reports all other binding errors later.
 			return sqlerr.New(sqlerr.FeatureNotSupported, "generated column %q depends on valid time, so it can use only built-in functions and operators", f.Name)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // tierText matches one element of the tiers option: age, backend, storage class and server tag.
 var tierText = regexp.MustCompile(`(?i)^(\d{1,6})\s*([a-z]+)\s*:\s*(local|s3)(?:\s+(\w+))??(?:\s+on\s+(\S+))?$`)
 
-// ageUnits are the units of segmentAge.
+// ageUnits holds the unit suffixes for the segmentAge property of a storage tier.
 var ageUnits = map[time.Duration]string{time.Second: "s", time.Minute: "m", time.Hour: "h", 24 * time.Hour: "d"}
 
 // tierConfigs parses the tiers option into its table config form.
@@ -22,7 +22,7 @@ func tierConfigs(text string) (list []any, ok bool) {
 		if m == nil {
 			return nil, false
 		}
-		n, _ := strconv.Atoi(m[1]) // tierText allows at most six digits
+		n, _ := strconv.Atoi(m[1]) // cannot fail: tierText matches at most six digits
 		word := strings.TrimSuffix(strings.ToLower(m[2]), "s")
 		if word == "week" {
 			n, word = 7*n, "day"

@@ -20,7 +20,7 @@ type Source interface {
 	// changes whenever they do. Both tables of a hybrid pair are listed.
 	Tables() (tables []*schema.Table, version uint64)
 	// Objects returns the SQL objects other than tables, and the session's temporary tables. The
-	// version from Tables covers both.
+	// version that Tables returns also changes when either list changes.
 	Objects() ([]*pb.SQLObject, []*plan.Virtual)
 	// Missing is called for an unknown table name. It waits briefly for the broker to catch up with
 	// the controllers. If the table belongs to another tenant, it returns an error that names that
@@ -30,7 +30,7 @@ type Source interface {
 	Broker() string
 	// Database is the name of the database.
 	Database() string
-	// Users lists the roles. The version from Tables covers them.
+	// Users lists the roles. The version that Tables returns also changes when a role changes.
 	Users() []*pb.User
 	// Instances lists the processes of the cluster.
 	Instances() []Instance
@@ -51,7 +51,8 @@ type Source interface {
 	// Erasures returns, in ascending order, the numbers of a table's ERASE commits that are greater
 	// than after. Table 0 means all tables.
 	Erasures(table uint32, after uint64) []uint64
-	// Lineage lists the origin of the segments of temporal tables.
+	// Lineage lists the segments of temporal tables, each with the range of commits whose rows it
+	// contains.
 	Lineage() []LineageEntry
 	// Usage fetches metered table usage from the controllers.
 	Usage(ctx context.Context) ([]*pb.UsageRow, error)
@@ -123,8 +124,8 @@ type Segment struct {
 	Bytes     int64
 	MinTime   time.Time
 	MaxTime   time.Time
-	Start     string // first offset, as the source prints it
-	End       string // offset after the last, "" while consuming
+	Start     string // first stream offset, in the stream's own text format
+	End       string // one past the last stream offset; "" while consuming
 	Created   time.Time
 	URI       string
 	// Encryption and KMSKey are the S3 server-side encryption settings from the table config, or
@@ -190,8 +191,9 @@ type Gap struct {
 	Reason    string
 }
 
-// IngestionMismatch is a column of a stream table that has not received a value, or a field of its
-// records that matches no column. Rows counts the rows that all replicas have read since Since.
+// IngestionMismatch is a column of a stream table that has never received a value, or a field of
+// the stream's records that matches no column. Rows is the total number of rows that the replicas
+// have read from the time in Since onward.
 type IngestionMismatch struct {
 	Table, Kind, Name string
 	Rows              int64
@@ -266,7 +268,8 @@ func (s *Setting) BaseValue(shown string) string {
 	return s.Base(shown)
 }
 
-// LineageEntry is a row of system.lineage: the origin of a segment or of a temporal table's state.
+// LineageEntry is a row of system.lineage. It describes either a segment of a temporal table or a
+// commit that rolled back or removed rows.
 type LineageEntry struct {
 	Table, Kind, Name string
 	From, To          uint64 // range of commits covered, or the target of a rollback
@@ -305,10 +308,12 @@ type Route struct {
 	Server string
 	State  string    // GOOD, LEAVING, SLOW, STARTING, SILENT
 	Since  time.Time // last state change, or zero
-	// Running counts requests in flight and Asked completed ones. Failed counts errors, and Outrun
-	// requests that lost to a hedged request.
+	// Running is the number of requests in flight, and Asked the number of completed requests.
+	// Failed counts errors. Outrun counts the requests for which a hedged request to another
+	// replica finished first.
 	Running, Asked, Failed, Outrun int64
-	// Pace is the latency relative to similar requests; 1 is typical.
+	// Pace is the server's latency divided by the usual latency of similar requests, so a value
+	// above 1 means slow.
 	Pace      float64
 	P50, P99  time.Duration
 	LastError string

@@ -29,8 +29,8 @@ var relationList string
 var systemList string
 
 const (
-	firstVirtualOID = 13100 // built-in relations without a PostgreSQL OID
-	firstRowTypeOID = 15000 // built-in row types, each followed by its array type
+	firstVirtualOID = 13100 // first OID for built-in relations that have no fixed OID in PostgreSQL
+	firstRowTypeOID = 15000 // first OID for their row types; each is followed by its array type's OID
 )
 
 // Def is the definition of a virtual relation.
@@ -38,7 +38,7 @@ type Def struct {
 	Schema  string
 	Name    string
 	OID     uint32
-	RowType uint32 // the array type is rowType+1, as in schema.RowOf
+	RowType uint32 // OID of the row type; its array type is RowType+1, as in schema.RowOf
 	Kind    string // relkind: r (table) or v (view)
 	Cols    []plan.OutCol
 	Index   map[string]int // column by name

@@ -7,12 +7,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Rowset builds the rows of a virtual relation: the named columns get a value
-// per row, all others one constant.
+// Rowset builds the rows of a virtual relation. The columns named in NewRowset get a value for each
+// row. Every other column has the same constant in all rows.
 type Rowset struct {
 	def   *Def
 	batch column.Batch
-	vary  []*column.Vector // nil for a skipped column
+	vary  []*column.Vector // vectors of the named columns; nil if the query does not read the column
 }
 
 // NewRowset returns an empty rowset in which the named columns get a value per row.

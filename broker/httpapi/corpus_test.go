@@ -196,8 +196,8 @@ func approxEqual(got, want any) bool {
 	return got == want
 }
 
-// Substituting default null values must keep predicates and group keys usable by indexes and
-// pruning.
+// The Pinot dialect replaces NULLs with each column's default null value. That rewrite must leave
+// predicates and group keys in a form that indexes and segment pruning can use.
 func TestDefaultsKeepConditionsPlain(t *testing.T) {
 	h := shopHandler(t)
 	f := func(query string, want ...string) {

@@ -60,13 +60,14 @@ func (r *response) appendTo(dst []byte) []byte {
 		dst = append(dst, `,"writes":true`...)
 	}
 	if r.cursorPage != nil {
-		page, _ := json.Marshal(r.cursorPage) // numbers and strings cannot fail
+		// Marshal cannot fail, because the struct has only numbers and strings.
+		page, _ := json.Marshal(r.cursorPage)
 		return append(append(dst, ','), page[1:]...)
 	}
 	return append(dst, '}')
 }
 
-// appendTo appends the description of the columns.
+// appendTo appends the column names and types to dst as a JSON object.
 func (s *dataSchema) appendTo(dst []byte) []byte {
 	dst = appendStrings(append(dst, `{"columnNames":`...), s.ColumnNames)
 	return append(appendStrings(append(dst, `,"columnDataTypes":`...), s.ColumnDataTypes), '}')

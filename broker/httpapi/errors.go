@@ -87,8 +87,8 @@ func errorText(err error) string {
 	return text + "\nSQLSTATE: " + e.Code
 }
 
-// withCaret adds the line of the statement that an error points at, with a
-// caret below the place.
+// withCaret returns a copy of err whose message also quotes the offending line of sql, with a caret
+// under the error position. An error without a position is returned unchanged.
 func withCaret(err error, sql string) error {
 	var e *sqlerr.Error
 	if !errors.As(err, &e) || e.Position <= 0 || e.Position > len(sql)+1 || sql == "" {

@@ -47,7 +47,9 @@ type Config struct {
 	DefaultLimit int64
 	// MaxRows bounds the rows of a JSON response, which is built in memory; 0 means 1,000,000.
 	MaxRows int64
-	// Boundary returns a hybrid table's time boundary if the caller may see it. It may be nil.
+	// Boundary returns the time boundary of a hybrid table, which is the time value that splits
+	// queries between its OFFLINE and REALTIME tables. ok is false if there is none or the caller
+	// may not see it. Boundary may be nil.
 	Boundary func(r *http.Request, table string) (column, value string, ok bool)
 	// Host and Port identify this broker in cursor responses.
 	Host string
@@ -274,7 +276,9 @@ func (h *Handler) openInDialect(r *http.Request, dialect fn.Dialect, limit int64
 	}
 	var author *auth.Principal
 	header := r.Header.Get(api.ReadsOnlyHeader)
-	if strings.HasPrefix(header, "{") { // any other value means that the caller wrote the SQL
+	if strings.HasPrefix(header, "{") {
+		// A JSON object identifies the principal who wrote the SQL. Any other header value means
+		// that the caller wrote it.
 		if err := json.Unmarshal([]byte(header), &author); err != nil {
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid header %s: %w", api.ReadsOnlyHeader, err)
 		}

@@ -182,7 +182,8 @@ func (q *ingestRequest) run() (report bulk.RecordsReport, _ error) {
 	in := res.CopyIn()
 	defer in.Close()
 	if records.Body, err = q.readBody(in); err != nil {
-		_ = in.Fail(sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %w", err)) // records the cause in the logs
+		// Fail is called only to record the cause in the logs.
+		_ = in.Fail(sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %w", err))
 		return report, err
 	}
 	if report, err = in.LoadRecords(records); err != nil {

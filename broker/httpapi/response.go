@@ -49,10 +49,10 @@ type response struct {
 	NumSegmentsPrunedByServer     int64       `json:"numSegmentsPrunedByServer"`
 	Snapshot                      string      `json:"snapshot,omitempty"`
 	Warnings                      []string    `json:"warnings,omitempty"`
-	Command                       string      `json:"command,omitempty"`  // as in PostgreSQL: INSERT 0 3
+	Command                       string      `json:"command,omitempty"`  // PostgreSQL's command tag, e.g. "INSERT 0 3"
 	MoreRows                      bool        `json:"moreRows,omitempty"` // the row limit truncated the result
 	Writes                        bool        `json:"writes,omitempty"`   // the request may have changed something
-	*cursorPage                               // set for a stored result
+	*cursorPage                               // paging metadata; set only for getCursor=true
 }
 
 type resultTable struct {

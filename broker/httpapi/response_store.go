@@ -22,9 +22,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Pinot's cursors: with getCursor=true, the broker stores the result, returns its first page, and
-// serves the others under /responseStore. Behind a load balancer those requests can reach any
-// broker, which uses the request ID to forward them to the owner.
+// This file implements Pinot's cursors. With getCursor=true, the broker stores the result, returns
+// its first page, and serves further pages under /responseStore. Behind a load balancer, a page
+// request can reach any broker, which uses the request ID to forward it to the broker that stores
+// the result.
 
 const (
 	storedResultTTL = time.Hour
@@ -280,7 +281,8 @@ func newPeerClient(dial certs.Dialer) *http.Client {
 	}}
 }
 
-// anyBroker is the process ID of a session whose broker is unknown.
+// anyBroker is passed instead of a session's process ID when the session is unknown, so that the
+// request is forwarded to all other brokers.
 const anyBroker = -1
 
 // forward proxies a request to the brokers that may own session pid, and reports whether one

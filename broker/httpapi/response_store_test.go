@@ -73,7 +73,7 @@ func TestStoredResults(t *testing.T) {
 		t.Errorf("looked up session %d for query %s", asked, first.RequestID)
 	}
 
-	user = "reader" // sees only its own results
+	user = "reader" // a non-administrator sees only their own results
 	if status, _ := getPage(t, own, "GET", "/responseStore/"+first.RequestID, ""); status != http.StatusNotFound {
 		t.Errorf("another user's result: status %d", status)
 	}

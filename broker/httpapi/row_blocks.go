@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// rowBlocks buffers JSON rows until the result is complete, because an error replaces them.
-// Separate blocks avoid copying the whole result as it grows.
+// rowBlocks buffers the JSON-encoded rows until the result is complete, because a query that fails
+// midway must return only the error. Using a list of blocks avoids copying the whole result as it
+// grows.
 type rowBlocks struct {
 	blocks [][]byte
 	limit  int64 // in bytes; 0 means no limit

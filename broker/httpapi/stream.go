@@ -261,7 +261,9 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 	}
 	defer s.Close()
 	a := defaultOptions(r)
-	a.rules.Defaults = false // Pinot has no streaming formats, and exports should keep NULLs
+	// Do not replace NULLs with Pinot's default null values. Exports should keep NULLs, and Pinot
+	// has no streaming formats to be compatible with.
+	a.rules.Defaults = false
 	if err := a.apply(s, opts); err != nil {
 		return err
 	}
@@ -357,7 +359,7 @@ func (f *rowFormat) send(out *streamWriter, res *session.Result, warnings []stri
 	return w.end()
 }
 
-// statusOf is the HTTP status of an error.
+// statusOf returns the HTTP status for err.
 func statusOf(err error) int {
 	var oe *optionError
 	if errors.As(err, &oe) {
@@ -413,7 +415,7 @@ func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage) ([]c
 	return out, nil
 }
 
-// listText returns a JSON array of scalars as PostgreSQL writes arrays.
+// listText converts a JSON array to a PostgreSQL array literal, for example [1,null] to {"1",NULL}.
 func listText(raw []byte) ([]byte, error) {
 	var items []json.RawMessage
 	if err := json.Unmarshal(raw, &items); err != nil {

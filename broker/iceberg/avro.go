@@ -16,7 +16,8 @@ import (
 // it omits the header key avro.codec, and the previous Alluvium release assumes that a file without
 // that key was written by another program.
 var (
-	// An array of pairs has the same encoding as the specification's map, and keeps its order.
+	// The Avro specification defines the header's metadata as a map. An array of pairs has the same
+	// binary encoding and, unlike a Go map, keeps the entries in order.
 	headerCodec = lazyCodec(`{"type":"record","name":"header","fields":[
 	{"name":"Meta","type":{"type":"array","items":{"type":"record","name":"pair","fields":[
 		{"name":"key","type":"string"},{"name":"value","type":"string"}]}}},
@@ -53,8 +54,8 @@ type avroBlock struct {
 	Sync  [16]byte
 }
 
-// avroFile builds a container file that declares schema. codec must have the same binary encoding.
-// meta holds additional header entries.
+// avroFile builds an Avro container file whose header declares schema. The records are encoded with
+// codec, which must have the same binary encoding as schema. meta holds additional header entries.
 func avroFile[T any](schema string, codec *avro.Schema, meta []headerEntry, records []T) (data []byte, err error) {
 	block := avroBlock{Count: int64(len(records))}
 	for i := range records {

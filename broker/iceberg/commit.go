@@ -20,9 +20,10 @@ type Snapshot struct {
 	// ID must increase with the version of the source data. 0 picks the next free ID, and skips the
 	// snapshot if the rows are unchanged.
 	ID int64
-	// Mark distinguishes snapshots with the same ID from different commit histories.
+	// Mark identifies the commit history that the source data belongs to. Two snapshots are the
+	// same only if both ID and Mark match.
 	Mark string
-	At   time.Time // time of the source version
+	At   time.Time // timestamp of the exported version of the data
 	// Summary holds additional snapshot summary entries.
 	Summary map[string]string
 	// Tags maps tag names to the IDs of this or other snapshots.
@@ -302,7 +303,8 @@ func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string
 
 func readRecords[T any](ctx context.Context, t *Table, uri, schema string, codec *avro.Schema, f func(*T)) error {
 	key, err := t.store.Key(uri)
-	if err != nil { // other programs use other URI forms
+	if err != nil {
+		// The URI is not in the form that this store produces, so another program wrote it.
 		return errForeign
 	}
 	data, err := t.fetch(ctx, key)

@@ -22,8 +22,8 @@ type dataFile struct {
 	spec         int32 // partition spec ID
 	partition    []any // a value for each field of the spec: nil, bool, int64 or string
 	rows, bytes  int64
-	sizes        map[int32]int64 // compressed
-	values       map[int32]int64 // including NULLs
+	sizes        map[int32]int64 // compressed bytes per column
+	values       map[int32]int64 // value count per column, including NULLs
 	nulls        map[int32]int64
 	lower, upper map[int32][]byte
 	sort         int32
@@ -71,7 +71,8 @@ func (c *field) node(f typeMapping) (pq.Node, error) {
 	return pq.ListOfWithName(c.Name, element, optional, c.ID)
 }
 
-// add writes flat vectors. The file retains their memory.
+// add writes a batch whose vectors are flat (one value per row). The Parquet writer keeps
+// references to their memory, so the caller must not reuse them.
 func (f *rowFile) add(b *column.Batch) error {
 	for i, v := range b.Cols {
 		to, err := f.group.Column(i)
@@ -86,8 +87,8 @@ func (f *rowFile) add(b *column.Batch) error {
 	return nil
 }
 
-// end closes the file and returns its description. The path is only the content hash, which lets
-// the caller reuse an identical file.
+// end closes the file and returns its manifest description. The description's path holds only the
+// content hash. The caller uses the hash to find an identical existing file or to name a new one.
 func (f *rowFile) end() (*dataFile, error) {
 	if err := f.w.Close(); err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ type Column struct {
 	Source string
 }
 
-// Partition is a partition field: a transform of the column at an index.
+// Partition is an Iceberg partition field: Transform applied to Shape.Columns[Column].
 type Partition struct {
 	Column    int
 	Transform string // identity, year, month, day or hour
@@ -133,7 +133,8 @@ func next[T any](list []T, id func(T) int32) int32 {
 	return n
 }
 
-// field returns the latest definition of a column, nil for none.
+// field returns the latest definition of the column with the given field ID, or nil if no schema
+// has it.
 func (m *metadata) field(id int32) *field {
 	for i := len(m.Schemas) - 1; i >= 0; i-- {
 		for k := range m.Schemas[i].Fields {

@@ -165,7 +165,7 @@ func (x *entry) record() entryRecord {
 	r := entryRecord{Status: x.status, Snapshot: x.snapshot, File: fileRecord{
 		Path: f.path, Format: "PARQUET", Partition: map[string]any{}, Rows: f.rows, Bytes: f.bytes, Sort: f.sort,
 		Sizes: toPairs(f.sizes), Values: toPairs(f.values), Nulls: toPairs(f.nulls), Lower: toPairs(f.lower), Upper: toPairs(f.upper),
-		Splits: []int64{int64(len("PAR1"))}, // where the only row group begins
+		Splits: []int64{int64(len("PAR1"))}, // the only row group starts right after Parquet's magic number
 	}}
 	if x.status != fileAdded { // An added file inherits its sequence numbers from the manifest list.
 		r.Sequence, r.FileSequence = &x.sequence, &x.sequence

@@ -11,7 +11,7 @@ import (
 
 var (
 	sampleKinds = []string{`"boolean"`, `"string"`, avroDate, identityKinds["timestamptz"]}
-	// The first two names are equal after escaping.
+	// The first two field names collide once avroName has escaped the space as _x20.
 	sampleSpec = &partitionSpec{Fields: []partitionField{{Name: "a b"}, {Name: "a_x20b"}, {Name: "c"}, {Name: "d"}}}
 )
 
@@ -53,7 +53,7 @@ func TestManifestEncoding(t *testing.T) {
 	if err := readAvro(data, listSchema, codec, add); !errors.Is(err, errForeign) {
 		t.Errorf("another schema: %v", err)
 	}
-	data[len(data)-1]++ // the sync marker
+	data[len(data)-1]++ // corrupt the trailing sync marker
 	for _, n := range []int{10, len(data) - 20, len(data)} {
 		if err := readAvro(data[:n], schema, codec, add); err == nil || errors.Is(err, errForeign) {
 			t.Errorf("corrupt file of %d bytes: %v", n, err)

@@ -157,8 +157,9 @@ func (t *Table) update(ctx context.Context, change func(m *metadata) (bool, erro
 	return sqlerr.New(sqlerr.SerializationFailure, "could not commit to the Iceberg table at %s because of repeated concurrent updates", t.meta.Location).WithHint("Try again later.")
 }
 
-// updateHint writes the version hint. The write may overwrite a concurrent writer's newer hint, so
-// it repeats until no newer version exists.
+// updateHint writes the latest metadata version to version-hint.text. The write may overwrite a
+// concurrent writer's newer hint, so updateHint then probes for newer versions and repeats until it
+// finds none.
 func (t *Table) updateHint(ctx context.Context) error {
 	latest := t.version
 	for t.hint != latest {

@@ -170,7 +170,8 @@ func TestEarlierColumns(t *testing.T) {
 	}
 }
 
-// Another program may compact the table, but its changes to rows are not overwritten.
+// An export may continue after another program has compacted the table ("replace"), but must fail
+// rather than overwrite rows that the other program added ("append").
 func TestOtherPrograms(t *testing.T) {
 	for operation, want := range map[string]string{"replace": "", "append": sqlerr.ObjectNotInState} {
 		store := openTempStore(t)
@@ -225,7 +226,9 @@ func TestRemovedFilesAreNotReused(t *testing.T) {
 			}
 			were[path] = true
 		}
-		if last = files; id == 4 { // simulate a compaction that is recorded in another catalog
+		if last = files; id == 4 {
+			// Delete the data files without updating the metadata, as happens when another program
+			// compacts the table and records that in its own catalog.
 			for path := range files {
 				if err := store.Delete(ctx, "lake/t/"+path[strings.Index(path, dataDir):]); err != nil {
 					t.Fatal(err)

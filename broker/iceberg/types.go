@@ -94,8 +94,8 @@ func widens(from, to string) bool {
 	return from == to || from == "int" && to == "long" || from == "float" && to == "double"
 }
 
-// isInfinite reports whether a value is an infinite date or timestamp. Iceberg has none, so it is
-// exported as NULL.
+// isInfinite reports whether a value is an infinite date or timestamp. Iceberg cannot represent
+// infinity, so such values are exported as NULL.
 func isInfinite(v *column.Vector, i int) bool {
 	switch v.Type.ID {
 	case schema.TypeDate:
@@ -185,7 +185,7 @@ func bytesOf(c column.Int128, n int) parquet.FixedLenByteArray {
 	return slices.Clone(b[16-n:])
 }
 
-// fits reports whether a coefficient is within the precision.
+// fits reports whether the unscaled decimal value c has at most f.digits digits.
 func (f typeMapping) fits(c column.Int128) bool {
 	return new(big.Int).Abs(c.Big()).Cmp(column.Pow10(f.digits)) < 0
 }

@@ -123,7 +123,8 @@ func pick[T any](at []int, from []T) []T {
 	return out
 }
 
-// check rejects computed values that exceed their type's precision.
+// check returns an error if the unscaled decimal value c exceeds the column's precision, which can
+// happen for the results of expressions.
 func (f typeMapping) check(c column.Int128) error {
 	limit := column.Int128From(0)
 	if f.digits < len(column.PowersOfTen) {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// blockRows is the fixed write size, which makes a file's content independent of input batch
-	// boundaries.
+	// blockRows is the number of rows passed to the Parquet writer at a time. A fixed size makes a
+	// file's bytes, and thus its content hash, independent of how the input was batched.
 	blockRows = 8192
 	// A file is closed when it has fileBytes of uncompressed rows. When all open files reach
 	// openBytes, the largest is closed.
@@ -39,7 +39,7 @@ type Writer struct {
 type part struct {
 	key    string
 	values []any
-	rows   *column.Batch // not yet written to file
+	rows   *column.Batch // buffered rows that are not yet written to the file
 	file   *rowFile
 	size   int64 // uncompressed bytes in file
 	held   int64 // contribution to Writer.size

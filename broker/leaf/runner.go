@@ -18,7 +18,8 @@ import (
 type Options struct {
 	QueryID string
 	User    string
-	// Roles are the user's roles. Tab charges the user's quotas, and is nil if there are none.
+	// Roles are the user's roles. Tab is the account through which the query's resource usage is
+	// charged to the user's quotas; it is nil if the user has no quotas.
 	Roles        []string
 	Tab          *resource.QuotaCharge
 	AllowPartial bool
@@ -38,7 +39,8 @@ type Options struct {
 	// SystemTime and ValidTime apply to temporal tables that have no time clause. Nil means the
 	// latest commit and all valid time, respectively.
 	SystemTime, ValidTime *plan.TimeClause
-	// Present, if not 0, overrides the latest commit of temporal tables.
+	// Present, if not 0, is the commit that the query treats as the latest one when it reads
+	// temporal tables.
 	Present uint64
 	// ForReceipt is true if the result must be reproducible from the commit in Present, because it
 	// will be signed in a receipt. Reading a temporal table's raw events is then rejected, since
@@ -47,8 +49,8 @@ type Options struct {
 	// CatchUp, if not nil, must be called before the query reads the cluster state. It waits for
 	// commits from other brokers.
 	CatchUp func() error
-	// Reading is a snapshot shared with other statements. If it is nil, the query reads the latest
-	// data.
+	// Reading tracks a snapshot that the query shares with other statements. If it is nil, the
+	// query reads the latest data.
 	Reading *snapshot.Tracker
 }
 
@@ -73,23 +75,24 @@ type Stats struct {
 	PrunedByBroker int
 	// Missing names segments or servers left out under allow_partial.
 	Missing []string
-	// Stopped has a message for each table with stopped partitions, whose newer rows are missing.
+	// Stopped has a warning for each table in which ingestion of a stream partition has stopped, so
+	// that newer rows are missing.
 	Stopped []string
 	// Erased has a message for each temporal table that was read at a time before an ERASE, so that
 	// rows may be missing.
 	Erased []string
 	// ClampedTables holds the IDs of the tables whose retention horizon may have limited the result.
 	ClampedTables []uint32
-	// TagWarnings applies to queries as of a tag. It has a message for each input whose state the
-	// tag does not fix.
+	// TagWarnings is set for queries as of a tag (a named commit). It has a warning for each table,
+	// view or function that the query had to use in its current state instead.
 	TagWarnings []string
 	// Leaves holds the lines of EXPLAIN ANALYZE, per leaf.
 	Leaves map[*plan.Leaf][]string
 	// Snapshot identifies the data read so far. It is nil if no table was read or the result is
 	// partial.
 	Snapshot *snapshot.Snapshot
-	// Tables lists the tables read so far. Commit is the latest commit visible in the temporal
-	// ones, and AllTemporal is true if there are no others.
+	// Tables lists the tables read so far. Commit is the latest commit that was visible in the
+	// temporal tables among them, and AllTemporal is true if all of them are temporal.
 	Tables      []string
 	Commit      uint64
 	AllTemporal bool

@@ -84,7 +84,8 @@ type Wait struct {
 type Holder struct {
 	m      *Manager
 	onLost func()
-	// granted is the lease while the session holds a lock, and nil otherwise.
+	// granted points to the broker's lease while the session holds a lock, and is nil otherwise. It
+	// is atomic so that Check does not need mu.
 	granted atomic.Pointer[lease]
 
 	mu          sync.Mutex // guards the fields below, and orders the session's commands
@@ -160,7 +161,8 @@ func (h *Holder) LockRows(ctx context.Context, rows []Rows, wait *Wait) (bool, e
 	return true, h.Check()
 }
 
-// RowOwner identifies the session in a commit. It returns nil if the session has no row locks.
+// RowOwner returns the session's lock identity, which a commit carries so that it does not conflict
+// with the session's own row locks. It returns nil if the session has no row locks.
 func (h *Holder) RowOwner() *pb.LockOwner {
 	if h == nil || h.granted.Load() == nil {
 		return nil
@@ -299,7 +301,8 @@ func (h *Holder) detach() {
 	h.lease = nil
 }
 
-// acquire requests locks until they are granted. The caller holds mu, and records them on success.
+// acquire requests the wanted locks from the controllers, waiting as configured by wait. The caller
+// must hold mu, and must add the locks to h if they are granted.
 func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bool, error) {
 	if err := h.Check(); err != nil {
 		return false, err
@@ -325,7 +328,8 @@ func (h *Holder) poll(ctx context.Context, request *pb.SessionLocks, wait *Wait)
 		released := h.m.nextRelease()
 		outcome, index, err := h.m.update(ctx, h.lease, request, wait != nil)
 		if err == nil && outcome == pb.LockOutcome_LOCK_GRANTED {
-			// The session must see everything that the previous holder committed.
+			// Wait until this broker has applied the Raft log up to the grant, so that the session
+			// sees everything that the lock's previous holder committed.
 			if err = h.m.cfg.AwaitIndex(ctx, index); err == nil {
 				return true, nil
 			}

@@ -57,7 +57,7 @@ func (c *cluster) newBroker(instance string) *broker {
 	return b
 }
 
-// reload replaces the state with its snapshot, as a new leader may.
+// reload serializes the state and reads it back, as when a new Raft leader starts from a snapshot.
 func (c *cluster) reload() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

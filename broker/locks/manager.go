@@ -5,6 +5,8 @@
 // controllers release the locks when the lease expires. A broker that cannot renew its lease gives
 // up the lease shortly before that and terminates the sessions that hold locks, so that two
 // sessions never both believe that they hold an exclusive lock.
+//
+// Lock order: Holder.mu, then Manager.mu.
 package locks
 
 import (
@@ -38,7 +40,8 @@ type Config struct {
 	Instance string
 	// Propose applies a command, as api.Controller does.
 	Propose func(context.Context, *pb.Command) (*pb.ApplyResponse, error)
-	// AwaitIndex waits until the broker's statements see the log up to an index.
+	// AwaitIndex waits until the broker's view of the cluster reflects the controllers' Raft log up
+	// to index.
 	AwaitIndex func(ctx context.Context, index uint64) error
 }
 
@@ -50,7 +53,7 @@ type Manager struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
-	// mu guards the fields below and those of leases. It is acquired after Holder.mu.
+	// mu guards the fields below and the fields of every lease. It is acquired after Holder.mu.
 	mu       sync.Mutex
 	lease    *lease        // nil while no session uses locks
 	sequence uint64        // last number given to a command or a session
@@ -60,7 +63,7 @@ type Manager struct {
 // lease is the broker's side of a pb.LockLease. Once its deadline has passed, it is never extended.
 type lease struct {
 	id       string
-	created  bool // the controllers have acknowledged it
+	created  bool // true once the controllers have acknowledged the lease
 	deadline time.Time
 	holders  map[uint64]*Holder
 }

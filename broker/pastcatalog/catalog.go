@@ -1,6 +1,7 @@
-// Package pastcatalog resolves names against past definitions of tables, views and functions, as
-// recorded in the hash chain of commits. It serves queries as of a tag and queries for signed
-// receipts.
+// Package pastcatalog resolves names against past definitions of tables, views and functions. The
+// definitions are recorded in the hash chain, the tamper-evident log of commits to temporal tables.
+// The package serves queries as of a tag (a named commit) and queries for a receipt (a signed
+// record of a result that must remain reproducible).
 //
 // Privileges and policies are always the current ones. An owner may have replaced a view in order
 // to hide data, so a definition that is no longer current never runs with its owner's privileges.
@@ -25,7 +26,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Source gives access to the current catalog and to the hash chain.
+// Source gives access to the current catalog and to the cluster state, which holds the history of
+// table, view and function definitions.
 type Source struct {
 	Catalog sysinfo.Source
 	State   func() *clusterview.State
@@ -35,10 +37,11 @@ type Source struct {
 type version struct {
 	st   *clusterview.State
 	defs clusterstate.Definitions
-	// commit is the commit whose definitions apply, and latest is the same or a later commit. A
-	// table has its columns as of latest, unless one of its columns was dropped after commit.
+	// commit is the commit whose definitions apply. latest is the commit at which the tag was
+	// created, or equals commit if there is no tag. A table has its columns as of latest, unless a
+	// column was dropped between the two commits, in which case it has its columns as of commit.
 	commit, latest uint64
-	built          *catalog.Catalog // nil until it is needed
+	built          *catalog.Catalog // built lazily by the catalog method
 }
 
 func versionAt(st *clusterview.State, commit uint64) *version {
@@ -48,8 +51,8 @@ func versionAt(st *clusterview.State, commit uint64) *version {
 }
 
 // versionOfTag returns the catalog for a tag: the definitions as of the tagged commit, plus the
-// objects that were added between that commit and the creation of the tag. It returns nil if the
-// tag did not exist as of the commit present.
+// objects that were added between that commit and the creation of the tag. It considers only
+// commits up to present, and returns nil if the tag did not exist by then.
 func versionOfTag(st *clusterview.State, name string, present uint64) *version {
 	history := st.DefinitionHistory(present)
 	tag, created := clusterstate.FindTag(history, name)
@@ -64,7 +67,9 @@ func versionOfTag(st *clusterview.State, name string, present uint64) *version {
 		if v.defs[id] != nil {
 			continue
 		}
-		if taken[strings.ToLower(d.Name)] { // other new definitions can still reference it by ID
+		if taken[strings.ToLower(d.Name)] {
+			// The name belonged to another object at the tagged commit. Add the newer object under
+			// a hidden name, so that definitions can still reference it by ID.
 			d = &pb.Definition{Id: id, Kind: d.Kind, Name: hiddenName(d.Name, id), Body: d.Body}
 		}
 		v.defs[id] = d
@@ -134,8 +139,8 @@ func (v *version) readsSupersededView(id uint32, seen map[uint32]bool) bool {
 	return slices.ContainsFunc(v.st.Objects[id].GetUses(), func(used uint32) bool { return v.readsSupersededView(used, seen) })
 }
 
-// catalog returns the recorded definitions as a catalog. Objects that the chain does not record
-// keep their current definitions.
+// catalog builds a catalog from the past definitions in v. Objects that have no recorded history
+// keep their current definitions, except for functions, which are left out.
 func (v *version) catalog(current sysinfo.Source) (*catalog.Catalog, error) {
 	if v.built != nil {
 		return v.built, nil

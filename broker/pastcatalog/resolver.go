@@ -3,9 +3,6 @@ package pastcatalog
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -16,6 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"maps"
+	"slices"
+	"strings"
 )
 
 // Resolver supplies past definitions while one statement is planned.
@@ -29,14 +29,15 @@ type Resolver struct {
 	tags   map[string]*version
 
 	readsTag  bool
-	uncovered []string         // inputs whose state no tag fixes, for Warnings
+	uncovered []string         // warnings about relations that are read in their current state
 	functions []*plan.Function // functions that the statement calls directly
 	// Tables lists the IDs of the tables that the statement reads. Planning fills it in if Pin was
 	// called.
 	Tables []uint32
 }
 
-// Attach makes opt resolve the relations that are read at a tag. current is the session's catalog.
+// Attach sets up the planner options so that a relation read as of a tag resolves to its definition
+// at that tag. current is the session's catalog.
 func (s *Source) Attach(opt *plan.Options, current catalog.Reader) *Resolver {
 	r := &Resolver{src: s, current: current, path: opt.SearchPath}
 	opt.ResolveAtTag = r.resolve
@@ -46,8 +47,9 @@ func (s *Source) Attach(opt *plan.Options, current catalog.Reader) *Resolver {
 	return r
 }
 
-// Pin makes opt resolve all names and tags as of a commit, and reject every relation that the hash
-// chain does not cover.
+// Pin sets up the planner options to resolve all names and tags as of a commit, as a reproducible
+// (RECEIPT) query requires. Planning then rejects any relation whose definition is not recorded in
+// the commit history.
 func (r *Resolver) Pin(opt *plan.Options, st *clusterview.State, commit uint64) error {
 	r.pinned = versionAt(st, commit)
 	c, err := r.pinned.catalog(r.src.Catalog)
@@ -71,7 +73,8 @@ func (r *Resolver) Pin(opt *plan.Options, st *clusterview.State, commit uint64) 
 	return nil
 }
 
-// tag returns the catalog of a tag, or nil if the chain does not record the tag.
+// tag returns the catalog as of the named tag, or nil if the commit history has no record of the
+// tag.
 func (r *Resolver) tag(name string) *version {
 	v, ok := r.tags[name]
 	if ok {
@@ -262,7 +265,8 @@ type guard struct {
 	r *Resolver
 }
 
-// dropped reports whether an OID belongs to a past object, which has no owner and no ACL any more.
+// dropped reports whether an OID belongs to an object that exists in a past catalog but has since
+// been dropped, and therefore has no owner or ACL.
 func (g guard) dropped(oid uint32) bool {
 	if !g.r.recorded(catalog.ObjectID(oid)) {
 		return false
@@ -278,7 +282,9 @@ func (g guard) Relation(rel *plan.Relation, use plan.Use) (*plan.Restriction, er
 		// on everything that the view reads.
 		return nil, nil
 	}
-	if rel.Table != nil && g.r.recorded(rel.Table.ID) { // policies use the current column names
+	if rel.Table != nil && g.r.recorded(rel.Table.ID) {
+		// Check against the current table definition, because policies refer to the current column
+		// names.
 		if now := g.r.current.ByID(rel.Table.ID); now != nil && now.Table != nil {
 			current := *rel
 			current.Table = now.Table

@@ -148,8 +148,9 @@ func (f *Fleet) Retain(exists func(instance string) bool) {
 	}
 }
 
-// othersSlowdown returns the mean slowdown of the other healthy servers, and at least 1. If all
-// servers are slow, none should be avoided.
+// othersSlowdown returns the mean slowdown (latency relative to the usual latency) of the healthy
+// servers other than p, and at least 1. It is the baseline for judging p, so that no server is
+// avoided when all are equally slow.
 func (f *Fleet) othersSlowdown(p *Peer) float64 {
 	sum, n := 0., 0.
 	for _, other := range *f.peers.Load() {

@@ -11,7 +11,7 @@ const (
 	historySteps = 4
 	// historyFrom is the upper bound of the first bucket.
 	historyFrom    = 32 * time.Microsecond
-	historyBuckets = 26 * historySteps // up to half an hour
+	historyBuckets = 26 * historySteps // covers latencies of up to about half an hour
 	// historyDecayAt is the sample count at which all buckets are halved.
 	historyDecayAt = 1024
 	// historyRefresh is the number of new samples after which percentiles are recomputed.
@@ -104,7 +104,8 @@ func KindOf(table uint32, rows int64, aggregate bool) Kind {
 	return Kind{table, uint8(bits.Len64(uint64(rows)) / 2), aggregate}
 }
 
-// maxKinds bounds memory. When it is reached, all histories are discarded.
+// maxKinds limits the number of latency histograms, and thereby their memory. When it is reached,
+// all histograms are discarded.
 const maxKinds = 20_000
 
 // kinds holds a latency history per Kind.

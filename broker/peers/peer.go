@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// A server is slow if its slowdown exceeds slowFactor times that of the other servers. A
-	// request that takes less than slowFloor never marks a server as slow.
+	// A server is marked as slow if its slowdown (latency relative to similar requests) exceeds
+	// slowFactor times that of the other servers. A request that takes less than slowFloor never
+	// marks a server as slow.
 	slowFactor = 3
 	slowFloor  = 10 * time.Millisecond
 	// slowdownWindow is the span of the moving average in requests, and the minimum sample count.
@@ -29,17 +30,19 @@ type Peer struct {
 	instance string
 	times    history
 	observe  prometheus.Observer
-	running  atomic.Int64  // requests in flight
-	slowdown atomic.Uint32 // moving average of relative latency; 256 is typical
+	running  atomic.Int64 // requests in flight
+	// slowdown is the moving average of the server's latency relative to similar requests. It is a
+	// fixed-point number in which 256 means 1.
+	slowdown atomic.Uint32
 	rank     atomic.Uint32 // a routing.HealthRank, written under mu
 
 	mu        sync.Mutex // guards the fields below
 	requests  uint64
 	failed    uint64
-	lostRaces uint64 // requests that lost a hedge race
-	samples   int    // samples since the last recovery
+	lostRaces uint64 // hedged requests that another replica completed first
+	samples   int    // latency samples since the server last became healthy
 	strikes   int
-	since     time.Time // last rank change
+	since     time.Time // time of the last health rank change
 	lastErr   string
 	failedAt  time.Time
 	probe     *probe // ping in flight, or nil
@@ -107,8 +110,9 @@ func (p *Peer) Failed(err error, silent bool) {
 	}
 }
 
-// updateSlowdown compares a latency with the p25 of its kind, and may mark the server as slow. The
-// p25 reflects healthy servers as long as they serve a quarter of the requests.
+// updateSlowdown compares a request's latency with u.p25, the 25th percentile of similar requests
+// on all servers, and may mark the server as slow. The p25 reflects healthy servers as long as they
+// serve at least a quarter of the requests.
 func (p *Peer) updateSlowdown(took time.Duration, u percentiles) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -135,9 +139,10 @@ func (p *Peer) updateSlowdown(took time.Duration, u percentiles) {
 type State struct {
 	Instance string
 	Rank     routing.HealthRank
-	Since    time.Time // last rank change, or zero
+	Since    time.Time // time of the last change of Rank, or zero
 	Running  int64
-	// Asked counts completed requests, Failed errors, and Outrun requests that lost a hedge race.
+	// Asked counts all finished requests, Failed the requests that failed because of the server,
+	// and Outrun the hedged requests that another replica completed first.
 	Asked, Failed, Outrun uint64
 	// Pace is the latency relative to requests of the same kind; 1 is typical.
 	Pace      float64

@@ -63,7 +63,8 @@ func (c *conn) loginError(user string, err error) error {
 // startupWait is how long a login waits for a starting broker.
 const startupWait = auth.PreAuthTimeout / 2
 
-// started waits up to startupWait for the users to be loaded, and reports whether they are.
+// started waits up to startupWait for a starting broker to load the user accounts, and reports
+// whether it has.
 func (c *conn) started() bool {
 	starting := c.srv.cfg.Starting
 	if starting == nil {

@@ -57,8 +57,8 @@ func TestLoginRejectsInvalidSCRAM(t *testing.T) {
 	f("negative data size", []byte("p\x00\x00\x00\x16SCRAM-SHA-256\x00\x80\x00\x00\x00"), "28P01")
 }
 
-// psql disconnects like this before it prompts for a password. That must not count as a failed
-// login.
+// When the server asks for a password that psql does not have yet, psql disconnects and prompts the
+// user. That disconnect must not count as a failed login.
 func TestClientWithoutPasswordLeaves(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	s := newServer(t, func(c *Config) { c.Registerer = reg })

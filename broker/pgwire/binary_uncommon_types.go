@@ -80,7 +80,8 @@ func appendBinaryInet(dst []byte, p netip.Prefix, cidr bool) []byte {
 	return append(append(dst, family, byte(p.Bits()), network, byte(len(addr))), addr...)
 }
 
-// appendBinaryBits packs a string of 0 and 1.
+// appendBinaryBits appends a bit string, given as the characters '0' and '1', in binary format: its
+// length, then eight bits per byte.
 func appendBinaryBits(dst, b []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(b)))
 	for i, c := range b {

@@ -160,7 +160,7 @@ func (c *conn) handleForwarded(packet []byte) {
 	}
 	r.Session = r.User != "" && r.Secret == 1
 	found := c.srv.cfg.Engine.CancelLocal(r)
-	c.net.Write([]byte{bit(found)}) // the peer may have disconnected
+	c.net.Write([]byte{bit(found)}) // error ignored: the peer may have disconnected
 }
 
 func (c *conn) sendActivities() {
@@ -169,7 +169,7 @@ func (c *conn) sendActivities() {
 		c.srv.cfg.Logger.Error("could not send session list", "err", err)
 		return
 	}
-	c.net.Write(listCipher(c.srv.cfg.Secret).Seal([]byte{1}, nil, text, nil)) // the peer may have disconnected
+	c.net.Write(listCipher(c.srv.cfg.Secret).Seal([]byte{1}, nil, text, nil)) // error ignored: the peer may have disconnected
 }
 
 // clockSkew is how much the clocks of brokers may differ.

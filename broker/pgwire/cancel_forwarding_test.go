@@ -87,7 +87,7 @@ func sendCancel(t *testing.T, addr string, conn *pgx.Conn) {
 	if _, err := nc.Write(append(packet, conn.PgConn().SecretKey()...)); err != nil {
 		t.Fatal(err)
 	}
-	io.Copy(io.Discard, nc) // wait for the broker to process it
+	io.Copy(io.Discard, nc) // the broker closes the connection once it has handled the request
 }
 
 func askCancel(t *testing.T, conn *pgx.Conn, pid uint32) (found bool) {

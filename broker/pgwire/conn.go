@@ -29,11 +29,11 @@ type conn struct {
 	ctx     context.Context // canceled on shutdown or session termination
 	cancel  context.CancelCauseFunc
 	raw     net.Conn // the accepted TCP connection
-	net     net.Conn // raw, or TLS over it
+	net     net.Conn // the stream in use: raw itself, or a TLS connection over raw
 	tls     *tls.Conn
 	in      *boundedReader
 	out     *writer
-	client  *deadlineWriter // the writer below out; nil until attach is called
+	client  *deadlineWriter // the destination of out, which applies the write timeout
 	backend *pgproto3.Backend
 	session *session.Session
 	// preAuthSlot counts the connection against the limit on unauthenticated connections. hasSlot
@@ -55,7 +55,8 @@ type conn struct {
 	// busy is set from the first message after a ReadyForQuery to the next
 	// ReadyForQuery.
 	busy atomic.Bool
-	// inUse is set while the connection is busy or in a transaction block. A drain waits for it.
+	// inUse is set while the connection is busy or in a transaction block. Graceful shutdown
+	// (drain) lets such a connection finish its work.
 	inUse    atomic.Bool
 	draining atomic.Bool
 	// writing guards out. The connection's goroutine holds it while busy; otherwise notify may take
@@ -71,7 +72,8 @@ func (c *conn) begin() {
 	}
 }
 
-// notify sends pending notifications if the connection is idle. Otherwise ready sends them.
+// notify sends pending LISTEN/NOTIFY notifications if the connection is idle. On a busy connection,
+// the ready method sends them before the next ReadyForQuery.
 func (c *conn) notify() {
 	for c.writing.TryLock() {
 		sent := c.notifications()
@@ -112,7 +114,9 @@ var longPast = time.Unix(1, 0)
 func (c *conn) drain() {
 	c.draining.Store(true)
 	if !c.inUse.Load() {
-		c.raw.SetReadDeadline(longPast) // serve sends the error
+		// Interrupt the pending read. The serve goroutine then sends the shutdown error to the
+		// client.
+		c.raw.SetReadDeadline(longPast)
 	}
 }
 
@@ -204,7 +208,9 @@ func (c *conn) fatal(err error) {
 // open runs startup and authentication, up to the first ReadyForQuery.
 func (c *conn) open() error {
 	c.raw.SetDeadline(time.Now().Add(auth.PreAuthTimeout))
-	if c.stopping() { // SetDeadline may have overwritten the deadline of drain or hangUp
+	if c.stopping() {
+		// A concurrent drain or hangUp may have set a deadline in the past, which SetDeadline has
+		// just overwritten.
 		return errShutdown
 	}
 	st, err := c.negotiate()
@@ -247,7 +253,8 @@ func (c *conn) open() error {
 // maintenanceDatabase is the default database of many tools. It is an alias of the only database.
 const maintenanceDatabase = "postgres"
 
-// acquireSlot exchanges the connection's unauthenticated slot for a session slot.
+// acquireSlot is called after login. It stops counting the connection as unauthenticated and counts
+// it against MaxConnections instead.
 func (c *conn) acquireSlot() error {
 	c.preAuthSlot.Release()
 	err := c.srv.slots.acquire(&c.srv.cfg, c.principal.User, !c.reader)
@@ -401,7 +408,8 @@ func (c *conn) ready() error {
 	if err := c.session.CommitImplicit(c.ctx); err != nil {
 		c.statementError(err, "")
 	}
-	for _, ps := range c.session.ParamChanges() { // settings that the end of a transaction restored
+	for _, ps := range c.session.ParamChanges() {
+		// Report the settings that reverted when the transaction ended, such as those of SET LOCAL.
 		c.out.parameterStatus(ps.Name, ps.Value)
 	}
 	c.notifications()
@@ -418,7 +426,7 @@ func (c *conn) ready() error {
 // statementError sends a statement's error to the client and marks the transaction as failed.
 func (c *conn) statementError(err error, text string) {
 	if c.ctx.Err() != nil {
-		return // reportDisconnect sends the error
+		return // the connection is closing, and reportDisconnect sends the reason
 	}
 	c.session.Fail()
 	if sqlerr.Code(err) == sqlerr.InternalError {

@@ -45,7 +45,8 @@ func (c *conn) copyIn(p *portal, in *bulk.CopyIn) error {
 			return c.complete(p, 0)
 		case *pgproto3.CopyFail:
 			return sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %s", m.Message)
-		case *pgproto3.Flush, *pgproto3.Sync: // clients send these before they see CopyInResponse
+		case *pgproto3.Flush, *pgproto3.Sync:
+			// Ignore these. Extended-protocol clients send them before they see CopyInResponse.
 		default:
 			return protocolError("unexpected message %s during COPY from stdin", messageName(msg))
 		}

@@ -40,7 +40,7 @@ func (c *conn) copyOut(p *portal) error {
 	}
 	if binary {
 		e.begin()
-		e.buf = append(append(e.buf, e.head...), 0xff, 0xff) // the trailer
+		e.buf = append(append(e.buf, e.head...), 0xff, 0xff) // a field count of -1 ends a binary COPY
 		e.end()
 	}
 	c.out.raw(e.buf)

@@ -67,7 +67,7 @@ func TestTLS(t *testing.T) {
 
 func TestRequireTLS(t *testing.T) {
 	s := newServer(t, func(c *Config) { c.TLS, c.RequireTLS = selfSigned(t), true })
-	client, server := net.Pipe() // not a loopback address
+	client, server := net.Pipe() // a pipe has no loopback address, so RequireTLS applies
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -203,7 +203,8 @@ type encoder struct {
 	formats []int16
 }
 
-// rowsBytes is the number of bytes of rows that are queued together.
+// rowsBytes is how many bytes of encoded rows accumulate before they are passed to the connection's
+// writer.
 const rowsBytes = 32 << 10
 
 // rowBuffers pools encoding buffers, so that idle connections hold none.
@@ -293,7 +294,7 @@ func decodeParam(ctx *fn.Context, raw []byte, t schema.Type, format int16) (colu
 		whole.More = 0
 		v, err := textio.ParseText(ctx, raw, textio.LiteralType(raw, whole))
 		if err == nil && v.B != nil {
-			v.B = append([]byte(nil), v.B...) // the message buffer is reused
+			v.B = append([]byte(nil), v.B...) // copy, because the message buffer is reused
 		}
 		return emptyAs(v, t), err
 	case formatBinary:

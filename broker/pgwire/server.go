@@ -28,7 +28,8 @@ type Config struct {
 	Gate *auth.Gate
 	// Secret is the cluster secret, which authenticates requests from other brokers.
 	Secret string
-	// Starting reports whether the users are still loading. It may be nil.
+	// Starting reports whether the broker is still loading the user accounts, in which case logins
+	// wait. It may be nil.
 	Starting func() bool
 	// TLS is offered to clients that ask for it; nil means no TLS.
 	TLS *tls.Config

@@ -21,7 +21,7 @@ const (
 	codeCancel       = 80877102
 	codeSSL          = 80877103
 	codeGSSEnc       = 80877104
-	codeForwarded    = 80941057 // between brokers; see cancel_forwarding.go
+	codeForwarded    = 80941057 // a request from another broker; see cancel_forwarding.go
 	maxStartupPacket = 10000
 )
 

@@ -20,11 +20,12 @@ const blockSegments = 32
 type block struct {
 	segs []listedSegment
 	rows int64
-	// ranges merges the statistics on first use.
+	// ranges returns a column's min/max range over the whole block. The segments' statistics are
+	// merged on the first call.
 	ranges pruning.RangeFunc
 }
 
-// blockColumn is a column's merged range in a block.
+// blockColumn is the min/max range of one column over all segments of a block.
 type blockColumn struct {
 	id    uint32
 	known pruning.Range
@@ -99,8 +100,9 @@ func mergeRanges(segs []listedSegment) []blockColumn {
 	return out
 }
 
-// partitionFilter returns a test of whether a value maps to a partition that occurs in segs, or nil
-// if unknown.
+// partitionFilter returns a function that reports whether any of segs can contain a value of column
+// id, according to the segments' partition metadata. It returns nil if that metadata is missing or
+// inconsistent.
 func partitionFilter(segs []listedSegment, id uint32) func(column.Value) bool {
 	list := make([]*segment.Partitions, len(segs))
 	for i := range segs {

@@ -10,11 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// maxPruningKeys bounds the keys that are hashed for one predicate or join. More keys are likely to
-// select every bucket.
+// maxPruningKeys limits how many key values of one predicate or join are hashed for bucket pruning.
+// A longer list would probably hit every bucket and prune nothing.
 const maxPruningKeys = 512
 
-// BucketKey describes how a table assigns rows to buckets.
+// BucketKey describes how a table assigns rows to buckets (hash partitions): the number of buckets
+// and the columns that are hashed.
 type BucketKey struct {
 	Buckets schema.Bucket
 	fields  []*schema.Field
@@ -84,14 +85,15 @@ func columnOf(leaf *plan.Leaf, e plan.Expr) *plan.LeafCol {
 // if the join is not on the bucket key. If the result is not nil, each build row can affect only
 // the rows of one bucket.
 func (k *BucketKey) JoinPositions(leaf *plan.Leaf, j *plan.LeafJoin) []int {
-	if j.NullAware { // NOT IN depends on all build rows
+	if j.NullAware {
+		// With NOT IN, a NULL anywhere on the build side affects the rows of every bucket.
 		return nil
 	}
 	return k.Positions(len(j.Keys), func(i int) *plan.LeafCol { return columnOf(leaf, j.Keys[i]) })
 }
 
-// BuildBuckets returns the bucket that each row of j.Table can match, or nil unless the join is on the
-// key. k may be nil.
+// BuildBuckets returns, for each row on the build side of join j, the only bucket in which that row
+// can find a match. It returns nil unless the join is on the bucket key. k may be nil.
 func (k *BucketKey) BuildBuckets(leaf *plan.Leaf, j *plan.LeafJoin) []schema.Bucket {
 	rows, positions := j.Table.Rows(), k.JoinPositions(leaf, j)
 	if positions == nil {

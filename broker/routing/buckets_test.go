@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// bucketState returns an upsert table with the key n. Bucket b is on servers b and b+1, modulo their
-// number.
+// bucketState returns a cluster state with an upsert table whose primary key is column n. Bucket b
+// is on servers b and b+1, modulo the number of servers.
 func bucketState(servers []string, buckets int) *clusterview.State {
 	var segs []*pb.Segment
 	for b := range buckets {

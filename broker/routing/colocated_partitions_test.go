@@ -61,7 +61,7 @@ func TestPartitionsAreReadWhole(t *testing.T) {
 		}
 	}
 	f(nil, everywhere("a", "b"), "0:a", "0:b", "1:a", "1:b")
-	// Segment 4, of partition 0, is not yet on b.
+	// Segment 4, which belongs to partition 0, has not been loaded on server b yet.
 	moving := func(i int) []string {
 		if i == 4 {
 			return []string{"a"}

@@ -51,7 +51,8 @@ func (h *Health) Of(inst *pb.Instance) HealthRank {
 	}
 	g := h.Rank(inst.Id)
 	switch {
-	case inst.Starting: // a server that is about to stop also reports Starting
+	case inst.Starting:
+		// A server that is about to stop also reports Starting.
 		g = min(g, Starting)
 	case inst.Draining || inst.Removed:
 		g = min(g, Leaving)

@@ -25,9 +25,10 @@ type routingTables struct {
 	list      []*routingTable
 }
 
-// routingTable assigns a server to each segment of a listing.
+// routingTable is one choice of replicas for a table: it assigns a server to each segment of the
+// table's listing.
 type routingTable struct {
-	servers []string // sorted
+	servers []string // instance IDs, sorted
 	at      []int32  // per segment, an index into servers, or -1 if unserved
 	// unpruned is the shared, read-only route over all segments.
 	unpruned *Route
@@ -135,10 +136,11 @@ func newRoutingTables(st *clusterview.State, x *listing, h *Health) *routingTabl
 type replicaSelector struct {
 	listing *listing
 	servers []string
-	// eligible lists each segment's highest-ranked replicas in rendezvous order.
+	// eligible lists, for each segment, its healthiest replicas as indexes into servers, ordered by
+	// descending rendezvous hash score.
 	eligible    [][]int32
-	maxReplicas int // most eligible replicas of any segment, up to maxRoutingTables
-	busy        int // servers that are a candidate for some segment
+	maxReplicas int // longest list in eligible, capped at maxRoutingTables
+	busy        int // number of servers that appear in eligible
 	uses        []int
 }
 
@@ -198,8 +200,9 @@ func (c *replicaSelector) candidates(st *clusterview.State, seg *pb.Segment, h *
 	return out
 }
 
-// affinity returns a segment's rendezvous key. The unsealed segments of a partition share a key, so
-// that queries stick to one replica: replicas may be at different offsets.
+// affinity returns a segment's key for rendezvous hashing. The unsealed segments of a partition
+// share a key, so that queries stick to one replica. Replicas may have consumed up to different
+// offsets, and switching between them could make rows disappear.
 func affinity(seg *pb.Segment) uint32 {
 	switch seg.Status {
 	case pb.SegmentStatus_SEGMENT_CONSUMING, pb.SegmentStatus_SEGMENT_ENDED:
@@ -229,7 +232,9 @@ func (c *replicaSelector) balanced(n int) []int32 {
 		switch {
 		case len(may) == 0:
 			at[i] = -1
-		case s.stats == nil: // same replica in every routing table, because replicas may differ
+		case s.stats == nil:
+			// Use the same replica for an unsealed segment in every routing table, because its
+			// replicas may have consumed up to different offsets.
 			at[i] = pickWithinLimit(may, 0, open, 1, share(opened, c.busy))
 		default:
 			at[i] = pickWithinLimit(may, n, sealed, int64(s.seg.Rows), share(rows, c.busy))

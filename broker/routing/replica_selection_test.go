@@ -83,7 +83,7 @@ func TestOnlyTheLostServersSegmentsMove(t *testing.T) {
 			moved++
 		}
 	}
-	if moved > 12 { // a few move for balance
+	if moved > 12 { // a few segments may move to rebalance the load
 		t.Errorf("%d of 60 segments moved although their server stayed", moved)
 	}
 }

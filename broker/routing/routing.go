@@ -1,7 +1,12 @@
-// Package routing assigns the segments of a plan leaf to servers. It prunes segments by their
-// statistics and selects a replica for each remaining one, based on the cluster state and the
-// servers' health and load. It also derives planner statistics from segment metadata. It performs
-// no I/O.
+// Package routing assigns the segments of a plan leaf (the scan of one table) to servers, for
+// package scatter to execute. It prunes segments by their statistics and selects a replica for each
+// remaining one, based on the cluster state and the servers' health and load. It also derives
+// planner statistics from segment metadata. It performs no I/O.
+//
+// A listing is the sorted list of a table's visible segments. A routing table is one precomputed
+// choice of a replica for each of them, and a Route is the result for one query. A bucket is a hash
+// partition of a table. A partition is colocated if one server must read all of it, as in upsert
+// tables.
 package routing
 
 import (
@@ -29,11 +34,12 @@ type Assignment struct {
 	// Replicated is true if every segment has another serving replica.
 	Replicated bool
 
-	// Buckets holds the buckets that the part reads, each in full. It is empty unless the table
-	// assigns rows to buckets by their key.
+	// Buckets holds the hash partitions that this server reads, each in full. It is empty unless
+	// the table assigns rows to buckets by their key.
 	Buckets BucketSet
-	// Uncommitted is true if the part reads the transaction's uncommitted blocks: those of Buckets, or
-	// all of them if Buckets is empty.
+	// Uncommitted is true if the server must also read the rows that the query's transaction has
+	// written but not committed. It reads the rows in Buckets, or all such rows if Buckets is
+	// empty.
 	Uncommitted bool
 
 	open int // number of consuming segments
@@ -91,7 +97,8 @@ func (r *Router) health() *Health {
 	return r.Health()
 }
 
-// Route places every visible segment of the leaf's table exactly once.
+// Route prunes the visible segments of the leaf's table and assigns each remaining segment to
+// exactly one server.
 func (r *Router) Route(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
 	id := leaf.Table.ID
 	if st.Tables[id] == nil {
@@ -176,7 +183,8 @@ func (r *Router) Rows(st *clusterview.State, leaf *plan.Leaf) (rows int64) {
 // a segment no longer exists, or if no suitable server has both an ended segment and its
 // successors. The caller must then route the whole leaf again.
 func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, avoid []string) (parts []Assignment, unserved []string, gone bool) {
-	h, whole := r.health(), map[uint32]string{} // whole maps each colocated partition to its server
+	// whole records the server chosen for each partition that must be read on a single server.
+	h, whole := r.health(), map[uint32]string{}
 	for _, name := range lost.Segments {
 		seg := st.Segment(tableID, name)
 		if seg == nil {
@@ -230,8 +238,8 @@ func (p *Assignment) add(t *clusterview.Table, seg *pb.Segment, consuming bool) 
 }
 
 // pickWithSuccessors returns a responsive replica that serves seg and all later segments of its
-// partition, or "". A new replica may serve only some of them, and a leaf that has already returned
-// rows cannot be routed again.
+// partition, or "". A newly added replica may serve only some of them. Finding a suitable replica
+// here avoids rerouting the whole scan, which is impossible once it has returned rows.
 func pickWithSuccessors(st *clusterview.State, t *clusterview.Table, seg *pb.Segment, h *Health, avoid []string) string {
 	if isColocated(t) { // one server must read the whole partition
 		return ""

@@ -21,10 +21,10 @@ type listing struct {
 	table *clusterview.Table
 	key   *BucketKey // nil unless buckets can be pruned
 	segs  []listedSegment
-	// blocks covers the segments that have statistics.
+	// blocks groups the segments that have statistics, so that a whole group can be pruned at once.
 	blocks []*block
-	empty  int   // committed segments without rows, which are never routed
-	rows   int64 // total over segs
+	empty  int   // number of empty committed segments, which are left out of segs
+	rows   int64 // total row count of segs
 	// columns caches planner statistics.
 	columns columnStatistics
 }
@@ -34,7 +34,7 @@ type listing struct {
 type listedSegment struct {
 	seg    *pb.Segment
 	stats  *segment.Stats
-	ranges pruning.RangeFunc // derived from stats
+	ranges pruning.RangeFunc // per-column min/max ranges, derived from stats
 }
 
 func (s *listedSegment) bucket() schema.Bucket { return schema.BucketOfPartition(s.seg.Partition) }
@@ -170,8 +170,8 @@ type knownStats struct {
 	ranges pruning.RangeFunc
 }
 
-// get returns the statistics of a segment, nil when they cannot be read (then
-// it is not pruned).
+// get returns the decoded statistics of a segment. It returns nil if they are unreadable, in which
+// case the segment cannot be pruned by value.
 func (c *statsCache) get(seg *pb.Segment) (*segment.Stats, pruning.RangeFunc) {
 	key := statsKey{seg.Name, seg.Crc}
 	c.mu.RLock()

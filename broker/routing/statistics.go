@@ -182,7 +182,7 @@ func (s *valueSample) distinct() float64 {
 	}
 	covered := s.covered()
 	drawn = min(drawn, covered)
-	// 0 for disjoint ranges, 1 for identical ones.
+	// overlap is 0 if the segments' value ranges are disjoint, and 1 if they are identical.
 	overlap := min(max((s.width/covered-1)/(s.known-1), 0), 1)
 	return math.Pow(min(s.sum, covered), 1-overlap) * math.Pow(drawn, overlap)
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// If an exchange partitions rows by their bucket key, the buckets already are the partitions. Each
-// bucket then goes to a single receiver, without hashing or broadcasting its rows. The receiver reads
-// the bucket itself if it has a replica, so colocated tables are joined without network traffic.
+// This file optimizes exchanges on bucketed (hash-partitioned) tables. If an exchange partitions
+// rows by the table's bucket key, each bucket can go to a single receiver as a whole, without
+// hashing or broadcasting its rows. The receiver reads the bucket itself if it has a replica, so
+// colocated tables are joined without network traffic.
 
 // bucketKey returns the columns by which the leaf's table is hashed into buckets, or nil.
 func (l *leafRun) bucketKey() *routing.BucketKey {
@@ -91,7 +92,8 @@ func (s *scan) followProbeSide() {
 	}
 	probe := s.to.scans[0]
 	if len(probe.parts) == 0 {
-		// The probe side is itself the build side of another join, which needs none of its rows.
+		// The probe side has nothing left to scan, because it is the build side of another join
+		// that needs none of its buckets. This scan is then unnecessary too.
 		s.parts = nil
 		return
 	}

@@ -22,7 +22,8 @@ type encodedBuildSides struct {
 	buckets map[int][]schema.Bucket // results of BucketKey.BuildBuckets, by join
 }
 
-// buildBuckets returns the bucket that each row of build side i can match, or nil for any bucket.
+// buildBuckets returns, for each build row of join i, the only bucket of the scanned table in which
+// the row can find a match. It returns nil if the join is not on the bucket key.
 func (l *leafRun) buildBuckets(i int) []schema.Bucket {
 	s := &l.sides
 	s.mu.Lock()

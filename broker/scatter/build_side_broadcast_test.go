@@ -31,7 +31,7 @@ func TestFilterBuildRows(t *testing.T) {
 	for _, c := range []struct {
 		what  string
 		spans [][]plan.Interval
-		want  []uint32 // nil: all
+		want  []uint32 // nil means that all rows are sent
 	}{
 		{"nothing is known", nil, nil},
 		{"neither column is known", [][]plan.Interval{nil, nil}, nil},

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// minExchangeBuildRows is the scan size from which servers send a build side directly to each
-// other, because the broker would be a bottleneck.
+// minExchangeBuildRows is the number of scanned rows from which servers send a join's build side
+// directly to each other. Relaying that many rows through the broker would be a bottleneck.
 const minExchangeBuildRows = 50_000
 
 // BuildsHashTables implements rel.Leaves. An in-process server shares the broker's hash tables.

@@ -39,7 +39,8 @@ type Dialer struct {
 	known uintptr
 }
 
-// reconnect caps the backoff, so that a server is noticed quickly even after a long outage.
+// reconnect caps gRPC's reconnection backoff at one second, so that the broker reconnects quickly
+// even after a long server outage.
 var reconnect = grpc.WithConnectParams(grpc.ConnectParams{
 	Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 	MinConnectTimeout: 2 * time.Second,
@@ -113,7 +114,7 @@ type remote struct {
 type missingError struct {
 	text     string
 	segments []string
-	behind   bool // text describes a partition that is still catching up
+	behind   bool // true if the cause is a replica whose ingestion lags
 }
 
 func (e *missingError) Error() string { return e.text }

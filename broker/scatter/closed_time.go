@@ -14,12 +14,13 @@ import (
 // closedTime tracks the closed timestamp: the system time up to which this broker knows every
 // commit, and at or before which no new commit can appear.
 type closedTime struct {
-	close  func(ctx context.Context, micros int64) error // nil if there is no controller
+	close  func(ctx context.Context, micros int64) error // set by CloseTimeWith; nil if there is no controller
 	micros atomic.Int64
 }
 
-// CloseTimeWith sets the function that waits until the view has every commit that will ever have a
-// timestamp up to micros. It must be called before the first query.
+// CloseTimeWith sets the function that closes a timestamp. f must block until the broker knows all
+// commits with a timestamp up to micros and no further such commit can appear. CloseTimeWith must
+// be called before the first query.
 func (s *Scatter) CloseTimeWith(f func(ctx context.Context, micros int64) error) {
 	s.closedTime.close = f
 }
@@ -62,8 +63,9 @@ func (s *Scatter) includePastCommits(m *timeResolver, c *plan.TimeClause) (advan
 	return true, nil
 }
 
-// latestTimestamp returns the latest timestamp of a clause that is not after now, or math.MinInt64 if
-// there is none. A future timestamp means the latest commit and is not repeatable.
+// latestTimestamp returns the latest timestamp in the time clause c that is not after now, or
+// math.MinInt64 if there is none. Future timestamps are ignored, because they refer to the latest
+// commit and cannot be made repeatable.
 func (m *timeResolver) latestTimestamp(c *plan.TimeClause, now int64) (int64, error) {
 	if c.PerRow && c.From.Kind == sql.PointTime {
 		return min(m.ctx.NowMicros, now), nil

@@ -31,7 +31,7 @@ const (
 	// maxQueuedSamples bounds the samples that are waiting or running.
 	maxQueuedSamples = 64
 	sampleTimeout    = 10 * time.Second
-	sampleMemory     = 64 << 20 // also bounds the bytes of sampled strings
+	sampleMemory     = 64 << 20 // memory limit of a sampling query, and of the strings that it returns
 	// A sample is refreshed on use after sampleMaxAge, or once the table's size has changed by the
 	// fraction sampleMaxDrift. An unused sample is evicted after sampleRetention.
 	sampleMaxAge    = 10 * time.Minute

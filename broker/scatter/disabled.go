@@ -15,7 +15,8 @@ func (r *runner) checkEnabled(t *schema.Table) error {
 	if tab == nil || tab.Disabled() == nil {
 		return nil
 	}
-	name, _, _ := strings.Cut(t.Name, "~") // report a backing table under its view's name
+	// The backing table of a materialized view has a "~" suffix. Report the view's name instead.
+	name, _, _ := strings.Cut(t.Name, "~")
 	err := sqlerr.New(sqlerr.ObjectNotInState, "%s", clusterstate.Paused(name, tab.Disabled())).
 		WithHint("An administrator can enable the table by sending PUT /tables/%s/state?state=enable to a controller.", t.Name)
 	if tab.Disabled().Code == clusterstate.TableLocked {

@@ -22,11 +22,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// gatherRun is one attempt at a plan in which servers exchange rows: a Gather, or a leaf whose
-// build sides come from other servers. Each stage runs on every server that scans for the attempt.
-//
-// Receivers start before their senders, so a sender that cannot find its receiver knows that the
-// receiver has finished.
+// gatherRun is one attempt to execute a plan in which servers exchange rows: a Gather, or a leaf
+// whose join build sides come from other servers. Each stage (the operators between two exchanges)
+// runs on every server that scans a table for the plan. Receivers start before their senders, so a
+// sender that cannot find its receiver knows that the receiver has finished.
 type gatherRun struct {
 	r    *runner
 	st   *clusterview.State
@@ -45,7 +44,7 @@ type gatherRun struct {
 
 	mu          sync.Mutex // guards the fields below and the statistics of stages and scans
 	err         error      // first failure
-	exchangeErr error      // reported only if no root cause arrives
+	exchangeErr error      // a failed connection between servers; reported only if err stays nil
 	complete    bool       // the result is complete
 	scanning    []string   // instances with a running scan
 
@@ -81,7 +80,9 @@ func (x *gatherRun) run(ctx *fn.Context) error {
 			s.split = x.split(s)
 		}
 	}
-	for _, s := range x.scans { // a probe side precedes its build sides
+	for _, s := range x.scans {
+		// x.scans lists each probe side before its build sides, so the probe side's assignments are
+		// final when its build sides are routed to match.
 		if s.to != nil && s.to.stage == nil {
 			s.followProbeSide()
 		}
@@ -100,7 +101,8 @@ func (x *gatherRun) run(ctx *fn.Context) error {
 }
 
 // stage adds the stage that computes root, and recursively the stages and scans that feed it. The
-// new stage sends its rows to the stage to through the exchange by.
+// arguments "to" and "by" are the parent stage and the exchange that leads to it. Both are nil for
+// the top stage.
 func (x *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to *stage, by *plan.Redistribute) error {
 	s := &stage{root: root, to: to, by: by}
 	x.stages = append(x.stages, s)
@@ -126,8 +128,9 @@ type launch struct {
 	run    func(began func())
 }
 
-// begin starts the fragments level by level, receivers first. A sender without input finishes
-// immediately, so its receiver must already exist.
+// begin starts the fragments level by level, and waits for the receivers to be ready before it
+// starts their senders. A sender that could not find its receiver would assume that the receiver
+// had already finished.
 func (x *gatherRun) begin() {
 	list := x.launches()
 	slices.SortStableFunc(list, func(a, b launch) int { return cmp.Compare(a.depth, b.depth) })
@@ -170,7 +173,7 @@ func (x *gatherRun) launches() (list []launch) {
 	for _, s := range x.scans {
 		depth := s.depth()
 		if len(s.inputs) == 0 {
-			depth = math.MaxInt // receives nothing, so it starts last
+			depth = math.MaxInt // a scan that receives no build sides is only a sender, so it starts last
 		}
 		for i := range s.parts {
 			list = append(list, launch{depth, s.to == nil, func(began func()) { x.read(s, i, began) }})
@@ -233,8 +236,8 @@ func (x *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
 	return f
 }
 
-// send returns the plan.Send with which a producer delivers rows to this stage through the exchange
-// by.
+// send returns the plan.Send that instructs a producer to deliver its rows to this stage through
+// the given exchange.
 func (s *stage) send(by *plan.Redistribute) *plan.Send {
 	return &plan.Send{Port: by.Port, Keys: by.Keys, To: s.at, Split: s.split}
 }
@@ -266,8 +269,9 @@ func (x *gatherRun) execute(instance string, f *plan.Fragment, emit func(*column
 // for the other server to report the root cause.
 const rootCauseWait = time.Second
 
-// fail ends the attempt. The first error wins, except that an exchange error counts only if no
-// other follows within rootCauseWait.
+// fail records an error and cancels the attempt. The first error wins. The exception is a broken
+// connection between two servers (exchangeErr), which is usually only a symptom, and is reported
+// only if no other error arrives within rootCauseWait.
 func (x *gatherRun) fail(err error, exchangeErr bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -283,8 +287,9 @@ func (x *gatherRun) fail(err error, exchangeErr bool) {
 	}
 }
 
-// How long a server may miss pings before the attempt fails. A sole replica gets longer, because it
-// may only be overloaded.
+// These timeouts limit how long a server may miss pings before the attempt fails. The sole replica
+// of a segment gets longer, because it may only be overloaded and a retry has no other server to
+// use.
 const (
 	replicaSilenceTimeout     = time.Second
 	soleReplicaSilenceTimeout = 10 * time.Second

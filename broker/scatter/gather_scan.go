@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// scan is a leaf, or a part of one, that servers read for a gatherRun.
+// scan is a table scan that servers execute for a gatherRun. A plan leaf becomes one scan, or two
+// for a hybrid table or a partition-wise aggregation.
 type scan struct {
 	of    *plan.Leaf
 	run   *leafRun

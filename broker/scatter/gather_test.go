@@ -25,7 +25,8 @@ import (
 
 type execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error)
 
-// exchangers makes the rig's servers execute exchanges. It returns their hubs by instance ID.
+// exchangers makes the fake servers execute exchange stages. It returns each server's exchange.Hub
+// by instance ID.
 func (g *rig) exchangers() map[string]*exchange.Hub {
 	hubs := map[string]*exchange.Hub{}
 	for name, s := range g.servers {
@@ -137,7 +138,8 @@ func TestGatherWithoutAServer(t *testing.T) {
 	f("frozen leaf", nil, frozen, frozenPing)
 }
 
-// A server's own error takes precedence over other servers' errors on connections to it.
+// When a server fails, other servers report broken connections to it. The client must get the
+// failed server's own error, which is the root cause.
 func TestGatherReportsRootCause(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")

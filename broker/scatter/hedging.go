@@ -134,7 +134,7 @@ func (l *leafRun) overdue(ctx context.Context, instance string, hedgeDelay time.
 	peer := f.Peer(instance)
 	for waited := min(hedgeDelay, peers.PingAfter); ctx.Err() == nil; {
 		if waited >= hedgeDelay && hedgeDelay <= peers.MaxHedge && f.Hedge() {
-			peer.StartProbe() // it may be down rather than slow
+			peer.StartProbe() // check whether the server is down rather than just slow
 			return peers.WhileSlow, true
 		}
 		if !peer.Alive(ctx) {
@@ -155,7 +155,8 @@ func (l *leafRun) anySilent(parts []routing.Assignment) bool {
 	return slices.ContainsFunc(parts, func(p routing.Assignment) bool { return h.Rank(p.Instance) == routing.Silent })
 }
 
-// tryAll makes one attempt that spans several servers.
+// tryAll sends the requests in parts concurrently, as a single attempt that fails if any request
+// fails. again reports whether the attempt can be retried.
 func (l *leafRun) tryAll(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.GroupPushdown, o *responseBuffer) (err error, again bool) {
 	if len(parts) == 1 {
 		return l.try(ctx, st, &parts[0], want, o)

@@ -83,9 +83,10 @@ func retainedValidTime(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, 
 	if !asked.AsOf {
 		if _, kept := clusterstate.Retains(h, uint64(asked.From)); kept && asked.Changes && !leaf.Temporal.Clauses.System.Current && uint64(asked.From) < h.Commit {
 			// This is a DIFF from a commit that a tag retains. The changes between that commit and
-			// the horizon have expired, so start at the horizon. This does not apply if the plan
-			// reads the changes in place of table states (Current). In that case they expired
-			// during the query, which fails below.
+			// the retention horizon have expired, so start at the horizon.
+			//
+			// This does not apply if the plan reads the changes in place of table states (Current).
+			// In that case the changes expired during the query, and the check below fails.
 			asked.From = min(int64(h.Commit), asked.To-1)
 			return known, nil
 		}

@@ -102,7 +102,7 @@ func (r *runner) recordOffline(leaf, half *plan.Leaf) {
 // segments that the other part covers may be deleted.
 func (r *runner) coversPinnedBoundary(half *plan.Leaf, now *clusterview.State) bool {
 	if half.AsOf != "" || r.opt.Snapshot != "" || r.reading.PinBeforeRead {
-		return true // snapshot reads include retired segments
+		return true // a snapshot read still sees segments that were removed later
 	}
 	was := r.pinned()
 	boundary := func(st *clusterview.State) (at int64, ok bool) {

@@ -98,13 +98,13 @@ func TestHybridLeavesShareBoundary(t *testing.T) {
 		at50 := []string{"OFFLINE (at <= 50)", "REALTIME ((at > 50) OR (at IS NULL))"}
 		f(r, "o1 r1", at50...)
 		g.change(boundaryAt(80))
-		f(r, "o1 r1", at50...) // another leaf of the same query
+		f(r, "o1 r1", at50...) // a second scan in the same query keeps the old boundary
 		if st := r.Stats(); len(st.Leaves) != 1 || st.ServersQueried != 2 || len(r.Explain(g.leaf)) != 2 {
 			t.Errorf("stats %+v", st)
 		}
 		f(g.sc.NewRunner(leaf.Options{}), "o1 r1", "OFFLINE (at <= 80)", "REALTIME ((at > 80) OR (at IS NULL))")
 		g.change(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: 1, Name: "t"}}})
-		f(g.sc.NewRunner(leaf.Options{}), "o1", "OFFLINE") // planned before the drop
+		f(g.sc.NewRunner(leaf.Options{}), "o1", "OFFLINE") // the plan predates the drop of the REALTIME table
 	})
 }
 

@@ -21,24 +21,26 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// leafRun is one attempt to execute a leaf. It reads each segment of one route exactly once. The
-// route has one part per server. A failed part is retried on the current replicas without affecting
-// other parts, until it has emitted rows or the retry deadline passes.
+// leafRun is one attempt to execute a plan leaf. It reads each segment of its route exactly once,
+// with one request (a part) per server. A failed part is retried on the current replicas without
+// affecting other parts, unless it has already emitted rows or the retry deadline has passed.
 type leafRun struct {
 	r        *runner
 	leaf     *plan.Leaf
 	want     *plan.GroupPushdown // nil if servers should return partial aggregates
 	emit     func(b *column.Batch, finished bool) error
 	until    time.Time    // retry deadline
-	buffered atomic.Int64 // bytes in the response buffers of all parts
-	// positions is true if the run fetches only the end positions of consuming partitions.
+	buffered atomic.Int64 // total bytes buffered from all servers' responses
+	// positions is true if the run returns no rows and only fetches how far each consuming
+	// partition has been ingested, in order to take a snapshot.
 	positions bool
 	src       tableSource // set once the leaf is routed
 	// positionsUnknown is set if a server did not report its read positions, so no snapshot can be
 	// recorded.
 	positionsUnknown atomic.Bool
 	sides            encodedBuildSides
-	// sharedOnly, if not nil, means that the run reads only the groups that span servers.
+	// sharedOnly is set for the second scan of a partition-wise aggregation, which reads only the
+	// groups whose rows are on several servers.
 	sharedOnly *groupPartitioning
 	// codes requests dictionary codes instead of string keys. Codes from different executions are
 	// not comparable, so only the first request of a single-server route uses it. Hedges and
@@ -190,7 +192,9 @@ func (l *leafRun) empty() error {
 func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignment, want *plan.GroupPushdown, tried ...string) error {
 	for {
 		a := l.sendHedged(ctx, st, &p, want, tried)
-		if a.outOfMemory { // partial aggregation need not hold all groups in memory
+		if a.outOfMemory {
+			// Retry with partial aggregation, for which the server need not hold all groups in
+			// memory.
 			want = nil
 			continue
 		}
@@ -362,12 +366,15 @@ func (l *leafRun) end(instance string) {
 // emitted.
 func (l *leafRun) recordReply(a *reply) {
 	l.r.s.watermarks.note(l.r.s.view.State(), l.leaf.Table.ID, a.marks, a.stats.Shown[:min(a.shared, len(a.stats.Shown))])
-	if len(a.stats.Shown) < len(a.marks) { // a server of an older release
+	if len(a.stats.Shown) < len(a.marks) {
+		// A server of an older release does not report how far it has read.
 		l.positionsUnknown.Store(true)
 	}
 	for i, shown := range a.stats.Shown {
 		if i < len(a.marks) && schema.IsWritePartition(shown.Partition) {
-			shown.Rows = a.marks[i].Seq // the server read a write partition only up to the requested position
+			// In a partition that is written by SQL rather than from a stream, the server stops at
+			// the requested position even if it has more rows.
+			shown.Rows = a.marks[i].Seq
 		}
 		l.reached(shown.Partition, shown.Rows)
 	}

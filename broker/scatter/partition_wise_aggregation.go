@@ -61,7 +61,9 @@ func (s *Scatter) groupPartitioning(src *tableSource, leaf *plan.Leaf, parts []r
 	switch {
 	case grouped != nil && readsWholeBuckets(parts):
 		return &groupPartitioning{col: leaf.GroupColumn(grouped[0])}
-	case leaf.Temporal != nil: // segment bounds do not apply to computed periods
+	case leaf.Temporal != nil:
+		// The segments' min/max statistics do not apply to a temporal table, whose periods are
+		// computed at query time.
 		return nil
 	}
 	rows := int64(0)
@@ -101,8 +103,9 @@ func segmentsOf(parts []routing.Assignment) (n int) {
 	return n
 }
 
-// sharedValues returns the ranges in which spans of different servers overlap. ok is false if there
-// are NULLs, too much overlap, or too few values to benefit.
+// sharedValues returns the key ranges that occur on more than one server, given each segment's
+// min/max range in spans. ok is false if there are NULLs, too much overlap, or too few values for
+// partition-wise aggregation to pay off.
 func sharedValues(spans []routing.Span, eager bool) (shared []plan.Interval, ok bool) {
 	if slices.ContainsFunc(spans, func(s routing.Span) bool { return s.Nulls }) {
 		return nil, false

@@ -47,7 +47,8 @@ const (
 	cancelBackoff = 10 * time.Millisecond
 )
 
-// fragmentSeq gives charged fragments unique IDs, so that they can be canceled individually.
+// fragmentSeq gives a unique ID to each fragment that is charged to a quota, so that such fragments
+// can be canceled individually.
 var fragmentSeq atomic.Uint64
 
 // executeCharged is like Execute, but calls charge once with the fragment's cost. The cost arrives

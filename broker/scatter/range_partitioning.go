@@ -35,7 +35,8 @@ func isIntegerType(t schema.Type) bool {
 	return t.ID != schema.TypeNumeric && (t.Kind() == schema.KindInt32 || t.Kind() == schema.KindInt64)
 }
 
-// spans returns the sorted segment ranges of a key, or nil unless they are nearly disjoint.
+// spans returns the sorted per-segment min/max ranges of one partitioning key of exchange p. It
+// returns nil unless the ranges are nearly disjoint.
 func (x *gatherRun) spans(p *plan.Redistribute, key int) (out []routing.Span) {
 	for _, scan := range x.scans {
 		if scan.to == nil || scan.to.by != p {

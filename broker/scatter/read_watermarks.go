@@ -22,8 +22,9 @@ type readWatermarks struct {
 
 type partitionKey struct{ table, partition uint32 }
 
-// marks returns the position that the server must reach in each consuming partition of p before it
-// reads. The partitions in out[:shared] have read watermarks, which the response updates.
+// marks returns the row position that the server must have ingested in each consuming partition of
+// p before it reads. The partitions in out[:shared] are tracked for monotonic reads (see
+// readWatermarks), so the response updates their watermarks.
 func (l *leafRun) marks(st *clusterview.State, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	if l.leaf.Temporal != nil {
 		return l.bucketMarks(st, p), 0
@@ -40,9 +41,9 @@ func (l *leafRun) marks(st *clusterview.State, p *routing.Assignment) (out []pla
 	return out, 0
 }
 
-// marks returns the position that a server must reach in each of p's consuming segments before it
-// reads them. The first shared entries belong to partitions that have a watermark. The position is
-// 0 for a stream partition that was never replicated.
+// marks returns the row position that a server must have ingested in each of p's consuming
+// partitions before it reads them. out[:shared] holds the partitions whose watermark is tracked.
+// The position is 0 for a stream partition that was never replicated.
 func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	var rest []plan.SnapshotMark
 	for _, name := range p.Consuming {

@@ -12,8 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// Watermarks carry over to another replica, and drop if the stream loses rows. Tracking starts when
-// a partition is replicated and continues when it returns to one replica.
+// The read watermark (the number of rows that queries have seen in a partition) must carry over to
+// another replica, and must drop if the stream loses rows. Tracking starts once a partition is
+// replicated, and continues if it returns to one replica.
 func TestReadWatermarks(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")

@@ -49,7 +49,8 @@ func TestImmediateFailover(t *testing.T) {
 		if d := time.Since(start); d > 0 {
 			t.Errorf("took %v", d)
 		}
-		time.Sleep(time.Minute) // only pings probe it, not queries
+		// Even much later, queries avoid the dead server. Only pings check whether it is back.
+		time.Sleep(time.Minute)
 		ask(1)
 		g.servers["a"].execute = nil
 		g.servers["a"].setPing(nil)
@@ -88,7 +89,7 @@ func TestAllReplicasDown(t *testing.T) {
 		if a < 5 || b < 5 || a+b > 40 || time.Since(start) > 2*retryTimeout {
 			t.Errorf("%d and %d calls in %v", a, b, time.Since(start))
 		}
-		// The only replica is queried although it is suspected.
+		// A segment's only replica is queried even though it has just been failing.
 		g.servers["a"].execute = nil
 		g.place("s1", "a")
 		if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != "s1" {
@@ -114,7 +115,8 @@ func TestReceiverErrorsArePassedOn(t *testing.T) {
 	})
 }
 
-// A server's own clock may reach the deadline first.
+// A server may hit the statement timeout just before the broker does. The error must still name the
+// slow server.
 func TestServerReachesTheDeadlineFirst(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "slow")
@@ -134,7 +136,9 @@ func TestServerReachesTheDeadlineFirst(t *testing.T) {
 	})
 }
 
-// A server whose state is older than the plan's is skipped, or retried if it is the only replica.
+// A server rejects a fragment if its cluster state is older than the state that the query was
+// planned with. The broker must then use another replica, or retry the server if it is the only
+// one.
 func TestFencedServersAreRetried(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")

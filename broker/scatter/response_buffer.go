@@ -25,7 +25,7 @@ var errLostRace = errors.New("another replica responded first")
 // starts streaming and can no longer be retried.
 type responseBuffer struct {
 	l    *leafRun
-	race *hedgeRace // nil if the part cannot be hedged
+	race *hedgeRace // nil if the request cannot be hedged
 	// why is the reason for a hedge, or "" for the first attempt.
 	why string
 
@@ -147,7 +147,7 @@ type hedgeRace struct {
 	second context.CancelFunc // nil until the hedge timer fires
 	both   bool               // the hedge was sent
 	over   bool               // the first attempt ended
-	closed bool               // the part ended without a winner
+	closed bool               // the race ended without a winner, and no attempt may win any more
 }
 
 // win tries to make o the winner, which cancels the other attempt. It reports whether o is the

@@ -1,6 +1,8 @@
-// Package scatter implements scatter-gather execution. It routes each leaf of a query, sends one
-// fragment per part (a server's share of the segments), and passes the batches to the broker's
-// operators. It also coordinates exchanges between servers.
+// Package scatter implements scatter-gather execution. It routes each leaf of a query (the scan of
+// one table, with the operators pushed into it), sends one fragment (a serialized piece of the
+// plan) per part (a server's share of the segments), and passes the resulting batches to the
+// broker's operators. It also coordinates exchanges, in which servers send rows to each other. A
+// query's pinned state is the cluster state at its first read, which all its leaves start from.
 //
 // Each segment contributes exactly once, despite retries and hedged requests. If a segment is
 // unavailable, the query fails with an error that names the segment or its server, unless partial
@@ -37,8 +39,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// Server runs fragments and stores written blocks. It is implemented by the server role itself
-// (one process) and by a gRPC client.
+// Server executes query fragments and stores the blocks of rows that transactions write. It is
+// implemented by a gRPC client and, in a standalone process, directly by the server.
 type Server interface {
 	// Execute runs a fragment and calls emit serially for each batch, passing ownership. A server
 	// that lacks segments returns an error with a MissingSegments method before it emits anything.
@@ -52,14 +54,15 @@ type Server interface {
 	DropBlocks(ctx context.Context, ids []string) error
 }
 
-// Servers finds the server of an instance.
+// Servers resolves instance IDs to Server clients.
 type Servers interface {
 	Server(st *clusterview.State, instance string) (Server, error)
 	// Ping checks that the server is alive. It returns peers.ErrNoPing for a server in this process.
 	Ping(ctx context.Context, st *clusterview.State, instance string) error
 }
 
-// Scatter runs leaves. It is safe for concurrent use.
+// Scatter executes the leaves (table scans) of query plans on the servers. It is safe for
+// concurrent use.
 type Scatter struct {
 	view       *clusterview.View
 	router     *routing.Router
@@ -87,8 +90,9 @@ func New(view *clusterview.View, servers Servers, reg prometheus.Registerer) *Sc
 // DisableHedging calls peers.Fleet.DisableHedging.
 func (s *Scatter) DisableHedging() { s.fleet.DisableHedging() }
 
-// ShareQuotas divides table quotas by the number that brokers returns. It must be called before the
-// first query.
+// ShareQuotas sets the function that returns the number of live brokers. Each broker enforces an
+// equal share of a table's queries-per-second limit. ShareQuotas must be called before the first
+// query.
 func (s *Scatter) ShareQuotas(brokers func() int) { s.quotas.brokers = brokers }
 
 // SetMeter enables per-table query counts. It must be called before the first query.
@@ -298,8 +302,9 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make
 	}
 }
 
-// admit charges the query to a table's quotas, once for all leaves. It also fails if the table is
-// disabled or a required catch-up has failed.
+// admit charges the query to a table's quotas, once however many leaves read the table. It also
+// fails if the table is disabled, or if the broker could not catch up with commits made through
+// other brokers.
 func (r *runner) admit(t *schema.Table) error {
 	r.pinned()
 	if err := r.reading.CatchUpError(); err != nil {

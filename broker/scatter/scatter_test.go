@@ -49,10 +49,10 @@ func (f *fakeController) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*
 	}
 }
 
-// server is a server whose responses are scripted: one row per segment, the
-// segment's name.
+// server is a fake server. By default it returns one row per segment, containing the segment's
+// name. Tests can override that by setting execute.
 type server struct {
-	Server // nil: these tests do not write
+	Server // left nil, because these tests never call the write methods
 
 	execute func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 	calls   atomic.Int32
@@ -146,7 +146,8 @@ func (g *rig) place(name string, replicas ...string) {
 	synctest.Wait()
 }
 
-// send is like place, but does not wait for the view, so other goroutines can call it.
+// send is like place, but does not wait for the broker to see the change, so it can be called from
+// any goroutine.
 func (g *rig) send(name string, replicas ...string) {
 	g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{
 		Deleted: len(replicas) == 0,
@@ -429,7 +430,8 @@ func TestOlderServerFailsOver(t *testing.T) {
 			return stats.Leaf{}, old.unsupported("function f does not exist")
 		}
 		g.place("s1", "old", "new")
-		for range 4 { // whichever is queried first
+		for range 4 {
+			// The query must succeed whichever server is tried first.
 			if got, _, err := g.run(t.Context(), leaf.Options{}); err != nil || got != "s1" {
 				t.Errorf("got %q, %v", got, err)
 			}

@@ -24,7 +24,7 @@ import (
 type tableSource struct {
 	st     *clusterview.State // for a snapshot, contains only this table
 	router *routing.Router
-	index  uint64 // log index; later deletes are not visible
+	index  uint64 // Raft log index of this version; later deletes are not visible
 	dead   uint64 // log index of the last visible delete
 	// at is the snapshot to read, or nil for the latest rows. cut holds the position at which to
 	// stop reading each partition that may have grown since the snapshot.
@@ -45,7 +45,9 @@ func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State)
 		return &tableSource{st: st, router: r.s.router, index: st.Index, dead: st.Tables[leaf.Table.ID].DeadIndex()}, nil
 	}
 	if now := r.s.view.State(); (named || r.opt.Reading != nil) && now.Index > st.Index {
-		st = now // the newer state reflects segment moves and purges
+		// Use the latest state to locate the snapshot's segments, which may have been moved or
+		// purged since the query pinned st.
+		st = now
 	}
 	if st, err = r.awaitIndex(ctx, st, at.Index); err != nil {
 		return nil, err
@@ -130,7 +132,8 @@ func (r *runner) explicitSnapshot(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
 }
 
 // tableOf returns a table's entry in a snapshot. A table without an entry is readable only if it
-// has no partitions, so that a log index determines its rows.
+// has no ingestion partitions, because the snapshot's Raft log index alone then determines its
+// rows.
 func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*snapshot.Table, error) {
 	if at := snap.Of(t.ID); at != nil {
 		return at, nil
@@ -147,7 +150,7 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, error) {
 	base, st := r.pinned(), r.s.view.State()
 	if base.Tables[t.ID] == nil {
-		base = st // created after the state was pinned
+		base = st // the table was created after the transaction's first read
 	}
 	run := &leafRun{}
 	if streams(st.Tables[t.ID]) {
@@ -168,7 +171,7 @@ func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, e
 	return run.read(t.ID, base.Index), nil
 }
 
-// reached records the read position of a partition.
+// reached records that the leaf has read a partition up to row position seq.
 func (l *leafRun) reached(partition uint32, seq uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -256,8 +259,9 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 		p = &cachedSnapshot{of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Fork()}
 		ends := p.table.Cut
 		if t.Model() == schema.ModelUpsert {
-			// Rows in pruned segments still supersede others, so servers need the end of every
-			// partition, even if it coincides with the end of a segment.
+			// In an upsert table, rows in pruned segments still supersede rows in other segments.
+			// Servers therefore need the snapshot's end position for every partition, even where it
+			// falls on a segment boundary.
 			ends = at.EndsByPartition()
 		}
 		for _, partition := range slices.Sorted(maps.Keys(ends)) {

@@ -34,7 +34,8 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 	m := timeResolver{ctx: ctx, st: s.view.State()}
 	m.now = m.st.Head()
 	t := m.st.Tables[def.ID]
-	if t == nil { // created by an open transaction
+	if t == nil {
+		// The table was created by a transaction that has not committed yet, so it has no history.
 		return def, nil
 	}
 	commit, err := m.commit(at, 0)
@@ -45,7 +46,9 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "could not determine the columns of %s as of commit %d: %w", def.Name, commit, err)
 	}
-	if then == t.Def { // def may include uncommitted DDL
+	if then == t.Def {
+		// The committed definition has not changed since then. Return def, which may also include
+		// the transaction's uncommitted DDL.
 		return def, nil
 	}
 	return then.Visible(), nil
@@ -80,7 +83,8 @@ func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer 
 	return leaf, newer, err
 }
 
-// resolveTimes returns the leaf of a temporal table with the commits and valid times of its clauses.
+// resolveTimes returns a copy of a temporal table's leaf in which the SYSTEM_TIME and VALID_TIME
+// clauses are resolved to commit numbers and a valid-time range.
 func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, error) {
 	if leaf.AsOf == "" {
 		r.mu.Lock()
@@ -331,7 +335,9 @@ func (m *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "the tag name must be a non-null constant in this context")
 	}
 	name := string(c.Value.B)
-	if m.now < m.st.Head() { // the tag may have been dropped or recreated since
+	if m.now < m.st.Head() {
+		// The query runs as of a past commit. Look up the tag as of that commit, because it may
+		// have been dropped or recreated since.
 		if tag, _ := clusterstate.FindTag(m.st.DefinitionHistory(m.now), name); tag != nil {
 			return tag, nil
 		}

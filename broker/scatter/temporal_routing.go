@@ -13,11 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// The visibility of a temporal row depends on all events of its key. One server therefore reads all
-// segments of a bucket, together with the transaction's uncommitted blocks of that bucket.
+// A temporal table stores its changes as events, and the visibility of a row depends on all events
+// with the same key. One server therefore reads all segments of a bucket (hash partition), together
+// with the transaction's uncommitted writes to that bucket.
 //
 // The leaf's commit numbers determine the result, regardless of how the events are divided into
-// segments. A bucket can thus be read from the segments of any later state that has the same history.
+// segments. A bucket can thus be read from the segments of any later cluster state in which no
+// events have expired or been erased.
 
 // routeTemporal resolves the time clauses of a temporal leaf and routes its buckets.
 func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {

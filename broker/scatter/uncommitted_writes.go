@@ -94,7 +94,8 @@ func rowsMoved(seg *pb.Segment, d *pb.DeadRows) bool {
 	if !schema.IsWritePartition(seg.Partition) || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return false
 	}
-	rows, err := clusterstate.ParseDeleteBitmap(d.Rows) // Servers report an invalid bitmap.
+	// A parse error is ignored here, because the servers report an invalid bitmap.
+	rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
 	return err == nil && !rows.IsEmpty() && uint64(rows.Maximum()) >= clusterstate.SeqCount(seg)
 }
 
@@ -126,8 +127,9 @@ func (l *leafRun) failoverOwnWrites(st *clusterview.State, p routing.Assignment,
 	return nil, st, outage(cause)
 }
 
-// ownServers returns the candidates for reading uncommitted blocks: servers that have staged one,
-// then the replicas of their buckets. Small blocks are not staged and are sent with the fragment.
+// ownServers returns the servers that should read a transaction's uncommitted blocks, in order of
+// preference: first the servers that store one of the blocks, then the replicas of the blocks'
+// buckets. Small blocks are not stored on any server and are sent with the fragment.
 func (l *leafRun) ownServers(blocks []*pb.WriteBlock) (out []string) {
 	for _, b := range blocks {
 		out = append(out, b.Servers...)

@@ -68,7 +68,7 @@ func TestReplanAfterLargeBuildSide(t *testing.T) {
 
 	// Re-planning must use the settings under which the statement was prepared, not the current
 	// ones.
-	p := prepare(join + " HAVING 7 / 2 = 3") // false in Pinot's dialect
+	p := prepare(join + " HAVING 7 / 2 = 3") // false in Pinot's dialect, where 7 / 2 is 3.5
 	run(prepare("SET dialect = 'pinot'"), "", false)
 	run(p, "240000", true)
 }

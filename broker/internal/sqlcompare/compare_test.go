@@ -37,7 +37,9 @@ func TestRecorded(t *testing.T) {
 			}
 			ours := openLocal(t)
 			step := 1
-			if strings.HasSuffix(name, ".gz") { // thousands of generated, independent statements
+			if strings.HasSuffix(name, ".gz") {
+				// These files hold thousands of independent generated statements, so a quick run
+				// checks only a sample.
 				step = testutil.Scale(13, 1)
 			}
 			for i := 0; i < len(list); i += step {

@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Dataset is a random set of tiny tables, and views over them, for the optimizer oracle.
+// Dataset is a random set of tiny tables, and views over them. The optimizer tests run random
+// statements on it with different rules enabled and compare the results.
 type Dataset struct {
 	Tables []Table
 	Views  []View

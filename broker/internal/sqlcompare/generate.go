@@ -32,7 +32,7 @@ type col struct {
 
 // source is a FROM item with its columns.
 type source struct {
-	sql  string // with its alias
+	sql  string // SQL text of the item, including its alias
 	cols []col
 }
 
@@ -46,7 +46,7 @@ var tableCols = map[string][]col{
 // generator generates one random statement.
 type generator struct {
 	r     *rand.Rand
-	cols  []col // in scope
+	cols  []col // columns that are in scope
 	names int   // number of aliases used
 	depth int   // query nesting depth
 }

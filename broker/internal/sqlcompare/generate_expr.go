@@ -29,8 +29,9 @@ func (g *generator) fill(template string, depth int) string {
 	}
 }
 
-// templates lists the expression patterns of each kind. Integers stay small and divisors are never
-// zero, because it is unspecified which row fails first.
+// templates lists the expression patterns of each type (see fill). The patterns avoid overflow and
+// division by zero, because SQL does not specify which rows an expression is evaluated for, so one
+// engine could fail where the other succeeds.
 var templates = map[kind][]string{
 	kInt: {
 		"({int} % 100 + {int} % 100)", "({int} % 100 - {int} % 50)", "({int} % 100 * 3)", "({int} / 7)", "({int} % 5)", "abs({int} % 1000)",
@@ -82,7 +83,7 @@ func (g *generator) leaf(k kind) string {
 	return oneOf(g.r, literals[k]...)
 }
 
-// expr returns an expression of a kind with at most depth levels.
+// expr returns a random expression of type k, nested at most depth levels deep.
 func (g *generator) expr(k kind, depth int) string {
 	if k == kBool {
 		return g.cond(depth)

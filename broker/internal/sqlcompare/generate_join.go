@@ -62,7 +62,8 @@ func (g *generator) joinedTables() (from string, conds []string) {
 			from += " " + join + " " + next + " ON " + on
 			continue
 		}
-		// A comma would bind more loosely than the surrounding JOINs.
+		// Write CROSS JOIN instead of a comma. A comma binds more loosely than JOIN, which would
+		// hide the earlier tables from later ON clauses.
 		from += " CROSS JOIN " + next
 		if g.one(6) {
 			on = "(" + on + " AND " + g.cond(1) + " OR " + on + " AND " + g.cond(1) + ")"

@@ -15,9 +15,9 @@ func WindowStatement(seed uint64) string {
 
 // windowOrder is the ORDER BY clause of a generated window.
 type windowOrder struct {
-	sql    string // with ORDER BY, or empty
+	sql    string // the whole clause, or "" for an unordered window
 	unique bool   // no two rows tie
-	key    kind   // kind of the only sort key; otherwise ""
+	key    kind   // type of the sort key if there is exactly one, otherwise ""
 }
 
 // windows returns a random SELECT of window functions over one table.

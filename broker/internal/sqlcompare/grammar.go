@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// grammar generates the statements of the optimizer oracle. Any query can appear wherever SQL allows
-// one: in FROM, in an expression, in WITH, in a view or in a set operation. Its outputs are always
-// named c0, c1 and so on.
+// grammar generates the random statements that test the optimizer. Any query can appear wherever
+// SQL allows one: in FROM, in an expression, in WITH, in a view or in a set operation. A query's
+// outputs are always named c0, c1 and so on.
 //
 // INVARIANT: no result depends on the order in which rows are read. LIMIT and DISTINCT ON follow an
-// ORDER BY over all outputs, and window functions treat tied rows alike.
+// ORDER BY over all outputs, and window functions give tied rows the same value.
 type grammar struct {
 	r             *rand.Rand
 	tables, views []relation
@@ -20,7 +20,7 @@ type grammar struct {
 	odds          [featureCount]float64
 	focus         kind // the type that expressions prefer
 	aliases       int
-	standard      bool // use no extensions
+	standard      bool // avoid syntax that PostgreSQL lacks, such as QUALIFY
 }
 
 // feature is a part of the grammar whose frequency varies from statement to statement.
@@ -71,7 +71,7 @@ type relation struct {
 	cols []col
 }
 
-// scope is what an expression may refer to.
+// scope lists the columns and CTEs that a generated expression may refer to.
 type scope struct {
 	inputs [][]col // the columns of each relation in FROM, or the group keys after aggregation
 	outer  []col
@@ -85,7 +85,8 @@ type scope struct {
 
 func (s scope) local() []col { return slices.Concat(s.inputs...) }
 
-// nested returns the scope of a subquery in an expression, or of a LATERAL one.
+// nested returns the scope for a correlated or LATERAL subquery, in which all columns of s become
+// outer references.
 func (s scope) nested() scope {
 	return scope{outer: slices.Concat(s.local(), s.outer), ctes: s.ctes, outerRows: s.rows}
 }
@@ -316,7 +317,8 @@ func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 		keys, exprs = append(keys, key), append(exprs, key.expr)
 	}
 	out := in.empty().with(visible)
-	if out.rows = &in; g.one(2) { // aggregate the last relation only
+	if out.rows = &in; g.one(2) {
+		// Restrict aggregate arguments to the last relation in FROM.
 		in.inputs = in.inputs[len(in.inputs)-1:]
 	}
 	switch {
@@ -328,7 +330,7 @@ func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 	return seq(" GROUP BY ", commaList(exprs)), keys, out
 }
 
-// columns returns the positions of n outputs, from 1.
+// columns returns the output column positions "1" to "n" for use in ORDER BY, optionally shuffled.
 func (g *grammar) columns(n int, shuffled bool) []string {
 	positions := make([]string, n)
 	for i := range positions {
@@ -348,7 +350,8 @@ func (g *grammar) sortKeys(keys []string) *Syntax {
 	return commaList(items)
 }
 
-// tail returns ORDER BY, LIMIT and OFFSET for n outputs, or nothing.
+// tail generates the optional ORDER BY, LIMIT and OFFSET clauses of a query with n output columns.
+// If ties is true, it may use FETCH FIRST … WITH TIES.
 func (g *grammar) tail(n int, ties bool) *Syntax {
 	if g.one(3) || !g.uses(featureOrder) {
 		return seq()

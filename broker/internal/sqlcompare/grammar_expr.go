@@ -10,12 +10,14 @@ import (
 // optimizer rule that duplicates the expression therefore changes the result.
 const kCoin kind = "coin"
 
-// kJSON represents the types whose order and equality differ from those of their stored bytes.
+// kJSON is included as an example of a type whose values do not compare like their stored bytes: 1
+// equals 1.0, and 9 sorts before 10.
 const kJSON kind = "jsonb"
 
-// operators are the ways to build an expression of each kind. {int} stands for an expression of that
-// kind, {=int} for a literal, and {@coin} for a column that is the same throughout the pattern.
-// Values stay small and no divisor is zero, because the row that fails first depends on the plan.
+// operators lists the expression patterns of each type. {int} stands for an expression of that
+// type, {=int} for a literal, and {@coin} for one kCoin column that is used throughout the pattern.
+// The patterns avoid overflow and division by zero, because whether a failing row is evaluated
+// depends on the plan.
 var operators = map[kind][]string{
 	kInt: {
 		"({int} + {int})", "({int} + {=int})", "({int} - {int})", "({int} % 2)", "({int} / 2)", "abs({int})",
@@ -57,7 +59,7 @@ func (g *grammar) exprs(s scope, kinds []kind, depth int) []*Syntax {
 	return exprs
 }
 
-// expr returns an expression of a kind with at most depth levels of operators.
+// expr returns a random expression of type k with at most depth levels of operators.
 func (g *grammar) expr(s scope, k kind, depth int) *Syntax {
 	switch {
 	case k == kCoin:
@@ -118,7 +120,9 @@ func (g *grammar) literal(k kind) *Syntax {
 // leaf returns a column, an aggregate, a window function or a literal.
 func (g *grammar) leaf(s scope, k kind) *Syntax {
 	local, outer := pickKind(g.r, s.local(), k), pickKind(g.r, s.outer, k)
-	if len(s.inputs) > 1 { // pick the relation first, so that narrow subqueries are used as often as tables
+	if len(s.inputs) > 1 {
+		// Pick the relation first and then a column, so that subqueries with few columns are chosen
+		// as often as wide tables.
 		local = cmp.Or(pickKind(g.r, oneOf(g.r, s.inputs...), k), local)
 	}
 	var e *Syntax
@@ -210,7 +214,7 @@ func (g *grammar) window(s scope, filters bool) *Syntax {
 	return seq("(", oneOf(g.r, aggregates[kInt]...), "(", key(), ") OVER (", partition, optional(order), "))::int")
 }
 
-// subquery returns an expression of a kind that contains a subquery.
+// subquery returns a random expression of type k that contains a subquery.
 func (g *grammar) subquery(s scope, k kind) *Syntax {
 	inner := s.nested()
 	if g.one(5) {

@@ -55,7 +55,9 @@ func (g *grammar) report() *Syntax {
 			continue
 		}
 		from = seq(from, oneOf(g.r, " ", " ", " LEFT ", " LEFT ", " LEFT ", " RIGHT ", " FULL "), "JOIN ", input, " ON ", on)
-		if !g.one(3) { // otherwise only the join and the filter read this input
+		if !g.one(3) {
+			// Usually add the input's columns to the scope. If they are left out, only the input's
+			// own join condition and filter read them.
 			in = in.with(cols)
 		}
 	}

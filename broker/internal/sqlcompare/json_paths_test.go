@@ -16,7 +16,8 @@ import (
 
 var (
 	documentKeys = []string{"a", "b", "c", "0", "x y"}
-	// documentValues groups values that a segment is likely to store in the same sub-column.
+	// documentValues lists JSON values, grouped by type. Segments store frequent JSON paths as
+	// typed sub-columns, and the values of one group are likely to fit the same sub-column type.
 	documentValues = [][]string{
 		{`"a"`, `"b"`, `""`, `"null"`, `"q\"\\\n"`, `"é"`, `"\u0061"`, `"true"`},
 		{`"1"`, `"2"`, `" 3"`},
@@ -168,7 +169,8 @@ func (s *documentShape) expand(r *rand.Rand, symbol string) string {
 
 var jsonbOnly = regexp.MustCompile(`[@?]|jsonb_path|(DOC|\))\[`)
 
-// verbatimQuery returns a query for a json column.
+// verbatimQuery returns a random query that is valid on a json column, by skipping queries that use
+// jsonb-only operators.
 func (s *documentShape) verbatimQuery(r *rand.Rand) string {
 	for {
 		if query := s.expand(r, "<query>"); !jsonbOnly.MatchString(query) {
@@ -232,7 +234,8 @@ func TestJSONPaths(t *testing.T) {
 	}
 }
 
-// randomNumbers generate the values of one path in one segment.
+// randomNumbers lists generators of JSON numbers in different styles. Each segment of the test
+// table uses one generator.
 var randomNumbers = []func(r *rand.Rand) string{
 	func(r *rand.Rand) string { return fmt.Sprintf("%.2f", r.Float64()*5) },
 	func(r *rand.Rand) string { return fmt.Sprintf("%.*f", r.IntN(4), float64(r.IntN(40)-20)/1.6) },
@@ -308,7 +311,9 @@ func openDocuments(t *testing.T, table Table, parts [][][]string) localEngine {
 	return localEngine{s, c}
 }
 
-// comparePaths checks one query on a column of type typ and returns its result. theirs may be nil.
+// comparePaths runs a query on a JSON column of type typ and returns the result. The result must
+// match a run on documents parsed from text, a repeated run, and PostgreSQL (theirs) unless that is
+// nil.
 func comparePaths(t *testing.T, ours, theirs engine, query, column, typ string) *Result {
 	run := func(e engine, doc string) *Result {
 		a := e.query(strings.ReplaceAll(query, "DOC", doc))
@@ -329,8 +334,9 @@ func comparePaths(t *testing.T, ours, theirs engine, query, column, typ string) 
 	check("parsed from text", run(ours, "(raw::"+typ+")"))
 	check("second run, which fills caches", run(ours, column))
 	if theirs != nil && !pinotFunction.MatchString(query) {
-		// With LIMIT, PostgreSQL also evaluates the outputs of rows that it does not return.
-		// It also lacks comparisons and casts of json.
+		// Ignore two kinds of PostgreSQL errors. With LIMIT, PostgreSQL can fail on the output
+		// expressions of rows that it does not return. It also has no comparison operators or casts
+		// for the json type.
 		want := run(theirs, column)
 		undefined := typ == "json" && strings.HasPrefix(want.Error, "42")
 		if want.Error == "" || !undefined && !strings.Contains(query, "LIMIT") {

@@ -30,8 +30,8 @@ var oracleTime = flag.Duration("oracle-time", 0, "run each oracle test for this 
 // failures usually have the same cause.
 const maxFindings = 10
 
-// TestOracleQueries runs the optimizer oracle over tables in memory, with random statistics so that
-// the cost-based rules fire on tiny tables.
+// TestOracleQueries checks on in-memory tables that optimizer rules do not change the results of
+// random queries. It uses random statistics so that cost-based rules fire even on tiny tables.
 func TestOracleQueries(t *testing.T) {
 	testutil.Slow(t)
 	runOracle(t, 16, func(t *testing.T, o *oracle, seed uint64) {
@@ -55,8 +55,8 @@ func TestOracleQueries(t *testing.T) {
 	})
 }
 
-// TestOracleStatements runs the optimizer oracle on a standalone node, which adds views, INSERT,
-// UPDATE and DELETE.
+// TestOracleStatements is like TestOracleQueries, but runs on a standalone node so that it can also
+// test views, INSERT, UPDATE and DELETE.
 func TestOracleStatements(t *testing.T) {
 	testutil.Slow(t)
 	const anyPort = "127.0.0.1:0"
@@ -143,8 +143,8 @@ func runOracle(t *testing.T, rounds uint64, round func(t *testing.T, o *oracle, 
 	}
 }
 
-// oracle checks that a statement has the same result with all rules disabled, with all enabled, with a
-// random subset, and on PostgreSQL.
+// oracle checks that a statement has the same result with all optimizer rules disabled, with all
+// enabled, with a random subset, and on PostgreSQL.
 type oracle struct {
 	ours    engine
 	theirs  engine // nil without -postgres
@@ -247,7 +247,8 @@ func (o *oracle) run(statement *Syntax, written string, subset optrule.Set) []ou
 		if a.Error == "" {
 			a = execute(o.ours, statement.String(), written)
 		} else {
-			a.Error = sqlerr.InternalError // the setting must always be accepted
+			// The SET statements must never fail, so report a failure as an internal error.
+			a.Error = sqlerr.InternalError
 		}
 		outcomes = append(outcomes, outcome{set, a})
 	}
@@ -259,7 +260,8 @@ func (o *oracle) run(statement *Syntax, written string, subset optrule.Set) []ou
 
 const postgresName = "PostgreSQL"
 
-// execute returns the rows of a query, or those of the written table before the write is rolled back.
+// execute runs a query and returns its normalized rows. If written names a table, sql is a write:
+// execute runs it in a transaction, returns that table's new contents, and rolls back.
 func execute(e engine, sql, written string) *Result {
 	if written != "" {
 		e.query("BEGIN")
@@ -272,7 +274,9 @@ func execute(e engine, sql, written string) *Result {
 	a := e.query(sql)
 	for _, row := range a.Rows {
 		for i, v := range row {
-			if strings.Contains(v, ".") { // of equal numerics such as 1.2 and 1.20, any may represent a group
+			if strings.Contains(v, ".") {
+				// Strip trailing zeros, because 1.2 and 1.20 are equal and either may be returned
+				// as the key of their group.
 				row[i] = strings.TrimSuffix(strings.TrimRight(v, "0"), ".")
 			}
 		}
@@ -295,7 +299,9 @@ func disagreement(outcomes []outcome) string {
 			if !slices.EqualFunc(rows.Rows, out.Rows, slices.Equal) {
 				return "different rows"
 			}
-		case out.name == postgresName: // ignore its errors: it lacks some features, such as FULL JOIN on an inequality
+		case out.name == postgresName:
+			// Ignore PostgreSQL's errors. It lacks some features, such as FULL JOIN on an
+			// inequality.
 		case strings.HasPrefix(out.Error, "XX"):
 			return "internal error"
 		case out.Error == sqlerr.FeatureNotSupported && outcomes[0].Error == out.Error:

@@ -1,7 +1,10 @@
 // Package sqlcompare implements differential testing against PostgreSQL with seeded random
 // statements. By default, tests compare with recorded results; with -postgres they query a live
-// server. The optimizer oracle (Dataset, Syntax) also compares Alluvium with itself under different
-// sets of optimizer rules.
+// server.
+//
+// The package also contains the optimizer oracle, a test that runs random statements (see Dataset
+// and Syntax) on Alluvium with different sets of optimizer rules enabled and requires the same
+// result each time.
 package sqlcompare
 
 import (

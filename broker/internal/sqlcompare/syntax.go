@@ -7,7 +7,8 @@ import "strings"
 // the result depend on the order in which rows are read.
 type Syntax struct {
 	parts []any // strings and *Syntax
-	// postgres replaces parts for PostgreSQL if the node uses an extension. It has the same children.
+	// postgres is rendered instead of parts for PostgreSQL if the node uses syntax that PostgreSQL
+	// lacks. Both lists must share their child nodes, so that shrinking a child changes both.
 	postgres []any
 	simpler  []*Syntax
 }

@@ -15,7 +15,8 @@ type Column struct {
 	Type schema.Type
 }
 
-// Table is a table with its rows in PostgreSQL's text form; Null is NULL.
+// Table is a test table. Rows holds values in PostgreSQL's text format, with the constant Null for
+// SQL NULL.
 type Table struct {
 	Name string
 	Cols []Column

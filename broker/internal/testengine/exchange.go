@@ -30,8 +30,9 @@ import (
 
 var _ leaf.Exchanger = (*runner)(nil)
 
-// Spread distributes segments over in-process servers, which exercises package scatter, fragment
-// encoding and exchanges. The servers spill to spill.
+// Spread distributes segments over the given number of in-process servers, which exercises package
+// scatter, fragment encoding and exchanges. The argument spill provides the servers' temporary
+// files.
 func (c *Cluster) Spread(servers int, spill *resource.Spill) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,7 +79,7 @@ func (r *runner) OnBuildSideStats(func(plan.Node, rel.Stats)) {}
 // Near implements rel.Leaves.
 func (r *runner) Near(*plan.Leaf) bool { return false }
 
-// spread reports whether leaves run on several servers.
+// spread reports whether the query's table scans (plan leaves) run on several simulated servers.
 func (r *runner) spread() bool { return !r.opt.NoExchange && r.Exchanging(nil) > 1 }
 
 // RunGather implements rel.Leaves.
@@ -94,7 +95,7 @@ func exchangesBuildSides(l *plan.Leaf) bool {
 	return slices.ContainsFunc(l.Joins, func(j plan.LeafJoin) bool { return j.From != nil })
 }
 
-// runSpread runs a leaf that several servers read.
+// runSpread runs a plan leaf on the simulated servers, through package scatter.
 func (r *runner) runSpread(ctx *fn.Context, node *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if exchangesBuildSides(node) {
 		r.c.exchanged.Add(1)
@@ -146,7 +147,7 @@ type fleet map[string]*node
 
 // node is a server with some of the segments.
 type node struct {
-	scatter.Server // nil: the test engine does not write
+	scatter.Server // left nil, because tests never call the write methods
 
 	r      *runner
 	fleet  fleet
@@ -252,7 +253,8 @@ func (n *node) SystemTable(context.Context, string) (*column.Batch, error) {
 	return nil, errors.New("no system tables")
 }
 
-// openSender returns a sender to a stage. Batches for another server are encoded as on the network.
+// openSender returns a sender of batches to the exchange stage identified by to. Batches for
+// another server are serialized, as they would be on the network.
 func (n *node) openSender(ctx *fn.Context, to plan.Receiver, port int) (exchange.Outlet, error) {
 	if to.Instance == n.name {
 		return n.stages.DialLocal(ctx, to.Stage, port, n.name)

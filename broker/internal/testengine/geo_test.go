@@ -35,7 +35,7 @@ func geoVariants(t *testing.T, raw bool, resolution int, values [][]byte) *varia
 
 func TestGeoIndexBySQL(t *testing.T) {
 	var values [][]byte
-	for i := range 400 { // a grid around Berlin, a tenth of a degree wide
+	for i := range 400 { // a grid of points around Berlin, 0.1 degrees apart
 		values = append(values, geo.AppendPoint(nil, 12+float64(i%20)/10, 52+float64(i/20)/10, true))
 	}
 	values = append(values, nil, (&geo.Geometry{Kind: geo.KindPoint, Geography: true}).AppendBytes(nil))

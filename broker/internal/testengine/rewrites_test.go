@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// openShop returns a session with the tables shoppers, of whom the third has bought nothing, and sales.
+// openShop returns a session with the tables shoppers and sales. Shopper 3 has no sales.
 func openShop(t *testing.T) *session.Session {
 	t.Helper()
 	c := New(t)
@@ -83,11 +83,12 @@ func TestRewrites(t *testing.T) {
 	f("SELECT name FROM (SELECT 'none' AS name, 9 AS id UNION ALL SELECT name, id FROM shoppers ORDER BY id LIMIT 1) x", "a")
 	f("(SELECT 16777216 EXCEPT SELECT 16777217) UNION ALL SELECT 1::real", "1 1.6777216e+07")
 
-	// Outer columns on the nullable side.
+	// A subquery on the nullable side of a LEFT JOIN selects a column of the outer query. That
+	// output must be NULL for unmatched rows.
 	f("SELECT c.id, l.name FROM shoppers c LEFT JOIN LATERAL (SELECT c.name FROM sales WHERE shopper = c.id AND qty = 10) l ON true", "1,a 2, 3,")
 	f("SELECT (SELECT l.name FROM shoppers d LEFT JOIN (SELECT c.name FROM sales) l ON false LIMIT 1) IS NULL FROM shoppers c", "t t t")
 
-	// Casts that round or fail.
+	// The optimizer must not remove a cast from a comparison if the cast can round or fail.
 	f("SELECT id FROM sales WHERE price::numeric(20,2) = 2.00", "1")
 	f("SELECT id FROM sales WHERE price::numeric(38,0) IN (2.0, 7.0)", "1 2")
 	f("SELECT count(*) FROM sales WHERE (id * 100000)::smallint = 1::smallint", "22003")
@@ -101,7 +102,7 @@ func TestRewrites(t *testing.T) {
 	// Correlated values that compare equal but print differently.
 	f("SELECT (SELECT x::text) FROM (VALUES (1.5), (1.50)) v(x)", "1.5 1.50")
 
-	// CTEs that depend on an outer row or on the round of a recursion.
+	// CTEs that must be re-evaluated for each outer row or each iteration of a recursive query.
 	f("WITH RECURSIVE r(n) AS (SELECT 1 UNION (WITH w AS MATERIALIZED (SELECT n + 1 AS n FROM r WHERE n < 4) SELECT n FROM w)) SELECT n FROM r", "1 2 3 4")
 	const own = "WITH w AS MATERIALIZED (SELECT qty FROM sales WHERE shopper = c.id) "
 	f("SELECT ("+own+"SELECT (SELECT sum(qty) FROM w)) FROM shoppers c", " 30 60")
@@ -109,7 +110,8 @@ func TestRewrites(t *testing.T) {
 	f("SELECT l.qty FROM shoppers c, LATERAL ("+own+"SELECT qty FROM w) l", "10 20 30 30")
 	f("SELECT l.n FROM shoppers c, LATERAL (WITH RECURSIVE r(n) AS (SELECT c.id UNION ALL SELECT n + 1 FROM r WHERE n < 2) SELECT n FROM r) l", "1 2 2 3")
 
-	// Each condition holds for every row if, and only if, the volatile function is called once.
+	// Each condition is true for every row, provided that the volatile expression is evaluated only
+	// once per row. A rewrite that duplicates the expression makes some rows fail.
 	const coin = "floor(random() * 2)::int"
 	for _, always := range []string{
 		"CASE %s WHEN 0 THEN true WHEN 1 THEN true END", "coalesce(nullif(%s, 0), 1) = 1", "coalesce(NULL, nullif(%s, 0), 1) = 1",
@@ -126,7 +128,7 @@ func TestRewrites(t *testing.T) {
 	f("SELECT count(*) BETWEEN 1 AND 199 FROM (SELECT 1) a LEFT JOIN generate_series(1, 200) ON true WHERE random() < 0.5", "t")
 	f("SELECT count(*) FROM sales WHERE (id, 1) NOT IN (SELECT id, 1 FROM sales ORDER BY random() LIMIT 1)", "3")
 
-	// A literal with more dimensions than the function takes.
+	// A two-dimensional array literal must be rejected where the function requires one dimension.
 	f("SELECT json_object('{{a,1},{b,2}}', ARRAY[name, name]) FROM shoppers", "2202E")
 }
 

@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// runner runs the leaves of one query in process.
+// runner executes one query's plan leaves (the table scans that servers normally run) in the test
+// process.
 type runner struct {
 	c   *Cluster
 	opt leaf.Options
@@ -73,7 +74,8 @@ func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPus
 	return r.run(ctx, halves[0], want, func(b *column.Batch) error { return emit(b, true) })
 }
 
-// splitHybrid splits a hybrid leaf at the time boundary, and returns other leaves unchanged.
+// splitHybrid splits a scan of a hybrid table at the time boundary, into scans of its OFFLINE and
+// REALTIME tables. It returns any other scan unchanged.
 func (r *runner) splitHybrid(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	if leaf.Offline == nil {
 		return []*plan.Leaf{leaf}, nil

@@ -21,8 +21,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// ddlCluster adds objects and roles to a Cluster, and applies DDL to them in autocommit mode. It
-// cannot change permanent tables, so scripts write to temporary ones. It is for one goroutine.
+// ddlCluster extends a Cluster with SQL objects (such as views and sequences) and roles, and
+// applies DDL to them in autocommit mode. It cannot change permanent tables, so scripts write to
+// temporary tables. It is not safe for concurrent use.
 type ddlCluster struct {
 	*Cluster
 	objects  []*pb.SQLObject

@@ -1,5 +1,6 @@
 // Package testengine provides a session engine over in-memory tables for tests. It uses the real
-// catalog, planner and operators, but runs leaves in process, without a controller or a network.
+// catalog, planner and operators. Plan leaves (the table scans that servers normally execute) run
+// in the test process, without a controller or a network.
 package testengine
 
 import (
@@ -57,7 +58,8 @@ type Cluster struct {
 
 var _ sysinfo.Source = (*Cluster)(nil)
 
-// Missing implements catalog.Source. There are no other tenants.
+// Missing implements catalog.Source. It returns nil, because no table of a test cluster belongs to
+// another tenant.
 func (c *Cluster) Missing(context.Context, string) error { return nil }
 
 // New returns a cluster with the tables events (Events), numbers (n from 0 to
@@ -118,7 +120,7 @@ func (c *Cluster) PutHybrid(tb testing.TB, name string, cfg schema.TableConfig, 
 	c.boundaries[name] = at
 }
 
-// put adds a table. c.mu is held.
+// put adds a table with one segment per element of parts. The caller must hold c.mu.
 func (c *Cluster) put(tb testing.TB, name string, typ schema.TableType, cfg schema.TableConfig, fields []schema.Field, parts ...[][]string) {
 	tb.Helper()
 	c.version++
@@ -170,8 +172,8 @@ func (c *Cluster) MergeSealed(t *testing.T, name string) {
 	c.sealed[def.ID] = []segment.Segment{merged}
 }
 
-// seal returns the rows of a segment as a sealed one, which is closed at the
-// end of the test.
+// seal builds an immutable segment from the rows of seg. The result is released at the end of the
+// test.
 func seal(tb testing.TB, t *schema.Table, seg *mutable.Segment) segment.Segment {
 	tb.Helper()
 	view, fsys := seg.Snapshot(), vfs.NewMem()

@@ -28,10 +28,12 @@ type Cache struct {
 
 // cachedRange is a range of allocated values that have not been returned yet.
 type cachedRange struct {
-	mu        sync.Mutex // held during allocation
-	version   uint32     // version of the sequence object
-	def       *catalog.Sequence
-	next, end uint64 // ordinals, which catalog.Sequence.Value maps to values
+	mu      sync.Mutex // held during allocation
+	version uint32     // version of the sequence object
+	def     *catalog.Sequence
+	// next and end delimit the unused part of the range. Both count values from the start of the
+	// sequence, and catalog.Sequence.Value converts such a count to the value itself.
+	next, end uint64
 	size      uint64 // size of the last allocation
 }
 
@@ -60,7 +62,9 @@ func (d *Cache) get(id uint32) *cachedRange {
 func (d *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, q *catalog.ResolvedSequence) (int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence { // the definition is unchanged, as after a rename
+	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence {
+		// Only the version has changed, for example after a rename, so the cached range is still
+		// valid.
 		d.version = q.Object.Version
 	}
 	if d.next == d.end || d.version < q.Object.Version {
@@ -91,7 +95,8 @@ func valueAt(name string, q *catalog.Sequence, n uint64) (int64, error) {
 	return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", catalog.BaseName(name), q.Max)
 }
 
-// lastValues holds a session's currval for each sequence name, and the name for lastval.
+// lastValues holds a session's currval for each sequence, and the name of the most recently used
+// sequence, which lastval needs.
 type lastValues struct {
 	mu   sync.Mutex
 	of   map[string]int64

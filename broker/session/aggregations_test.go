@@ -390,7 +390,8 @@ func TestEveryAggregationHasACase(t *testing.T) {
 	}
 }
 
-// matches compares a cell with an expectation.
+// matches reports whether a result cell equals the expected value. Floats are compared with the
+// case's tolerance.
 func (c *aggCase) matches(cell string, want any) bool {
 	switch w := want.(type) {
 	case nil:
@@ -459,8 +460,8 @@ func TestAggregations(t *testing.T) {
 	}
 }
 
-// TestAggregationParameters executes one prepared statement with several
-// constant arguments.
+// TestAggregationParameters checks that aggregate arguments that must be constant, such as a
+// percentile's fraction, can be parameters that differ between executions.
 func TestAggregationParameters(t *testing.T) {
 	s := openSession(t, salesCluster(t, sales(500)).Engine(session.Config{}), session.Options{})
 	ctx := context.Background()

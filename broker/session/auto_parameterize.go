@@ -50,7 +50,7 @@ type recentTexts [64]atomic.Uint64
 
 var textSeed = maphash.MakeSeed()
 
-// seen adds a text and reports whether it was already present.
+// seen adds a query string to the set and reports whether it was already present.
 func (l *recentTexts) seen(text string) bool {
 	h := maphash.String(textSeed, text) | 1
 	return l[h>>58].Swap(h) == h
@@ -85,7 +85,8 @@ func (s *Session) planPattern(ctx context.Context, p *stmt.Prepared, parsed *sql
 		return err
 	}
 	types := p.ParamTypes
-	p.ParamTypes = nil // the client gave no parameters
+	// The parameters replace constants, so the client must not be asked to supply them.
+	p.ParamTypes = nil
 	var err error
 	p.Constants, err = s.constants(ctx, parsed.Constants, types)
 	return err
@@ -123,8 +124,8 @@ func (s *Session) constants(ctx context.Context, list []sql.Constant, types []sc
 	return out, nil
 }
 
-// parsesStably reports whether a string parses to the same value of type t whenever the plan cache
-// key is the same.
+// parsesStably reports whether parsing a string as type t depends only on settings that are part of
+// the plan cache key. Only such a string can be replaced by a parameter.
 func parsesStably(text string, t schema.Type) bool {
 	switch {
 	case t.List:

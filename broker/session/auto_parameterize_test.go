@@ -19,7 +19,8 @@ func TestAutoParameterizedStatementsShareAPlan(t *testing.T) {
 	for _, dialect := range []fn.Dialect{fn.Postgres, fn.Pinot} {
 		e := testengine.New(t).Engine(session.Config{})
 		s := openSession(t, e, session.Options{Dialect: dialect, DefaultLimit: 10})
-		// f substitutes each list of constants for the $ signs.
+		// f runs the query once per list. Each list holds the |-separated constants that replace
+		// the $ signs in text. shared is true if the query is expected to be auto-parameterized.
 		f := func(shared bool, text string, lists ...string) {
 			t.Helper()
 			for _, list := range lists {

@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A prepared statement reads the new table after another broker has replaced the old one.
+// With linearizable reads, a prepared statement must see the new table after another broker has
+// replaced the table that the statement was planned for.
 func TestLinearizableDefinitions(t *testing.T) {
 	c := testengine.New(t)
 	put := func(n string) { c.Put(t, "mine", []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}, []string{n}) }

@@ -29,7 +29,8 @@ func (s *Session) cursorSpec(ctx context.Context, name, text string, query *stmt
 	return cursor.Spec{Name: name, Text: text, Columns: query.Columns, Savepoints: len(s.block.saves), Start: start}
 }
 
-// Declared returns the description of an open cursor, nil if there is none of that name.
+// Declared returns the result columns of the named cursor as a stmt.Prepared, or nil if no such
+// cursor is open.
 func (s *Session) Declared(name string) *stmt.Prepared {
 	if c := s.cursors.Find(name); c != nil && name != "" {
 		return &stmt.Prepared{Columns: c.Columns}
@@ -55,7 +56,7 @@ func (s *Session) ReadPortal(name string) (*Result, error) {
 	return r, nil
 }
 
-// ClosePortal closes a portal; an unknown name is no error.
+// ClosePortal closes a portal. It does nothing if the portal does not exist.
 func (s *Session) ClosePortal(name string) {
 	s.cursors.Remove(name)
 }
@@ -80,7 +81,7 @@ func (s *Session) declare(ctx context.Context, r *Result, p *stmt.Prepared, d *p
 	return nil
 }
 
-// fetch executes FETCH, whose rows are then read from the result, and MOVE.
+// fetch executes FETCH and MOVE. The caller reads the fetched rows from r.
 func (s *Session) fetch(r *Result, f *pg.FetchStmt) error {
 	c, err := s.cursors.Get(f.Portalname)
 	if err != nil {

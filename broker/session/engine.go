@@ -46,19 +46,21 @@ type Config struct {
 	Catalog catalog.Reader
 	// Statistics provides table statistics to the planner. It may be nil.
 	Statistics plan.StatisticsOf
-	// NewRunner returns the runner that executes one query's leaves on the servers.
+	// NewRunner returns the runner that executes one query's leaves, which are the parts of the
+	// plan that run on the servers.
 	NewRunner func(leaf.Options) leaf.Runner
 	// TableAt returns the schema that a temporal table had at a point in time. If it is nil, the
 	// current schema is used.
 	TableAt func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
-	// Past supplies past definitions of tables, views and functions for queries as of a tag. If it
-	// is nil, the current definitions are used.
+	// Past supplies past definitions of tables, views and functions for queries as of a tag (a
+	// named commit). If it is nil, the current definitions are used.
 	Past *pastcatalog.Source
-	// Signer signs receipts. If it is nil, RECEIPT is rejected.
+	// Signer signs receipts, which attest to the result of a query. If it is nil, RECEIPT is
+	// rejected.
 	Signer attestation.Signer
 	// Writer stages and commits writes. If it is nil, writes are rejected.
 	Writer txn.Writer
-	// Locks takes advisory locks and row locks; nil: locks are not supported.
+	// Locks acquires advisory locks and row locks. If it is nil, locking is not supported.
 	Locks *locks.Manager
 	// Files gives COPY access to files. If it is nil, only STDIN and STDOUT work.
 	Files stmt.Files
@@ -241,7 +243,7 @@ func (e *Engine) Cancel(id, by string) bool {
 	return true
 }
 
-// CancelClient is like Cancel for all statements with a client-assigned ID.
+// CancelClient is like Cancel, but cancels every statement that has the given client-assigned ID.
 func (e *Engine) CancelClient(id, by string) (found bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

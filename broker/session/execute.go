@@ -61,7 +61,8 @@ func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column
 }
 
 // matchArrayDimensions prepares a statement again if an array parameter has a different number of
-// dimensions than planned. The protocol has one type for all dimensions.
+// dimensions than planned. A PostgreSQL array type does not include the number of dimensions, so
+// the number is not known until the value arrives.
 func (s *Session) matchArrayDimensions(ctx context.Context, p **stmt.Prepared, params []column.Value) error {
 	var types []schema.Type
 	for i, v := range params {
@@ -177,7 +178,8 @@ func (s *Session) record(r *Result) {
 	var st leaf.Stats
 	if r.exec.Stats != nil {
 		st = *r.exec.Stats
-	} else if r.exec.Runner != nil { // closed before Finish
+	} else if r.exec.Runner != nil {
+		// The result was closed before Finish collected the statistics.
 		st = r.exec.Runner.Stats()
 	}
 	if r.exec.Hides {
@@ -328,7 +330,8 @@ func (s *Session) openQuotaCharge() *resource.QuotaCharge {
 
 // runNested implements stmt.Host.RunNested.
 func (s *Session) runNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
-	parsed, err := b.PrintedStatement(root) // The audit log and pg_stat_activity show the text.
+	// Generate SQL text for the tree, because the audit log and pg_stat_activity show it.
+	parsed, err := b.PrintedStatement(root)
 	if err != nil {
 		return 0, err
 	}

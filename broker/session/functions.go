@@ -80,7 +80,9 @@ func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
 }
 
 func (f sessionFuncs) SetSetting(name, value string, local bool) error {
-	if f.s.opt.ReadsOnly { // other users can read some settings, such as application_name
+	if f.s.opt.ReadsOnly {
+		// Changing a setting counts as a write, because other users can see some settings, such as
+		// application_name.
 		return txn.ErrReadOnlyRequest
 	}
 	if tx := &f.s.block; tx.onCommit == nil {

@@ -51,7 +51,8 @@ func TestHostileSessionFunctions(t *testing.T) {
 				s, rng := openSession(t, e, session.Options{}), round.Rand(fmt.Sprint(name, f.Args))
 				var valid []column.Value
 				for _, typ := range f.Args {
-					if typ.ID == schema.TypeInvalid { // a pseudo type
+					if typ.ID == schema.TypeInvalid {
+						// The argument has a pseudo-type such as anyelement, so use text.
 						typ = schema.Type{ID: schema.TypeText, List: typ.List}
 					}
 					valid = append(valid, slices.Concat(values.Ordinary(typ), []column.Value{column.IntValue(typ, 1)})[0])

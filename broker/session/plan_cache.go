@@ -26,14 +26,16 @@ type planKey struct {
 	limit      int64
 	pinot      plan.PinotRules
 	catalog    uint64
-	// rights identifies the privileges, and is "" for unrestricted access. Plans for EXPLAIN are
-	// separate because they omit secrets.
+	// rights identifies the user's privileges, and is "" for unrestricted access. explaining keeps
+	// plans for EXPLAIN separate, because they omit details that the user may not see.
 	rights     string
 	explaining authz.ExplainMode
 	// keepSubqueries is true for a plan that was built without decorrelation.
 	keepSubqueries bool
 	disabledRules  optrule.Set
-	past           string // system_time, which determines the columns of temporal tables
+	// past is the system_time setting. A temporal table may have had different columns at that
+	// time.
+	past string
 }
 
 func packTypes(types []schema.Type) string {
@@ -84,7 +86,7 @@ const maxParsedText = 4 << 10
 type lruCache[K comparable, V any] struct {
 	mu    sync.Mutex
 	limit int
-	order *list.List // of *lruEntry, most recent first
+	order *list.List // elements are *lruEntry, most recently used first
 	byKey map[K]*list.Element
 }
 
@@ -97,7 +99,7 @@ func newLRU[K comparable, V any](limit int) *lruCache[K, V] {
 	return &lruCache[K, V]{limit: limit, order: list.New(), byKey: map[K]*list.Element{}}
 }
 
-// get returns the value of a key, the zero value when there is none.
+// get returns the value of a key, or the zero value if the key is not cached.
 func (c *lruCache[K, V]) get(k K) (v V) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -190,7 +190,9 @@ func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.
 		if err != nil {
 			return err
 		}
-		if !s.txn.HasLocalCatalog() && !q.Uncacheable { // a session-local plan cannot be shared, and can pin the rows of temporary tables
+		if !s.txn.HasLocalCatalog() && !q.Uncacheable {
+			// Only shareable plans are cached. A plan that uses uncommitted DDL or temporary tables
+			// is specific to this session, and caching it could keep the temporary rows in memory.
 			putPlan(s.eng.plans, key, q)
 		}
 		p.Query = q
@@ -278,8 +280,9 @@ func (s *Session) Stored(name string) (*stmt.Prepared, error) {
 // DropPrepared drops a prepared statement, if it exists.
 func (s *Session) DropPrepared(name string) { delete(s.stored, name) }
 
-// prepareWithCatchUp prepares a statement. After an unknown name or a permission error it catches
-// up with the log and retries, because the DDL may have just committed on another broker.
+// prepareWithCatchUp prepares a statement. After an unknown name or a permission error, it waits
+// for this broker to catch up with the replicated log and retries, because the relevant DDL may
+// have just committed on another broker.
 func (s *Session) prepareWithCatchUp(ctx context.Context, parsed *sql.Statement, types []schema.Type) (*stmt.Prepared, error) {
 	wait, level := s.eng.cfg.CatchUp, s.settings.Parsed().Consistency
 	if wait == nil {

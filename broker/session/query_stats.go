@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/leaf"
 )
 
-// QueryStat holds cumulative statistics for the statements with one fingerprint.
+// QueryStat holds cumulative statistics for all statements that share a fingerprint, that is,
+// differ only in their constants.
 type QueryStat struct {
 	// Shape is the statement without its constants.
 	Shape         string

@@ -165,8 +165,8 @@ func TestPlansDependOnParameterTypes(t *testing.T) {
 	f([]schema.Type{{}}, schema.Text)
 }
 
-// TestStoredStatementsOutliveTables recreates the table of a prepared statement, which stays valid
-// while its result columns are the same.
+// TestStoredStatementsOutliveTables recreates the table that a prepared statement reads. The
+// statement must keep working as long as its result columns stay the same.
 func TestStoredStatementsOutliveTables(t *testing.T) {
 	c := testengine.New(t)
 	s := openSession(t, c.Engine(session.Config{}), session.Options{})
@@ -296,7 +296,7 @@ func TestLimits(t *testing.T) {
 		f("", "SELECT 1 / (id - 1) FROM events", sqlerr.DivisionByZero, "division")
 		// The memory limit covers parsing and planning.
 		f("SET memory_limit = '1MB'", longStatement(), sqlerr.OutOfMemory, "1 MB")
-		// Functions check the limit before they allocate.
+		// SQL functions must check the memory limit before they allocate a large result.
 		f("SET memory_limit = '16MB'", "SELECT length(replace(repeat('x', 100000), 'x', repeat('y', 100000)))", sqlerr.OutOfMemory, "16 MB")
 		f("SET memory_limit = '16MB'", "SELECT repeat('x', 100000000 + id::int) FROM events", sqlerr.OutOfMemory, "16 MB")
 	})

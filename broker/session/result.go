@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Result is a statement in execution: rows to be pulled, or a command that is
-// already done. It must be closed.
+// Result is the handle of an executing statement. For a query, the caller pulls rows with Next. A
+// command has already completed when its Result is returned. A Result must be closed.
 type Result struct {
 	exec    stmt.Execution
 	session *Session
@@ -36,10 +36,11 @@ func (s *Session) newResult(p *stmt.Prepared) *Result {
 // Next returns the next batch of rows, or nil at the end. The batch is valid until the next call.
 func (r *Result) Next() (*column.Batch, error) { return r.exec.Next() }
 
-// Columns describes the rows; nil for a command.
+// Columns returns the result columns, or nil if the statement returns no rows.
 func (r *Result) Columns() []plan.OutCol { return r.exec.Columns }
 
-// FnContext is the context in which values are printed (time zone).
+// FnContext returns the context for formatting result values, which includes the session's time
+// zone.
 func (r *Result) FnContext() *fn.Context {
 	if r.exec.FnCtx == nil {
 		r.exec.FnCtx = r.session.FnContext(context.Background())
@@ -91,7 +92,8 @@ func (r *Result) Copy() *bulk.Options {
 	return opt
 }
 
-// QueryID names the execution for cancellation; "" for commands.
+// QueryID returns the ID by which the statement can be canceled. It is "" for a command such as
+// SET, which is never listed as running.
 func (r *Result) QueryID() string {
 	if r.exec.Running == nil {
 		return ""
@@ -102,8 +104,9 @@ func (r *Result) QueryID() string {
 // Empty reports whether the statement was empty.
 func (r *Result) Empty() bool { return r.empty }
 
-// Finish is called after the last row. It collects statistics, and adds notices about missing,
-// stopped or erased data.
+// Finish is called after the last row. It collects statistics, and adds notices if data was
+// unavailable, if ingestion of a partition has stopped, or if the query read history from which
+// rows were erased.
 func (r *Result) Finish() error {
 	if r.CopyIn() != nil {
 		r.auditor.Succeeded()
@@ -137,7 +140,8 @@ func (r *Result) Stats() leaf.Stats {
 	if r.exec.Stats == nil {
 		return leaf.Stats{}
 	}
-	if st := r.exec.Stats; r.exec.Hides { // scan counts would reveal hidden rows
+	if st := r.exec.Stats; r.exec.Hides {
+		// Omit the scan counts, which would reveal how many rows are hidden by row-level security.
 		return leaf.Stats{ServersQueried: st.ServersQueried, ServersResponded: st.ServersResponded, Missing: st.Missing, Stopped: st.Stopped, Erased: st.Erased, TagWarnings: st.TagWarnings, Snapshot: st.Snapshot}
 	}
 	return *r.exec.Stats

@@ -8,8 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
-// explainRowType returns an error with SQLSTATE 0A000 if err reports an unknown type that is the
-// name of a table or view, which PostgreSQL accepts as a type. It returns other errors unchanged.
+// explainRowType turns "type does not exist" into "feature not supported" if the unknown type is
+// the name of a table or view. PostgreSQL accepts such a name as a row type, so the original
+// message would be misleading. Other errors are returned unchanged.
 func (s *Session) explainRowType(ctx context.Context, err error) error {
 	var undefined *typecheck.UndefinedTypeError
 	if !errors.As(err, &undefined) {

@@ -37,7 +37,7 @@ type Options struct {
 	// send settings that are meant for other servers.
 	Params  map[string]string
 	Dialect fn.Dialect
-	// DefaultLimit bounds statements without LIMIT; 0 means no bound.
+	// DefaultLimit is the row limit for queries without a LIMIT clause; 0 means unlimited.
 	DefaultLimit int64
 	// ReadsOnly forbids writes and notifications regardless of privileges. It is for SQL that
 	// another user wrote, such as a dashboard.
@@ -76,7 +76,8 @@ type Session struct {
 	hangUp         atomic.Pointer[func()] // ends the client's connection
 	idle           idleState
 
-	// partial is the last value of alluvium.partial that was reported to the client.
+	// partial is the last value of the status parameter alluvium.partial that was sent to the
+	// client. The parameter reports whether the latest query returned a partial result.
 	partial bool
 	// clientID is the client-assigned query ID for the session's next statements.
 	clientID string
@@ -127,9 +128,10 @@ func (s *Session) applyLogin(params map[string]string) error {
 	if s.opt.Dialect == fn.Pinot {
 		s.settings.SetDefault("dialect", "pinot")
 	} else {
-		// If the session later switches with SET dialect, ApplyPinotOptions is not called. Default
-		// to the multi-stage rules, so that integer arithmetic in written values is not computed as
-		// DOUBLE.
+		// The session may later switch to the Pinot dialect with SET, without a call to
+		// ApplyPinotOptions. Default to the typing rules of Pinot's multi-stage engine, because the
+		// single-stage rules compute integer arithmetic as DOUBLE, which could change the values
+		// that a write stores.
 		s.env.Pinot.Multistage = true
 	}
 	s.settings.EndLogin()
@@ -210,8 +212,9 @@ func (s *Session) ParamChanges() []settings.ParamStatus {
 	return out
 }
 
-// ApplyPinotOptions sets Pinot's query options for a statement. They apply only to plain queries: a
-// statement that may write needs stored values and exact types.
+// ApplyPinotOptions sets Pinot's query options for a statement. The options can change how NULLs
+// and numeric types are handled, so they apply only to plain queries. A statement that may write
+// must see the stored values and their exact types.
 func (s *Session) ApplyPinotOptions(parsed *sql.Statement, rules plan.PinotRules) {
 	n := parsed.Node
 	if e := n.GetExplainStmt(); e != nil {

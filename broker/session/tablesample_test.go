@@ -28,8 +28,8 @@ func TestTableSample(t *testing.T) {
 		}
 		return n
 	}
-	// Sampling 20% of 10,000 rows has a standard deviation of 40 rows, or about eleven times that
-	// with blocks of 128 rows.
+	// Sampling 20% of 10,000 rows has a standard deviation of 40 rows with BERNOULLI. With SYSTEM,
+	// which samples blocks of 128 rows, it is about eleven times as large.
 	const bernoulli, system = "select count(*) from numbers tablesample bernoulli (20)", "select count(*) from numbers tablesample system (20)"
 	for range 3 {
 		if n := count(bernoulli); n < 1700 || n > 2300 {

@@ -16,9 +16,10 @@ import (
 // savepoints and notifications. txn.Txn holds its reads and writes.
 type blockState struct {
 	failed bool
-	// queried is true once a statement has run that fixes the isolation level.
+	// queried is true once the transaction has run a query or a write. From then on, its isolation
+	// level cannot be changed.
 	queried bool
-	start   int64 // µs; 0 outside a block
+	start   int64 // start time in Unix µs; 0 outside a transaction
 	// before are the settings that ROLLBACK restores. onCommit are those that COMMIT restores,
 	// which include SET but not SET LOCAL. Outside a transaction, both are nil until a statement
 	// calls set_config.
@@ -48,8 +49,8 @@ func (t *blockState) now(clock func() time.Time) int64 {
 	return clock().UnixMicro()
 }
 
-// TxStatus returns the byte of ReadyForQuery: 'T' in an explicit transaction, 'E' in a failed
-// one, and otherwise 'I'.
+// TxStatus returns the transaction status for the ReadyForQuery message: 'T' in an explicit
+// transaction, 'E' in a failed one, and otherwise 'I'.
 func (s *Session) TxStatus() byte {
 	switch {
 	case s.block.failed:
@@ -83,7 +84,8 @@ func (s *Session) IdleLimit() time.Duration {
 	return s.settings.Duration("idle_in_transaction_session_timeout")
 }
 
-// transaction executes a transaction statement and returns its tag.
+// transaction executes a transaction control statement, such as BEGIN or SAVEPOINT, and returns its
+// command tag.
 func (s *Session) transaction(ctx context.Context, t *pg.TransactionStmt, r *Result) (tag string, err error) {
 	if t.Chain && !s.txn.Explicit() {
 		return "", sqlerr.New(sqlerr.NoActiveTransaction, "AND CHAIN can only be used in transaction blocks")
@@ -128,7 +130,7 @@ func (s *Session) openBlock() {
 	s.settings.BeginTransaction()
 }
 
-// commit executes COMMIT, which rolls back a failed transaction.
+// commit executes COMMIT. If the transaction has failed, it is rolled back instead.
 func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) (string, error) {
 	if !s.txn.Explicit() {
 		r.exec.Notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")

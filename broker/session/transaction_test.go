@@ -21,7 +21,8 @@ func newSession(t *testing.T, params map[string]string) *Session {
 	return s
 }
 
-// do runs statements and returns the last tag or value and the error.
+// do runs the statements in text. It returns the last statement's result value, or its command tag
+// if it returns no rows.
 func do(t *testing.T, s *Session, text string) (string, error) {
 	t.Helper()
 	stmts, err := s.Parse(text)

@@ -59,16 +59,18 @@ type setting struct {
 	enum     []string
 	doc      string
 	readOnly bool
-	// report reports whether clients are sent the value at login and on change
-	// (ParameterStatus, GUC_REPORT).
+	// report is true if clients receive the value in a ParameterStatus message at login and on
+	// every change, like GUC_REPORT in PostgreSQL.
 	report bool
 	// follows names another setting that supplies this setting's value until it is set explicitly.
 	follows string
-	// only, if not nil, lists the valid values that are implemented.
+	// only lists the values that Alluvium implements. Other valid values are rejected as
+	// unsupported. If it is nil, all valid values are accepted.
 	only []string
 
-	// compatOnly marks a PostgreSQL setting that has no effect. context, unit, least and most are
-	// as in pg_settings; an empty context means "user".
+	// compatOnly marks a PostgreSQL setting that is accepted but has no effect. context, unit,
+	// least and most correspond to the pg_settings columns context, unit, min_val and max_val. An
+	// empty context means "user".
 	compatOnly  bool
 	context     string
 	unit        string
@@ -283,7 +285,7 @@ func normaliseZone(v string, bad func(string) (string, error)) (string, error) {
 	}
 	switch _, err := pgtime.LoadZone(z); {
 	case err == nil && z != "":
-		return z, nil // such as UTC+3
+		return z, nil // a POSIX time zone, such as UTC+3
 	case err != nil && sqlerr.Code(err) == sqlerr.FeatureNotSupported:
 		return "", err
 	}

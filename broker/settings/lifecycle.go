@@ -27,7 +27,8 @@ func (s *Values) AtLogin() *Values {
 	return next
 }
 
-// BeginTransaction fixes the transaction modes at their current defaults.
+// BeginTransaction initializes the new transaction's isolation level and read-only mode from the
+// corresponding default_ settings.
 func (s *Values) BeginTransaction() {
 	for _, name := range transactionSettings {
 		s.values[name], _ = s.Get("default_" + name)
@@ -57,8 +58,9 @@ func (s *Values) CheckModeChange(name, value string) error {
 	return nil
 }
 
-// Restore replaces the values in place, so that every component of the session sees the change. It
-// takes ownership of next, and adds the reported settings whose value differs to changed.
+// Restore replaces the values with next, in place, so that every component of the session sees the
+// change. It takes ownership of next. If this changes a setting that is reported to clients, the
+// setting's name is added to changed.
 func (s *Values) Restore(next *Values, changed map[string]bool) {
 	next.LastSnapshot, next.LastCommit = s.LastSnapshot, s.LastCommit
 	for i := range settingList {

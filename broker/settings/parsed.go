@@ -24,16 +24,19 @@ type Parsed struct {
 	Serializable                  bool // transaction_isolation
 	KeepSubqueries                bool
 	DisabledRules                 optrule.Set
-	Exchange                      string           // auto, on or off
-	Consistency                   string           // read_consistency
-	Snapshot, SystemTimeText      string           // the unparsed values of snapshot and system_time
-	SystemTime, ValidTime         *plan.TimeClause // nil for the latest commit and for all valid time
-	Authorization, Role           string
-	RowSecurityOff                bool   // row_security is off
-	RoleHash                      uint64 // hash of Authorization and Role; 0 if neither was changed
-	Dialect                       fn.Dialect
-	Styles                        pgtype.Styles
-	// Servers is the result of ForServers.
+	Exchange                      string // auto, on or off
+	Consistency                   string // read_consistency
+	Snapshot, SystemTimeText      string // the unparsed values of snapshot and system_time
+	// SystemTime and ValidTime are the parsed settings of the same names. A nil SystemTime reads
+	// the latest commit, and a nil ValidTime does not filter by valid time.
+	SystemTime, ValidTime *plan.TimeClause
+	Authorization, Role   string
+	RowSecurityOff        bool   // row_security is off
+	RoleHash              uint64 // hash of Authorization and Role; 0 if neither was changed
+	Dialect               fn.Dialect
+	Styles                pgtype.Styles
+	// Servers holds the non-default settings that are sent to servers with each query. See
+	// ForServers.
 	Servers map[string]string
 	// audited caches the result of ForAudit.
 	audited map[string]string
@@ -83,8 +86,8 @@ func (s *Values) invalidate() { s.cache = nil }
 // serverSettings are the settings that change what servers do.
 var serverSettings = append([]string{"float_sum", "result_cache", "shared_work", "star_tree", "vector_ef_search", "vector_index"}, pgtype.StyleSettings...)
 
-// ForServers returns the server settings that differ from their defaults; servers get
-// them with each fragment.
+// ForServers returns the settings that affect execution on servers and differ from their defaults.
+// They are sent with each plan fragment.
 func (s *Values) ForServers() map[string]string {
 	var out map[string]string
 	for _, name := range serverSettings {

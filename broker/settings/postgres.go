@@ -124,7 +124,8 @@ func (d *setting) units() *units {
 	return &u
 }
 
-// shown returns a value in base units as SHOW prints it.
+// shown formats a number of base units as SHOW prints it. For example, 1024 becomes "1MB" if the
+// setting's unit is kB.
 func (d *setting) shown(number string) string {
 	u := d.units()
 	n, err := strconv.ParseInt(number, 10, 64)

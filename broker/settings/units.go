@@ -16,21 +16,21 @@ type unit struct {
 // units are the units of a kind of setting, from the largest to the smallest.
 type units struct {
 	list []unit
-	// bare is the unit size of a number that has no suffix.
+	// bare is the size of the unit that applies to a number without a suffix.
 	bare int64
 	// limit is the largest value, in the smallest unit.
 	limit int64
 	hint  string
 }
 
-// timeUnits count microseconds.
+// timeUnits are the units of durations, with sizes in microseconds.
 var timeUnits = units{
 	list: []unit{{"d", 86_400_000_000}, {"h", 3_600_000_000}, {"min", 60_000_000}, {"s", 1_000_000}, {"ms", 1000}, {"us", 1}},
 	bare: 1000, limit: math.MaxInt32 * 1000,
 	hint: `Valid units are "us", "ms", "s", "min", "h", and "d".`,
 }
 
-// sizeUnits count bytes.
+// sizeUnits are the units of memory settings, with sizes in bytes.
 var sizeUnits = units{
 	list: []unit{{"TB", 1 << 40}, {"GB", 1 << 30}, {"MB", 1 << 20}, {"kB", 1 << 10}, {"B", 1}},
 	bare: 1 << 10, limit: math.MaxInt32 << 10,

@@ -35,7 +35,7 @@ func New() *Values {
 // Dialect returns the dialect in force.
 func (s *Values) Dialect() fn.Dialect { return s.Parsed().Dialect }
 
-// SearchPath returns the schemas of the search path, "$user" left out.
+// SearchPath returns the schemas in search_path, except "$user".
 func (s *Values) SearchPath() []string {
 	out := []string{}
 	for _, p := range strings.Split(s.Parsed().SearchPath, ",") {
@@ -77,7 +77,8 @@ func (s *Values) Get(name string) (string, bool) {
 	return d.def, true
 }
 
-// Set validates and stores a value; source is "client" at login, else "session".
+// Set validates and stores a value. source is "client" for a startup parameter, "user" for a stored
+// default and "session" for SET.
 func (s *Values) Set(name, value, source string) error {
 	low := CanonicalName(name)
 	d := settingByName[low]

@@ -1,7 +1,9 @@
 // Package snapshot identifies the data that a query has read, so that the read can be repeated. For
-// each table, a snapshot holds a cluster log index and the end positions of the consuming
-// partitions. This package tracks and encodes snapshots; clusterview.Table.AsOf reconstructs a
-// table from one.
+// each table, a snapshot holds an index into the cluster's replicated log, and the end position of
+// each partition that is still being ingested. This package tracks and encodes snapshots;
+// clusterview.Table.AsOf reconstructs a table from one.
+//
+// Lock order: a table's mutex in Tracker.pinning, then Tracker.mu.
 package snapshot
 
 import (
@@ -35,7 +37,8 @@ func (s *Snapshot) Index() (index uint64) {
 	return index
 }
 
-// Table is the version of one physical table. A hybrid table has up to two.
+// Table is the version of one physical table. The OFFLINE and REALTIME parts of a hybrid table have
+// separate entries.
 type Table struct {
 	ID    uint32
 	Index uint64 // cluster log index
@@ -44,7 +47,8 @@ type Table struct {
 	Boundary *int64
 }
 
-// End is the number of the first row of a partition that is not in the snapshot.
+// End is the end position of a partition. The snapshot contains the rows whose sequence numbers are
+// less than Seq.
 type End struct {
 	Partition uint32
 	Seq       uint64

@@ -23,8 +23,8 @@ type Tracker struct {
 	names      map[uint32]string // table names at first read
 }
 
-// State returns the pinned cluster state, calling now on first use. An error from now means that
-// the state may be stale, and is returned by CatchUpError.
+// State returns the pinned cluster state. The first call obtains the state from the callback now.
+// If the callback returns an error, the state may be stale, and CatchUpError reports that error.
 func (r *Tracker) State(now func() (*clusterview.State, error)) *clusterview.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,8 +82,8 @@ func (r *Tracker) Note(t *Table) {
 }
 
 // RecordName records the name by which a table is read. It returns false if the transaction has
-// already read a different table by that name, and that table has since been dropped or renamed
-// according to the state now.
+// already read a different table by that name, and that table has since been dropped or renamed.
+// now is the current cluster state.
 func (r *Tracker) RecordName(id uint32, name string, now *clusterview.State) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,8 +14,9 @@ import (
 // errMisestimated aborts a plan that adaptiveRows is going to replace. Clients never see it.
 var errMisestimated = errors.New("the build side of a join is larger than the planner estimated")
 
-// startAdaptive starts a query, which is re-planned once if a build side outgrows its estimate
-// (Markl et al., "Robust Query Processing through Progressive Optimization", 2004).
+// startAdaptive starts a query, which is re-planned once if the build side of a hash join turns out
+// much larger than estimated (Markl et al., "Robust Query Processing through Progressive
+// Optimization", 2004).
 func (env *Env) startAdaptive(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
 	if !p.Query.Restartable || p.Query.Hides || p.locking != nil || p.Names != nil {
 		return env.startWithFallback(ctx, r, p, root, params, rel.Env{})
@@ -27,8 +28,8 @@ func (env *Env) startAdaptive(ctx context.Context, r *Execution, p *Prepared, ro
 	a := &adaptiveRows{restart: func(j *plan.LeafJoin) (rel.Rows, error) {
 		next, table := *p, j.Build.(*plan.Leaf).Table.ID
 		p.Query.RecordRestart(table)
-		// The original plan remains valid, so it runs again if re-planning fails, or if the
-		// catalog or the settings have changed.
+		// Re-plan with the corrected row count. If that fails, or if the catalog or the settings
+		// have changed in the meantime, rerun the original plan, which is still correct.
 		stats := costmodel.WithMinRows(p.Query.WithFeedback(env.Statistics), table, j.SwapRows)
 		q, err := env.planWith(ctx, p.Parsed, ParamTypes(p, p.Parsed), env.Settings.Parsed().KeepSubqueries, env.PlanCatalog(), stats)
 		if err == nil && p.CatalogVersion == env.Txn.CatalogVersion() && p.SystemTime == env.Settings.Parsed().SystemTimeText && q.CanReplace(p.Query) {

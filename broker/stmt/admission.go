@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/distribute"
 )
 
-// BindPlan binds the parameters of a query and adds exchanges, without admission control.
+// BindPlan binds the parameters of a query and adds exchange operators, which shuffle rows among
+// servers. It does not apply admission control.
 func (env *Env) BindPlan(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
 	root, err := env.bindParams(r, p, params)
 	if err != nil || !env.mayExchange(p) {
@@ -18,8 +19,8 @@ func (env *Env) BindPlan(r *Execution, p *Prepared, params []column.Value) (plan
 	return env.addExchanges(r, root), nil
 }
 
-// bindParams binds the parameters. It moves joins from the leaves to the broker if leaf_joins is
-// off or a server is too old to execute them.
+// bindParams binds the parameters of a query. If leaf_joins is off, it also moves joins from the
+// servers to the broker.
 func (env *Env) bindParams(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
 	if err := env.watchPrivileges(r, p.Query); err != nil {
 		return nil, err

@@ -1,7 +1,10 @@
-// Package stmt defines what every kind of SQL statement is written against: Statement, its Prepared
-// form, its Execution, and the session's Env. It also plans, admits and runs queries, both those of
-// clients and those that statements need internally. Its subpackages implement the other
-// statements, and package session dispatches to them.
+// Package stmt defines the types that the implementations of all SQL statements share: Statement,
+// its Prepared form, its Execution, and the session's Env. It also plans, admits and runs queries,
+// both those of clients and those that statements need internally. Its subpackages implement the
+// other statements, and package session dispatches to them.
+//
+// A leaf is a part of a plan that reads a table and runs on the servers. A runner (leaf.Runner)
+// executes the leaves of one statement.
 //
 // Lock order: Running.slot is held while a statement waits in the admission queue. The mutex of a
 // TableCache is never held with another.
@@ -43,9 +46,11 @@ type Env struct {
 	LoginDialect fn.Dialect
 	LoginLimit   int64           // LIMIT of queries that have none; 0 means no limit
 	Pinot        plan.PinotRules // Pinot's options for the current statement
-	Present      uint64          // if not 0, overrides the latest commit of temporal tables
-	// CTERelations returns the results of the current statement's data-modifying CTEs by their hidden
-	// names. It is nil outside such a statement.
+	// Present, if not 0, is the commit that queries on temporal tables treat as the latest. REPEAT
+	// AUDIT sets it to rerun a past query.
+	Present uint64
+	// CTERelations returns the results of the current statement's data-modifying CTEs, keyed by
+	// internal names that user SQL cannot refer to. It is nil outside such a statement.
 	CTERelations func() map[string]*plan.Relation
 	Spare        ReusableBatch
 
@@ -64,7 +69,8 @@ type Host interface {
 	PlanQuery(ctx context.Context, p *Prepared, parsed *sql.Statement) error
 	// ParseInner parses a query that the client wrote inside a command, in PostgreSQL's dialect.
 	ParseInner(text string) ([]sql.Statement, error)
-	// Reparse undoes auto-parameterization: the returned tree has the constants of the text.
+	// Reparse undoes auto-parameterization. It returns a syntax tree with the original constants
+	// instead of the parameters that replaced them.
 	Reparse(parsed *sql.Statement) (*sql.Statement, error)
 	// RunNested runs an internally constructed statement with its own query ID and audit entry, and
 	// counts its result rows.
@@ -94,7 +100,7 @@ type Services struct {
 	Rules               func() *resource.Rules
 	Now                 func() time.Time
 
-	Gate        *resource.AdmissionQueue // admission queue
+	Gate        *resource.AdmissionQueue
 	PlanSeconds interface{ Observe(float64) }
 	Constraints TableCache // compiled constraints; used by package constraint
 }

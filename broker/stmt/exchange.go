@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/distribute"
 )
 
-// mayExchange is a cheap test that rules out exchanges for most queries.
+// mayExchange reports whether the query might need to shuffle rows among servers. It is a cheap
+// test that lets most queries skip addExchanges.
 func (env *Env) mayExchange(p *Prepared) bool {
 	k := env.Settings.Parsed()
 	return p.Query.Exchanges || k.Exchange == "on" || !k.LeafJoins && len(p.Query.JoinsInLeaves()) > 0
@@ -26,7 +27,9 @@ func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 		return root
 	}
 	stats := env.Statistics
-	if r.Hides { // the exchanges in EXPLAIN would reveal which values are common in hidden rows
+	if r.Hides {
+		// Plan without value distributions. Otherwise the exchanges shown by EXPLAIN could reveal
+		// which values are common in rows that a security policy hides.
 		stats = costmodel.WithoutDistributions(stats)
 	}
 	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: k.Dialect, Always: always,

@@ -21,7 +21,9 @@ import (
 // Execution is the state of one run of a statement: its limits, its connection to the servers and
 // its output. It is used by the session's goroutine.
 type Execution struct {
-	TagWarnings []string // see compiler.Query
+	// TagWarnings are the plan's warnings about a query as of a tag (a named commit). See
+	// compiler.Query.
+	TagWarnings []string
 
 	env      *Env
 	Prepared *Prepared
@@ -57,7 +59,7 @@ type Execution struct {
 
 	lane          *resource.Rule
 	releaseSlot   func() // releases the admission slot; nil without one
-	caughtUp      bool   // the broker has caught up with the log for this statement
+	caughtUp      bool   // the broker has already waited for recent commits on behalf of this statement
 	snapshotSaved bool   // last_snapshot has been set
 }
 
@@ -72,7 +74,7 @@ func (r *Execution) Admitted() bool { return r.releaseSlot != nil }
 // ErrCanceled is the error of a statement that a user canceled.
 var ErrCanceled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
 
-// Running is a statement in execution.
+// Running describes an executing statement, so that it can be listed and canceled.
 type Running struct {
 	ID        string
 	App       string
@@ -80,8 +82,10 @@ type Running struct {
 	Text      string
 	Start     time.Time
 	Cancel    context.CancelCauseFunc
-	Execution *Execution // nil while a long text is parsed or planned
-	slot      sync.Mutex // guards Execution.releaseSlot, which a lock wait changes from an operator's goroutine
+	Execution *Execution // nil while a long statement is still being parsed or planned
+	// slot guards Execution.releaseSlot. An operator that waits for a lock gives up the admission
+	// slot, and may do so on another goroutine.
+	slot sync.Mutex
 }
 
 // TextColumn returns a result column of type text.
@@ -133,8 +137,8 @@ func (r *Execution) saveSnapshot() {
 	}
 }
 
-// ClientError prepares an error for the client. It redacts hidden rows, and replaces a context
-// error with the cause of the cancellation.
+// ClientError prepares an error for the client. It removes row values that the user may not read,
+// and replaces a context error with the cause of the cancellation.
 func (r *Execution) ClientError(err error) error {
 	if r.Prepared.hidesRows() {
 		RedactRow(err)
@@ -144,7 +148,8 @@ func (r *Execution) ClientError(err error) error {
 	}
 	var named *sqlerr.Error
 	if errors.As(err, &named) && named.Code == sqlerr.QueryCanceled && named.Detail != "" {
-		return err // its detail names the slow server
+		// Keep this error, because its detail names the server that was too slow.
+		return err
 	}
 	var cause *sqlerr.Error
 	if errors.As(context.Cause(r.Ctx), &cause) {

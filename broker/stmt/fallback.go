@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// startWithFallback starts a bound plan, wrapped in fallbackRows if the plan is optimistic.
+// startWithFallback starts a bound plan. A plan with decorrelated subqueries or broadcast joins can
+// fail where a simpler plan would succeed, so such a plan is wrapped in fallbackRows.
 func (env *Env) startWithFallback(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value, opts rel.Env) (rel.Rows, error) {
 	if !p.Query.Unnested && len(p.Query.JoinsInLeaves()) == 0 {
 		opts.Stop = r.Stop
@@ -78,7 +79,7 @@ func (t *fallbackRows) Next() (*column.Batch, error) {
 	if again == nil || err == nil {
 		return b, err
 	}
-	t.Rows.Close() // release its memory first
+	t.Rows.Close() // free the failed plan's memory before starting the fallback
 	rows, err := again(err)
 	if err != nil {
 		return nil, err

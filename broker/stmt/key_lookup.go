@@ -32,8 +32,8 @@ type lookupID struct {
 // maxLookups is the maximum number of prepared key lookups that a session caches.
 const maxLookups = 64
 
-// lookupBy returns the KeyLookup that searches a table by the given columns, preparing it if it is
-// not cached.
+// lookupBy returns the KeyLookup that searches a table by the given columns, and prepares the
+// lookup if it is not cached.
 func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*KeyLookup, error) {
 	id := strings.Join(columns, "\x00")
 	if l := env.CachedLookup(t, id); l != nil {

@@ -48,7 +48,7 @@ type Prepared struct {
 	Columns        []plan.OutCol
 	ParamTypes     []schema.Type
 	Query          *compiler.Query // the plan of a SELECT or EXPLAIN
-	Names          plan.Catalog    // the catalog of Query, if it is not the session's
+	Names          plan.Catalog    // the catalog that Query was planned against; nil means the session's catalog
 	CatalogVersion uint64          // Txn.CatalogVersion at plan time
 	SharedVersion  uint64          // Txn.SharedVersion at plan time; set for writes
 	SystemTime     string          // system_time at plan time
@@ -69,8 +69,8 @@ type Prepared struct {
 	// keyLookup marks an internal key lookup, for which RunPlan does not flush the transaction's
 	// write buffer. The caller searches the buffer itself.
 	keyLookup bool
-	// RedactsRows is true if the session cannot read all of the target table, so errors must not
-	// show rows.
+	// RedactsRows is true if the session may not read every row and column of the target table, so
+	// error messages must not include row values.
 	RedactsRows bool
 }
 
@@ -105,7 +105,7 @@ func (p *Prepared) Shape() string {
 // IsWrite reports whether p has a Statement of KindWrite.
 func (p *Prepared) IsWrite() bool { return p.Statement != nil && p.Kind == KindWrite }
 
-// hidesRows reports whether errors of a statement must not show rows.
+// hidesRows reports whether the statement's error messages must omit row values.
 func (p *Prepared) hidesRows() bool { return p != nil && (p.RedactsRows || p.Inner.hidesRows()) }
 
 // policyReads reports whether the statement is subject to a security policy that reads other
@@ -131,9 +131,9 @@ func (p *Prepared) readsWritableTables() bool {
 // MaxAttempts bounds the attempts of an autocommit statement that conflicts with a schema change.
 const MaxAttempts = 4
 
-// Retry executes p by passing its plan to the callback once. In autocommit mode, it handles a
-// serialization failure by preparing p again and retrying. The parameter times limits the total
-// number of attempts. A failed attempt commits nothing.
+// Retry executes p, making at most the given number of attempts. The callback, once, performs a
+// single attempt. In autocommit mode, a serialization failure causes p to be prepared again and
+// retried. A failed attempt commits nothing.
 func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement) error) error {
 	if err := env.ReprepareIfStale(r.Ctx, p); err != nil {
 		return err
@@ -143,7 +143,8 @@ func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement)
 		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == times {
 			return err
 		}
-		// The previous runner is pinned to the cluster state that the failed attempt saw.
+		// Open a new runner, because the previous one is pinned to the cluster state that the
+		// failed attempt saw.
 		r.Runner = env.OpenRunner(r, false)
 		if err := env.Reprepare(r.Ctx, p); err != nil {
 			return err

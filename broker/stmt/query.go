@@ -107,12 +107,13 @@ func (env *Env) Scalar(r *Execution, q sql.Select) (column.Value, error) {
 	return row.Cols[0].Value(0), nil
 }
 
-// ValueOf returns the value of an expression without columns.
+// ValueOf evaluates an expression that contains no column references.
 func (env *Env) ValueOf(r *Execution, x *pg.Node) (column.Value, error) {
 	return env.Scalar(r, sql.Select{Columns: []*pg.Node{x}})
 }
 
-// TableRef names a table in an internal query, whatever the search path is. alias may be empty.
+// TableRef returns a schema-qualified reference to t for an internal query, so that the query does
+// not depend on search_path. alias may be empty.
 func (env *Env) TableRef(t *schema.Table, alias string) *pg.RangeVar {
 	if env.Txn.Temps.Of(t) != nil {
 		return sql.Table(catalog.TempSchema, catalog.BaseName(t.Name), alias)
@@ -125,7 +126,8 @@ func WithVirtual(base plan.Catalog, v *plan.Virtual) plan.Catalog {
 	return plan.Overlay{Base: base, Relations: map[string]*plan.Relation{sql.HiddenName(v.Name): {Virtual: v}}}
 }
 
-// VirtualRef names a relation of WithVirtual in FROM. Its columns are qualified with name.
+// VirtualRef returns a FROM item for a relation that was added with WithVirtual. References to its
+// columns must be qualified with name.
 func VirtualRef(name string) *pg.RangeVar { return sql.Table("", sql.HiddenName(name), "") }
 
 // RunQuery binds the parameters and starts the operators.
@@ -175,8 +177,9 @@ func (env *Env) OpenRunner(r *Execution, trace bool) leaf.Runner {
 	return env.OpenRunnerAt(r, trace, env.Settings.Parsed().Snapshot, env.Txn.ReadSnapshot(r.Paused))
 }
 
-// OpenRunnerAt is like OpenRunner with an explicit named or shared snapshot. With neither, the
-// runner reads the latest data.
+// OpenRunnerAt is like OpenRunner, but takes the snapshot to read: either a snapshot ID in name, or
+// a tracker that several statements share in reading. With neither, the runner reads the latest
+// data.
 func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *snapshot.Tracker) leaf.Runner {
 	k, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
 	return env.NewRunner(leaf.Options{

@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// PlanAtCommit plans a query against the catalog definitions that were recorded in the commit log
-// as of commit. It also returns the IDs of the tables that the query reads. The result has no
-// fallback plan, because a fallback would be planned against the current definitions.
+// PlanAtCommit plans a query against the catalog definitions as of the given commit, and also
+// returns the IDs of the tables that the query reads. Decorrelation is disabled, because its
+// fallback (see fallbackRows) would re-plan against the current definitions.
 func (env *Env) PlanAtCommit(ctx context.Context, parsed *sql.Statement, st *clusterview.State, commit uint64) (*Prepared, []uint32, error) {
 	opt := plan.Options{
 		Dialect: fn.Postgres, SearchPath: env.Settings.SearchPath(), Statistics: env.Statistics, KeepSubqueries: true,

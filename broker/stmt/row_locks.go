@@ -23,13 +23,15 @@ import (
 )
 
 // In a transaction, SELECT … FOR UPDATE locks each batch of rows before it returns the batch. A
-// competing FOR UPDATE waits, and the controllers reject a competing write with 40001.
+// competing FOR UPDATE waits, and the controllers reject a competing write with a serialization
+// failure (40001).
 //
-// A lock names rows by their positions in a segment, which a merge changes. The commit therefore
-// also lists the rows, and fails if one of them is no longer where it was locked.
+// A lock identifies rows by segment and row number, and both change when segments are merged. The
+// commit therefore also lists the locked rows, and fails if any of them has moved.
 
-// lockingPlan describes a query with a locking clause. The query has two extra output columns for
-// each locked table: the segment and the row number. The keys of temporal tables follow.
+// lockingPlan describes a query with FOR UPDATE or FOR SHARE. The query gets extra output columns
+// that identify the rows to lock: the segment and the row number for each regular table, followed
+// by the key columns of each temporal table.
 type lockingPlan struct {
 	parsed   *sql.Statement // the query with the extra output columns added
 	tables   []lockedTable
@@ -50,7 +52,9 @@ type lockedTable struct {
 	keyColumns int
 }
 
-// checkLockable rejects a query in a transaction block whose locking clauses would lock nothing.
+// checkLockable rejects a FOR UPDATE or FOR SHARE clause that cannot be honored, such as one on a
+// view. Outside a transaction block the clause is accepted, because its locks would end with the
+// statement anyway.
 func (env *Env) checkLockable(p *Prepared) error {
 	switch {
 	case !env.Txn.InBlock():
@@ -108,7 +112,8 @@ func (env *Env) lockRows(r *Execution, t lockedTable, rows []locks.Rows) error {
 	case t.policy == pg.LockWaitPolicy_LockWaitError:
 		return sqlerr.New(locks.NotAvailable, "could not obtain lock on row in relation %q", catalog.BaseName(t.Name))
 	}
-	// LIMIT has already been applied, so skipping the row could return too few rows.
+	// SKIP LOCKED has met a locked row. Rows are locked after LIMIT has been applied, so dropping
+	// the row now could return too few rows. Fail with a retryable error instead.
 	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: SKIP LOCKED could not skip a locked row of relation %q", catalog.BaseName(t.Name)).
 		WithHint("The transaction might succeed if retried.")
 }

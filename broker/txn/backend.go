@@ -27,9 +27,11 @@ type Writer interface {
 	CommitIndex
 	CommitLog
 	HistoryPruner
-	// Stage stores rows on servers, as one block for each bucket that receives rows. They are
-	// invisible until their block is committed. rows has the table's columns in schema order. Blocks
-	// of at most carry bytes in total may hold their rows inline instead, which saves the round trip.
+	// Stage stores rows on servers, as one block for each hash bucket that receives rows. The rows
+	// are invisible until their block is committed. rows has the table's columns in schema order.
+	//
+	// To save a round trip, small blocks may instead keep their rows inline, to be sent with the
+	// commit. carry limits the total size of such blocks in bytes.
 	Stage(ctx context.Context, t *schema.Table, rows *column.Batch, carry int) ([]*pb.WriteBlock, error)
 	// Insert stages and commits rows, in a group commit with concurrent inserts.
 	Insert(ctx context.Context, t *schema.Table, rows *column.Batch) error
@@ -54,7 +56,7 @@ type CommitIndex interface {
 type CommitLog interface {
 	// Log returns the commits that this broker sees now.
 	Log() commitlog.Log
-	// Commits iterates over all commits, until one cannot be read.
+	// Commits iterates over all commits in order. It stops after yielding an error.
 	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
 	// AwaitCommit waits, with a timeout, until this broker's cluster state includes the commit with
 	// the given number.
@@ -78,7 +80,8 @@ type HistoryPruner interface {
 	// Erasures returns, in ascending order, the ERASE commits after a given commit. Table 0 means
 	// all tables.
 	Erasures(table uint32, after uint64) []uint64
-	// Objects iterates over the objects of the cluster, in no order.
+	// Objects iterates over the cluster's catalog objects, such as views, tags and legal holds, in
+	// no particular order.
 	Objects() iter.Seq[*pb.SQLObject]
 	// AwaitErasure waits until nothing is being erased from a table.
 	AwaitErasure(ctx context.Context, table uint32) error
@@ -95,9 +98,10 @@ type DDLApplier interface {
 	// AllocateSequence allocates count values of a sequence and returns the updated sequence. For sequence 0,
 	// it reserves an object ID.
 	AllocateSequence(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error)
-	// Abandon asynchronously drops a pending table whose transaction rolled back.
+	// Abandon asynchronously drops a table that was created under a hidden name by a transaction
+	// that has rolled back.
 	Abandon(table string)
-	// Broker is the id of this broker.
+	// Broker returns the ID of this broker.
 	Broker() string
 	// With returns the catalog overlaid with a session's uncommitted changes and temporary tables.
 	With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader

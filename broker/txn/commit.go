@@ -11,9 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// A commit to temporal tables records its author and a message. They come from COMMIT MESSAGE
-// 'text' TOKEN 'text' IF HEAD = n, or from the settings commit_message, commit_token and
-// commit_if_head, which exist because most drivers issue COMMIT themselves.
+// A commit to temporal tables records its author. It can also carry a message, an idempotency
+// token, and the condition that the tables are unchanged since a given commit. The client supplies
+// these with COMMIT MESSAGE 'text' TOKEN 'text' IF HEAD = n. Because most drivers issue COMMIT
+// themselves, the settings commit_message, commit_token and commit_if_head do the same.
 
 func writesTemporal(w *pb.CommitWrites) bool {
 	for _, t := range w.GetTables() {
@@ -36,7 +37,9 @@ func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
 		switch w := cmd.GetCommitWrites(); {
 		case writesTemporal(w):
 			w.Info, found = info, true
-			if slices.ContainsFunc(w.Tables, func(t *pb.TableWrites) bool { return t.Horizon != nil }) { // the idempotency token applies only to row writes
+			if slices.ContainsFunc(w.Tables, func(t *pb.TableWrites) bool { return t.Horizon != nil }) {
+				// This commit comes from EXPIRE. Keep only the author and the message, because the
+				// idempotency token applies only to row writes.
 				w.Info = &pb.CommitInfo{Author: info.Author, Message: info.Message}
 			}
 		// The transaction writes no temporal table but has read one, so the commit must still
@@ -96,8 +99,8 @@ func (tx *Txn) commit(ctx context.Context, t *WriteSet) error {
 }
 
 // CheckNoPendingCommit returns an error if the transaction has uncommitted writes to a temporal
-// table. It guards tagging the current state: the writes have no commit number yet, so the tag
-// would omit them.
+// table. CREATE TAG calls it before tagging the latest commit, because the tag would not include
+// these writes.
 func (tx *Txn) CheckNoPendingCommit(ctx context.Context) error {
 	if err := tx.FlushWrites(ctx); err != nil {
 		return err

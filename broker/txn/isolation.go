@@ -71,9 +71,10 @@ func (tx *Txn) readValidation(t *WriteSet) *pb.Command {
 	return &pb.Command{Body: &pb.Command_ValidateReads{ValidateReads: &pb.ValidateReads{Tables: reads}}}
 }
 
-// serializableReads returns the read set of a serializable transaction. A transaction that writes
-// nothing is not validated, because its snapshot is a prefix of the log and every serializable
-// writer takes effect at its own log entry.
+// serializableReads returns the table versions that a serializable transaction has read. Only
+// transactions that write have their reads validated. Each writer is serialized at its position in
+// the log, so a read-only transaction, whose snapshot is a prefix of the log, always sees a
+// serializable state.
 func (tx *Txn) serializableReads() []*pb.TableRead {
 	if !tx.Serializable() {
 		return nil
@@ -91,7 +92,8 @@ func (tx *Txn) serializableReads() []*pb.TableRead {
 	return reads
 }
 
-// writtenRows returns the number of rows in all buckets of a table's snapshot.
+// writtenRows returns how many rows SQL statements had written to a table as of a snapshot, given
+// the snapshot's end position in each partition.
 func writtenRows(ends []snapshot.End) (rows uint64) {
 	for _, e := range ends {
 		if schema.IsWritePartition(e.Partition) {
@@ -118,7 +120,7 @@ func (tx *Txn) VisibleWrites(reading *snapshot.Tracker) *WriteSet {
 type statementView struct {
 	writes   WriteSet // the transaction's writes before the statement
 	reading  *snapshot.Tracker
-	head     uint64 // lower bound of the latest temporal commit in the snapshot
+	head     uint64 // the snapshot includes at least this commit of the temporal tables
 	modified map[uint32]*RowSet
 }
 
@@ -147,9 +149,9 @@ func (v *statementView) ClaimRows(t *schema.Table, b *column.Batch) *column.Batc
 	return v.modified[t.ID].Add(b)
 }
 
-// RequireUnchanged returns a change that makes the commit fail if the table gains rows that the
-// session's next query may not see. Under REPEATABLE READ those include the rows that were committed
-// since the snapshot was taken.
+// RequireUnchanged returns a change that makes the commit fail if rows are added to the table that
+// the session's next query may not see. DDL that validates every row depends on this. Under
+// REPEATABLE READ, any row committed after the transaction's snapshot causes the failure.
 func (tx *Txn) RequireUnchanged(t *schema.Table) Change {
 	read := tx.TableVersion(t.ID)
 	if tx.Snapshot != nil {

@@ -11,9 +11,10 @@ import (
 // ErrDuplicateRequest reports that nothing was written because the same request is already committed.
 var ErrDuplicateRequest = errors.New("the request is already committed")
 
-// CommitOnce runs write and commits its changes to a table together with an idempotency key. If the
-// key is known, it returns ErrDuplicateRequest, or an error with the code TokenReused if the digests
-// differ. No transaction may be open.
+// CommitOnce runs write and commits its changes to a table together with an idempotency key. digest
+// is a hash of the request. If the key has already been committed, CommitOnce returns
+// ErrDuplicateRequest, or an error with the code TokenReused if the earlier request had a different
+// digest. No transaction may be open.
 func (tx *Txn) CommitOnce(ctx context.Context, table uint32, key, digest []byte, write func() error) error {
 	written := false
 	err := tx.Atomically(ctx, func() error {

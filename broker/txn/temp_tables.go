@@ -34,7 +34,9 @@ type TempTable struct {
 	oid      uint32
 	Blocks   []TempBlock
 	onCommit pg.OnCommitAction
-	Indexes  []string // names of the indexes, which have no effect; replaced, never modified
+	// Indexes holds the names of the table's indexes, for DROP INDEX. No index is actually built.
+	// The slice is copy-on-write.
+	Indexes []string
 }
 
 // TempBlock is a batch of rows in memory or in the session's spill file.

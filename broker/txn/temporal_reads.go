@@ -29,12 +29,14 @@ const (
 	// maxReadKeyBytes limits the memory for the keys in a transaction's temporal read set. Beyond
 	// the limit, a read records no keys and conflicts with any later write to its table.
 	maxReadKeyBytes = 32 << 20
-	// maxRebases limits how often a transaction revalidates its reads against the latest commit
-	// (step 2 above). It must do so again whenever another large commit arrives in the meantime.
+	// maxRebases limits how often a transaction revalidates its reads against the latest commit and
+	// then retries its own commit. Each large commit that arrives in the meantime forces another
+	// round.
 	maxRebases = 32
 )
 
-// ErrKeysMayConflict is the error of Writer.Publish for clusterstate.CodeKeysMayConflict.
+// ErrKeysMayConflict is returned by Writer.Publish if the controllers cannot rule out a conflict
+// from key hashes alone. The broker then searches the table for the keys (see rebase).
 var ErrKeysMayConflict = sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: a temporal table was modified concurrently").
 	WithHint("The transaction might succeed if retried.")
 
@@ -90,7 +92,7 @@ func (r *TemporalRead) Keys() *column.Batch { return r.keys }
 // AddWholeTable makes the read conflict with every later commit to the table.
 func (r *TemporalRead) AddWholeTable() { r.keys = nil }
 
-// tableReads are the reads of one table. The list is not empty.
+// tableReads is a non-empty list of a transaction's reads of one temporal table.
 type tableReads []*TemporalRead
 
 // temporalReads returns the reads of temporal tables that must be validated when t commits, grouped
@@ -149,7 +151,8 @@ func (tx *Txn) addTemporalReads(t *WriteSet, info *pb.CommitInfo) {
 	}
 }
 
-// sendCommitWithRebases calls sendCommit until the conflict check is conclusive.
+// sendCommitWithRebases calls sendCommit. If the controllers cannot rule out a conflict, it
+// revalidates the transaction's temporal reads against the latest commit and retries.
 func (tx *Txn) sendCommitWithRebases(ctx context.Context, t *WriteSet) error {
 	for rebases := 0; ; rebases++ {
 		err := tx.sendCommit(ctx, t)
@@ -169,7 +172,8 @@ func (tx *Txn) sendCommitWithRebases(ctx context.Context, t *WriteSet) error {
 	}
 }
 
-// rebase advances reads to the latest commit of st, or fails if one of their keys has changed.
+// rebase checks that none of the keys in reads has been written since it was read, and then marks
+// the reads as valid at the latest commit of st. Otherwise it returns a serialization failure.
 func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableReads) error {
 	def, base, keys := reads[0].table, reads.base(), tx.keysOf(reads)
 	t := st.Tables[def.ID]
@@ -191,7 +195,8 @@ func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableRea
 		if err != nil {
 			return err
 		}
-		// The search reads the latest state, in which some of the rows may have expired.
+		// Check again that no rows were removed. The search reads the latest state, so it could
+		// have missed a conflicting row that expired in the meantime.
 		if now := tx.Writer.Log().State.Tables[def.ID]; found || now == nil || !now.OnlyAppendedSince(base) {
 			return concurrentUpdateError(def)
 		}

@@ -2,8 +2,9 @@
 // snapshot, and its temporary tables. It commits through the Writer and DDLApplier interfaces, and
 // neither plans nor runs queries.
 //
-// Concurrency control is optimistic. Rows are staged on servers, and one log entry then validates
-// and commits the whole transaction. A conflict fails with SQLSTATE 40001.
+// Concurrency control is optimistic. Rows are first staged: they are stored on servers in batches
+// called blocks, which other sessions cannot see. One log entry then validates and commits the
+// whole transaction. A conflict fails with SQLSTATE 40001.
 package txn
 
 import (
@@ -60,7 +61,7 @@ type current struct {
 	ReadSet ReadSet
 	// TemporalReads are the keys of temporal tables that were read FOR UPDATE.
 	TemporalReads []*TemporalRead
-	readKeyBytes  int64 // see maxReadKeyBytes
+	readKeyBytes  int64 // total size of the recorded temporal keys, limited by maxReadKeyBytes
 	// inAtomic is true while Atomically runs outside a transaction.
 	inAtomic bool
 	// Snapshot is shared by the statements of a REPEATABLE READ or SERIALIZABLE transaction, and is
@@ -99,7 +100,8 @@ func (tx *Txn) CommitWrites(ctx context.Context) error {
 	return tx.commit(ctx, &tx.Writes)
 }
 
-// Savepoint returns the current position in the write set, which excludes the write buffer.
+// Savepoint returns the current position in the write set, for RollbackTo. Rows that are still in
+// the write buffer come after that position.
 func (tx *Txn) Savepoint() int { return len(tx.Writes.changes) }
 
 // RollbackTo undoes the changes after a savepoint and empties the write buffer.
@@ -199,7 +201,8 @@ func (tx *Txn) Head() uint64 {
 	return 0
 }
 
-// BaseCommit returns a lower bound of the commit at which the next query reads temporal tables.
+// BaseCommit returns a commit number of the temporal tables that the next query is guaranteed to
+// see. The query may also see later commits.
 func (tx *Txn) BaseCommit() uint64 {
 	if tx.View != nil {
 		return tx.View.head
@@ -247,8 +250,9 @@ type Scope int
 const (
 	// StatementScope is a transaction that consists of a single statement.
 	StatementScope Scope = iota
-	// PipelineScope is for the statements up to the next Sync. As in PostgreSQL 15, a pipeline is a
-	// transaction but not a transaction block: SET LOCAL warns, and LOCK TABLE fails.
+	// PipelineScope covers the statements up to the next Sync message of the extended protocol. As
+	// in PostgreSQL 15, a pipeline is a transaction but not a transaction block: SET LOCAL warns,
+	// and LOCK TABLE fails.
 	PipelineScope
 	// ScriptScope covers the statements of one multi-statement query string, which form an implicit
 	// transaction block.

@@ -24,7 +24,8 @@ type writeBuffer struct {
 }
 
 // BufferRows adds rows to the write buffer and takes ownership of them. eachKey yields their
-// encoded unique keys. claim may be nil.
+// encoded unique keys. claim holds their key hashes for conflict detection at commit, and may be
+// nil.
 func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Batch, eachKey func(func([]byte)), claim *pb.KeyWrites) error {
 	at := slices.IndexFunc(tx.buffers, func(l *writeBuffer) bool { return l.table == t })
 	if at >= 0 {
@@ -42,7 +43,8 @@ func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Bat
 		tx.buffers[at].rows.Extend(rows)
 	}
 	l := tx.buffers[at]
-	// claim covers foreign key references as well as unique keys.
+	// Keep the key hashes even if the table has no unique keys, because they also cover foreign key
+	// references.
 	if claim != nil {
 		l.claims = append(l.claims, claim)
 	}
@@ -62,7 +64,9 @@ func (tx *Txn) BufferMayConflict(t *schema.Table, eachKey func(func([]byte))) (f
 		if l.table.ID != t.ID {
 			continue
 		}
-		if l.table != t { // another version of the table can have different keys
+		if l.table != t {
+			// The rows were buffered under another schema version, whose unique keys may differ, so
+			// assume a conflict.
 			return true
 		}
 		eachKey(func(text []byte) {

@@ -9,12 +9,13 @@ import (
 )
 
 // Under READ COMMITTED, a statement sees the latest committed rows plus its transaction's own
-// writes. Writers do not block each other, so the two can contradict each other: if both
-// transactions have updated one row, or inserted one key, the statement would see the row twice.
+// writes. Writers do not block each other, so a concurrent transaction may have committed an update
+// of the same row, or an insert of the same key. The statement would then see the row twice, and
+// its transaction could no longer commit anyway.
 //
-// Such a transaction can no longer commit. Before it reads a table that has changed since it wrote
-// to the table, it therefore has a controller run the conflict checks of COMMIT. Brokers cannot run
-// them, because they receive neither delete bitmaps nor key hashes.
+// Before a transaction reads a table that has changed since the transaction wrote to it, the broker
+// therefore asks a controller to run the conflict checks of COMMIT early. Brokers cannot run these
+// checks themselves, because they receive neither delete bitmaps nor key hashes.
 
 // WriteVersion identifies the committed writes to a table that a statement sees.
 type WriteVersion struct {
@@ -78,7 +79,8 @@ func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 	if w.Keys = MergeKeys(keys...); w.Keys == nil && len(w.Dead) == 0 {
 		return nil
 	}
-	// The controller's state is at least as new as v.
+	// The controller's state is at least as new as v, so a successful check also rules out
+	// conflicts with v.
 	if _, err := controller.Define(ctx, &pb.DefineRequest{Check: true, Uncommitted: []*pb.TableWrites{w}}); err != nil {
 		return DDLError(err, sqlerr.SerializationFailure)
 	}

@@ -47,11 +47,13 @@ type Change struct {
 // see them before the commit.
 type WriteSet struct{ changes []Change }
 
-// maxInlineBytes bounds the rows that a transaction holds inline, because every query that reads
-// them must send them to the servers.
+// maxInlineBytes limits the size of the uncommitted rows that a transaction keeps on the broker
+// instead of staging them on servers. Every query that reads such rows must send them to the
+// servers.
 const maxInlineBytes = 256 << 10
 
-// InlineBudget returns the unused part of maxInlineBytes.
+// InlineBudget returns how many more bytes of rows the transaction may keep on the broker instead
+// of staging them on servers.
 func (t *WriteSet) InlineBudget() int {
 	n := maxInlineBytes
 	for i := range t.changes {
@@ -65,7 +67,7 @@ func (t *WriteSet) empty() bool { return t == nil || len(t.changes) == 0 }
 
 // TableChanges are what a transaction has written to one table.
 type TableChanges struct {
-	Truncated bool // committed rows are invisible
+	Truncated bool // the transaction has truncated the table, so it sees no committed rows
 	Dead      []*pb.DeadRows
 	Blocks    []*pb.WriteBlock
 }

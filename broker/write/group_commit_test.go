@@ -59,7 +59,8 @@ func TestGroupsPassOneThatIsStuck(t *testing.T) {
 	})
 }
 
-// If commits are slow, clients spend little time waiting for other clients' commits.
+// Even if commits are slow, a client must not spend long queuing behind other clients' commits,
+// because several groups may be in flight at once.
 func TestGroupsWhereCommitsAreSlow(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		const commit = 20 * time.Millisecond

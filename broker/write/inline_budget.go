@@ -8,8 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
-// inlineBudget limits the rows that commits store inline in the cluster state. Servers normally
-// persist such rows within seconds. If they fall behind, new rows are staged on servers instead.
+// inlineBudget limits the size of the rows that commits embed in the replicated cluster state.
+// Servers normally move such rows to their own disks within seconds. If the servers fall behind,
+// new rows are staged on servers instead of being embedded.
 type inlineBudget struct {
 	mu        sync.Mutex // guards the fields below
 	checkedAt time.Time

@@ -1,10 +1,10 @@
-// Package write is the broker's write path: it stages the rows of SQL statements on servers and
-// commits them through the controllers.
+// Package write is the broker's write path. It implements txn.Writer: it stores the rows of SQL
+// statements on servers and commits them through the controllers.
 //
-// Rows are encoded as blocks. A block is synced to disk on up to two servers, depending on the
-// table's replication, and then committed by a log entry. A small block is instead sent inline in
-// that entry, which makes it durable; servers persist it later. Concurrent small inserts share a
-// group commit.
+// Rows are encoded as blocks. A block is first staged, that is, synced to disk on up to two
+// servers, depending on the table's replication. A log entry then commits it. A small block is
+// instead sent inline in that entry, which makes it durable; servers persist it later. Concurrent
+// small inserts share a group commit.
 package write
 
 import (
@@ -64,8 +64,8 @@ type Writer struct {
 
 	mu     sync.Mutex // guards the fields below
 	blocks uint64     // last block number
-	number uint64     // last commit number
-	open   []uint64   // commits in flight, ascending
+	number uint64     // last sequence number given to a commit request of this Writer
+	open   []uint64   // sequence numbers of the commit requests in flight, ascending
 
 	inline inlineBudget
 	old    commitlog.Cache
@@ -120,8 +120,8 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	return blocks, nil
 }
 
-// stageBlock stages the rows of one hash bucket on servers. If the rows fit in carry bytes, it
-// embeds them in the returned block instead.
+// stageBlock stages the rows of one hash bucket on servers. It may instead embed the rows in the
+// returned block if their encoded size does not exceed carry, a limit in bytes.
 func (w *Writer) stageBlock(ctx context.Context, t *schema.Table, bucket schema.Bucket, rows *column.Batch, carry int) (*pb.WriteBlock, error) {
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf) // StageBlock does not retain the data

@@ -37,7 +37,8 @@ func TestDemo(t *testing.T) {
 func TestStandaloneWithDemo(t *testing.T) {
 	t.Parallel()
 	in := newInstallation(t)
-	// The embedded broker prefers port 9092, for which concurrent tests would race.
+	// Reserve a port for the embedded Kafka broker. By default it tries port 9092, for which
+	// concurrent tests would race.
 	_, port, _ := net.SplitHostPort(testport.Reserve(t))
 	if err := os.MkdirAll(filepath.Join(in.dir, "data", "demo-stream"), 0o750); err != nil {
 		t.Fatal(err)

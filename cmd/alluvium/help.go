@@ -23,7 +23,8 @@ var commandGroups = []struct {
 	{"Other commands:", []string{"version"}},
 }
 
-// applyConventions gives the finished command tree the behavior that all commands share.
+// applyConventions adds the behavior that all commands share, such as help groups, examples and
+// usage hints in errors. Call it after all commands have been added.
 func applyConventions(root *cobra.Command) {
 	for _, g := range commandGroups {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})

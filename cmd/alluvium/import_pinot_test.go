@@ -122,7 +122,8 @@ func TestFromPinot(t *testing.T) {
 	f("compare http://pinot:8099 queries.sql --runs 1", "1 DIFFER", "Pinot returned an error")
 }
 
-// startTask repeatedly starts a task on a table until the table target has want rows.
+// startTask keeps starting a background task of the given kind on table, until the table named
+// target has the expected number of rows.
 func (in *installation) startTask(kind, table, target string, want int) {
 	in.t.Helper()
 	testutil.EventuallyWithin(in.t, 2*testutil.Timeout, func() error {

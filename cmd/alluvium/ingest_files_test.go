@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// ingestInferred returns an ingest command that infers the table orders from the files.
+// ingestInferred returns an ingest command that creates the table orders with a schema inferred
+// from the files.
 func (in *installation) ingestInferred(args ...string) *exec.Cmd {
 	return program(in.t.Context(), append([]string{"ingest", "--controller", "http://" + in.addrs["controller-addr"], "--table", "orders",
 		"--create", "--temp-dir", in.dir}, args...)...)
@@ -82,8 +83,8 @@ func TestIngestReportsSkippedInput(t *testing.T) {
 	in.run(in.ingest("--again", "--lenient", dir), 0, "loaded 11 rows", `skipped: column "discount"`)
 }
 
-// In every format, an invalid value rejects only its row. Files without any valid row replace
-// nothing.
+// In every file format, an invalid value causes only its own row to be skipped. With --replace,
+// input without any valid row must leave the existing rows in place.
 func TestIngestSkipsInvalidRows(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -102,8 +103,8 @@ func TestIngestSkipsInvalidRows(t *testing.T) {
 	in.count(70)
 }
 
-// --table-config adds an OFFLINE table to a REALTIME table, and must match the table if it already
-// exists.
+// With --table-config, ingest can add an OFFLINE part to an existing REALTIME table. If the OFFLINE
+// table already exists, the config must match it.
 func TestIngestChecksSchemaAndConfig(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

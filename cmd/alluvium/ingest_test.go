@@ -74,7 +74,8 @@ func program(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// install starts an installation. If the test fails, it logs the end of the process's log.
+// install starts a standalone Alluvium process. If the test fails, the end of the process's log is
+// printed.
 func install(t *testing.T) *installation {
 	t.Helper()
 	in := newInstallation(t)
@@ -162,8 +163,8 @@ func (o *orders) Next(n int, b *column.Batch) bool {
 	return true
 }
 
-// files writes n Parquet files of rows rows each, with IDs starting at first, and the table's
-// schema and config.
+// files writes n Parquet files with the given number of rows each, and returns their directory. The
+// row IDs start at first. It also writes the table's schema and config files.
 func (in *installation) files(folder string, n, rows int, first int64) string {
 	in.t.Helper()
 	dir := filepath.Join(in.dir, folder)
@@ -249,7 +250,7 @@ type testLoad struct {
 	Segments int    `json:"segments"`
 }
 
-// loads lists the loads of the table.
+// loads returns the batch loads of the table orders, or nil if the request fails.
 func (in *installation) loads() []testLoad {
 	req, err := http.NewRequest("GET", "http://"+in.addrs["controller-addr"]+"/v1/tables/orders/loads", nil)
 	if err != nil {

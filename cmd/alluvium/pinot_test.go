@@ -57,11 +57,11 @@ type testPinot struct {
 	url     string
 	kafka   *kgo.Client
 	brokers string
-	noFiles atomic.Bool // segments cannot be downloaded
+	noFiles atomic.Bool // makes segment downloads fail
 
 	controller, broker string // URLs of the real Pinot when recording, else ""
 	mu                 sync.Mutex
-	responses          map[string]pinotResponse // by path, or by query
+	responses          map[string]pinotResponse // keyed by request path, or by SQL text for queries
 }
 
 func (p *testPinot) must(err error) {

@@ -142,9 +142,9 @@ func TestPrivacy(t *testing.T) {
 		t.Fatalf("addresses are in %q, her page in %q", clear, page)
 	}
 
-	// A column with a matching name is skipped silently if its type cannot hold the value (flags).
-	// If the type could hold the value but cannot be searched (scores), the command reports the
-	// table.
+	// The search silently skips a column whose type cannot hold the value, as in the table flags.
+	// If the type could hold the value but cannot be searched, as in the table scores, the command
+	// reports the table.
 	s.exec(`CREATE TABLE flags (email boolean, customer date)`, `CREATE TABLE scores (customer numeric)`)
 	s.privacy(1, `(?s)clicks_REALTIME +1 +SELECT.*not searched: table scores`, "find", "customer=4711")
 	s.exec(`DROP TABLE scores`)

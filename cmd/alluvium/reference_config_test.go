@@ -49,7 +49,8 @@ func writeCommandPages(pages pageSet, root *cobra.Command) {
 
 func writeCommandPage(pages pageSet, cmd *cobra.Command) {
 	p := pages.add("cli/"+commandPageName(cmd), cmd.CommandPath(), escapeMarkdown(strings.TrimSuffix(cmd.Short, "."))+".")
-	// Long is formatted for a terminal, so it keeps its line breaks and indentation.
+	// Put the long help in a code block, because its line breaks and indentation are meant for a
+	// terminal.
 	usage := cmd.UseLine()
 	if !cmd.Runnable() {
 		usage = cmd.CommandPath() + " COMMAND"
@@ -205,7 +206,8 @@ func writeLimitsPage(t *testing.T, pages pageSet) {
 	}
 }
 
-// readConstant evaluates an integer constant in a source file. Most limits are not exported.
+// readConstant reads an integer constant by parsing a Go source file, because most of the
+// documented limits are unexported constants.
 func readConstant(t *testing.T, file, name string) int64 {
 	files := token.NewFileSet()
 	parsed, err := parser.ParseFile(files, filepath.Join(repositoryRoot, file), nil, parser.SkipObjectResolution)

@@ -189,7 +189,8 @@ func writeHTTPPages(t *testing.T, pages pageSet, n *node.Node) {
 		}
 		method, path, _ := strings.Cut(e.Heading, " ")
 		for _, component := range components {
-			// A handler can respond with 404 too, but not with the body of http.NotFound.
+			// Check that the route exists. A handler can itself respond with 404, so a missing
+			// route is recognized by the body that http.NotFound writes.
 			status, body := requestEndpoint(t, n, component, method, path)
 			if status == http.StatusMethodNotAllowed || strings.HasPrefix(string(body), "404 page not found") {
 				t.Errorf("the %s does not serve %s, which has an entry in %shttp-api.txt", component, e.Heading, referenceData)

@@ -154,14 +154,15 @@ func checkFunctionsDescribed(t *testing.T) {
 	compareNames(t, "an entry in "+referenceData+"functions/*.txt or internal-functions.txt", existing, described)
 }
 
-// checkAggregateSignatures checks the per-row argument types and the result type of each signature.
+// checkAggregateSignatures checks that each documented signature of an aggregate resolves and has
+// the documented result type. Constant arguments, such as a percentile's fraction, are not checked.
 func checkAggregateSignatures(t *testing.T, name string, e *reference.Entry) {
 	for _, sig := range e.Signatures("signature") {
 		perRow := sig.Args[:len(sig.Args)-agg.ConstArgs(name, len(sig.Args))]
 		if agg.OrderedSet(name) {
 			perRow = sig.Args[len(sig.Args)-1:]
 		}
-		// Integers stand in for any type.
+		// Substitute int4 for the pseudo-type any.
 		concrete := func(name string) schema.Type {
 			typ, _ := pgtype.ParseTypeName(strings.Replace(name, "any", "int4", 1))
 			return typ
@@ -245,7 +246,8 @@ func inlineCode(text string) string {
 	case text == "":
 		return ""
 	case strings.Contains(text, "|"):
-		// GitHub and MkDocs disagree on how to escape a pipe in a code span within a table.
+		// Use HTML, because GitHub and MkDocs disagree on how to escape a pipe in a code span
+		// within a table.
 		return "<code>" + escapeMarkdown(text) + "</code>"
 	}
 	return "`" + text + "`"

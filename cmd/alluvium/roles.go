@@ -93,7 +93,8 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 	fs.Int64Var(&f.cfg.Encryption.DecryptedBytes, "decrypted-bytes", 0, "size of the cache of decrypted segment columns (default: 1/4 of memory)")
 }
 
-// deepStore adds the deep store flags. Controllers need them for batch loads.
+// deepStore adds the flags for the deep store, the object store that holds the durable copy of
+// segments. Controllers need them too, for batch loads.
 func (f *roleFlags) deepStore(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "location of the deep store, as file:///dir or s3://bucket/prefix. Servers and controllers must use the same location. The default is the deep-store subdirectory of the data directory. A controller that runs as a separate process has no default, and rejects batch loads unless this flag is set")
@@ -234,8 +235,8 @@ func newMinion() *cobra.Command {
 	return cmd
 }
 
-// prepareDemoNode prepares the process to run roles. It returns the default config of
-// `alluvium standalone`, with a logger that prints only errors.
+// prepareDemoNode applies the process-wide settings that a node needs. It returns the default
+// config of `alluvium standalone`, with a logger that prints only errors.
 func prepareDemoNode() (node.Config, error) {
 	f := &roleFlags{}
 	f.standalone(&cobra.Command{}) // registering the flags sets their defaults

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
-// runMain executes a command line as the process does.
+// runMain runs a command line as main does, including SIMD kernel selection, and returns its
+// output.
 func runMain(args ...string) (string, error) {
 	root := newRoot()
 	chooseKernels(root)

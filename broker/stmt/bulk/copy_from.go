@@ -28,7 +28,7 @@ import (
 type copyFromPlan struct {
 	table  *schema.Table
 	loader dml.Loader
-	cols   []int // fields of the table, in the order of the input
+	cols   []int // for each input column, its index in the table's schema
 	opt    *Options
 	// where is the WHERE condition, or nil.
 	where *constraint.RowCheck
@@ -124,18 +124,19 @@ type CopyIn struct {
 	// Binary decodes a value. The caller must set it if IsBinary returns true.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)
 
-	fields []copyField     // one per input column
-	rest   []byte          // input after the last complete row
-	need   int             // length that rest must reach before it is scanned again
-	n      int             // buffered rows
-	lines  []int32         // line number of each buffered row
-	line   int32           // current line number
-	begun  bool            // the header has been read
-	ended  bool            // the end-of-data marker has been read
-	parts  []csvtext.Field // fields of the current row; in the text and binary formats, Quoted marks NULL
-	csv    *csvtext.Tokenizer
-	valid  bool   // the current chunk is known to be valid UTF-8
-	file   string // current file; "" for STDIN
+	fields []copyField // one per input column
+	rest   []byte      // input after the last complete row
+	// need is the length that rest must reach before it is searched again for a complete row.
+	need  int
+	n     int             // buffered rows
+	lines []int32         // line number of each buffered row
+	line  int32           // current line number
+	begun bool            // the header has been read
+	ended bool            // the end-of-data marker has been read
+	parts []csvtext.Field // fields of the current row; in the text and binary formats, Quoted marks NULL
+	csv   *csvtext.Tokenizer
+	valid bool   // the current chunk is known to be valid UTF-8
+	file  string // current file; "" for STDIN
 
 	partitions []hive.Partition // Hive-style column=value directories in the current file's path
 	// partitionErr is the error for an invalid value in a column=value directory name. It is
@@ -149,7 +150,8 @@ func (c *CopyIn) Columns() int { return len(c.cols) }
 // IsBinary reports whether the input has the binary format.
 func (c *CopyIn) IsBinary() bool { return c.opt.Format == "binary" }
 
-// begin allocates the buffers for parsing, which LoadRecords does not need.
+// begin allocates the parser's buffers. It is called lazily, because LoadRecords does not use the
+// parser.
 func (c *CopyIn) begin() {
 	c.fields = make([]copyField, len(c.cols))
 	for i, at := range c.cols {
@@ -176,7 +178,9 @@ func (c *CopyIn) Write(data []byte) error {
 	if err != nil {
 		return err
 	}
-	if c.need = 0; used == 0 { // avoid rescanning a long row for every chunk
+	if c.need = 0; used == 0 {
+		// No row is complete yet. Wait until the buffer has doubled, so that a very long row is not
+		// rescanned for every chunk.
 		c.need = min(2*len(data), maxCopyLine+1)
 	}
 	c.rest = append(c.rest[:0], data[used:]...)
@@ -332,7 +336,9 @@ func (c *CopyIn) filter(src *column.Batch) (*column.Batch, error) {
 		var v column.Vector
 		if i := slices.Index(c.cols, f); i >= 0 {
 			v = *src.Cols[i]
-		} else { // A partition directory supplies the column.
+		} else {
+			// The column is not in the file. Its value comes from a column=value directory in the
+			// file's path.
 			v = *column.NewConst(c.loader.Constant(f), src.N)
 		}
 		v.Type = c.table.Schema.Fields[f].Type

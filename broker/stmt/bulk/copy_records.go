@@ -105,8 +105,8 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 			f.NotNull = true
 		}
 	}
-	// reserved is the memory reserved for the largest decoded batch so far, which can be far larger
-	// than the request body.
+	// reserved is the memory reserved for the largest decoded batch so far. A decoded batch can be
+	// far larger than the request body.
 	var reserved int64
 	accept := func(decoded *column.Batch, nulls []*column.Vector, lines []int32) (err error) {
 		if err := context.Cause(c.r.Ctx); err != nil || decoded.N == 0 {
@@ -169,7 +169,8 @@ func (c *CopyIn) writeValidRows(src *column.Batch, lines []int32, report *Record
 	return c.writer.AddCopy(rows)
 }
 
-// IsDataError reports whether err is a data exception, a constraint violation or an invalid period.
+// IsDataError reports whether err is caused by the values of a row: a data exception, a constraint
+// violation or an invalid valid-time period.
 func IsDataError(err error) bool {
 	code := sqlerr.Code(err)
 	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23") || code == sqlerr.InvalidPeriod

@@ -116,7 +116,7 @@ func (k copyToClient) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 	return nil
 }
 
-// AppendHeader appends the line with the names of the columns.
+// AppendHeader appends the header line, which lists the column names.
 func (o *Options) AppendHeader(dst []byte, cols []plan.OutCol) []byte {
 	for i, c := range cols {
 		if i > 0 {
@@ -145,7 +145,7 @@ func NewCopyWriter(o *Options, ctx *fn.Context, cols []plan.OutCol) *CopyWriter 
 	return w
 }
 
-// AppendRow appends the line of row i.
+// AppendRow formats row i of b as one line and appends it to dst.
 func (w *CopyWriter) AppendRow(dst []byte, b *column.Batch, i int) []byte {
 	for k, v := range b.Cols {
 		if k > 0 {

@@ -114,7 +114,8 @@ type outputFile struct {
 	parquet *columnar.ParquetWriter // encoder for the Parquet format
 }
 
-// all writes all rows of r, followed by the success marker.
+// all writes all rows of r to files and then writes the _SUCCESS marker. It fails if the
+// destination is not empty.
 func (o *fileSetWriter) all(r *stmt.Execution) (n int64, err error) {
 	err = o.store.List(o.ctx, o.prefix, func(i objstore.Info) error {
 		return sqlerr.New(duplicateFile, "COPY destination %s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
@@ -135,7 +136,8 @@ func (o *fileSetWriter) all(r *stmt.Execution) (n int64, err error) {
 			return 0, r.ClientError(err)
 		}
 	}
-	if n == 0 && len(o.by) == 0 { // an empty file still records the columns
+	if n == 0 && len(o.by) == 0 {
+		// Write a file even for an empty result, so that readers can still see the column names.
 		if _, err := o.file(""); err != nil {
 			return 0, err
 		}

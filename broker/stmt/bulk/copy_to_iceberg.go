@@ -29,7 +29,7 @@ type copyToIceberg struct {
 	address string
 	query   *stmt.Prepared
 	by      []string      // partition_by
-	table   *schema.Table // nil for a query
+	table   *schema.Table // the exported table; nil when a query is exported
 	columns []string      // explicit column list, or nil
 	asOf    sql.TimePoint // FOR SYSTEM_TIME AS OF; Node is nil for the latest commit
 }
@@ -41,7 +41,9 @@ func newCopyToIceberg(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *p
 		if err != nil {
 			return nil, err
 		}
-		if known.Table != nil && known.Store == nil && known.Offline == nil && !known.Temporary { // other relations are copied like queries
+		if known.Table != nil && known.Store == nil && known.Offline == nil && !known.Temporary {
+			// Only a plain permanent table is exported as a table. Any other relation, such as a
+			// view, is exported like a query.
 			k.table = known.Table
 		}
 		if k.table.Model() == schema.ModelTemporal {
@@ -55,7 +57,9 @@ func newCopyToIceberg(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *p
 			}
 		}
 	}
-	if k.asOf.Node != nil { // the columns depend on the commit, which is resolved at execution
+	if k.asOf.Node != nil {
+		// Skip validation for now. With AS OF, the table's columns depend on the commit, which is
+		// resolved at execution.
 		return k, nil
 	}
 	_, err := k.shape(k.table)
@@ -204,8 +208,9 @@ func (k *copyToIceberg) snapshot(env *stmt.Env, r *stmt.Execution, t *iceberg.Ta
 	return n, w.Commit(r.Ctx, state)
 }
 
-// tableQuery returns the rows of the table as of a commit, ordered by partition and sort key. The
-// caller has checked that the session may read all of them.
+// tableQuery builds the query that reads the table as of a commit, ordered by partition and sort
+// key. The query bypasses access control, so the caller must have checked that the session may read
+// every row.
 func (k *copyToIceberg) tableQuery(env *stmt.Env, shape *iceberg.Shape, by []iceberg.Partition, commit int64) *sql.Statement {
 	var b sql.Builder
 	var q sql.Select
@@ -227,7 +232,8 @@ func (k *copyToIceberg) tableQuery(env *stmt.Env, shape *iceberg.Shape, by []ice
 	for _, p := range by {
 		key := q.Columns[p.Column]
 		if p.Transform != "identity" {
-			if shape.Columns[p.Column].Type.ID == schema.TypeTimestampTZ { // Partitions are in UTC.
+			if shape.Columns[p.Column].Type.ID == schema.TypeTimestampTZ {
+				// Iceberg computes time partitions in UTC.
 				key = sql.Call("timezone", sql.String("UTC"), key)
 			}
 			key = sql.Call("date_trunc", sql.String(p.Transform), key)

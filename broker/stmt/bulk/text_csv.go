@@ -156,7 +156,9 @@ func (c *CopyIn) joinEscaped() {
 	for _, p := range c.parts {
 		if open {
 			last := &out[len(out)-1]
-			last.Text = last.Text[:len(last.Text)+1+len(p.Text)] // both are slices of the same line
+			// The two fields are adjacent slices of the same line, so extending the first covers
+			// the delimiter and the second.
+			last.Text = last.Text[:len(last.Text)+1+len(p.Text)]
 		} else {
 			out = append(out, p)
 		}

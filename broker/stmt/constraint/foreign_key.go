@@ -24,7 +24,8 @@ import (
 // controllers use key hashes to detect references that were committed after that search. Package
 // dml implements the deleting side.
 
-// ForeignKeyViolation is the SQLSTATE for a violation from either side.
+// ForeignKeyViolation is the SQLSTATE both for a reference to a missing row and for the deletion of
+// a row that is still referenced.
 const ForeignKeyViolation = "23503"
 
 // ForeignKeyChecker collects and checks the foreign key values of new rows. The embedded KeyChecker
@@ -53,7 +54,7 @@ func NewForeignKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set
 
 // KeyRows are the distinct values of a key among the rows of a statement.
 type KeyRows struct {
-	Cols    []*column.Vector // with the types of the referenced columns
+	Cols    []*column.Vector // the key columns, cast to the types of the referenced columns
 	N       int
 	First   []int    // the first row with each value
 	Encoded []string // the comparable encoding of each value
@@ -150,13 +151,15 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 	return claim, held, nil
 }
 
-// ReferenceHash returns the hash by which the controllers match a new reference with a deleted key.
+// ReferenceHash hashes an encoded value of the foreign key f. The controllers compare these hashes
+// at commit, to detect that one transaction references a key which another has concurrently
+// deleted.
 func ReferenceHash(f *schema.ForeignKey, text string) uint64 {
 	return xxhash.Sum64String(f.Name + "\x00" + text)
 }
 
-// markPendingKeys sets found for the keys that are in the write buffer or among the statement's own
-// rows.
+// markPendingKeys sets found[i] if key i belongs to a row that a lookup query cannot see yet: a row
+// in the transaction's write buffer, or one of the current statement's own rows.
 func markPendingKeys(env *stmt.Env, t *schema.Table, columns []string, values *KeyRows, found []bool, own *KeyChecker) {
 	prefix := KeyPrefixOf(t, columns)
 	here := map[string]struct{}{}
@@ -187,7 +190,7 @@ func referencedTable(ctx context.Context, env *stmt.Env, of *schema.Table, f *sc
 	return k.Table, nil
 }
 
-// Where returns the keys for whose index keep returns true.
+// Where returns the subset of keys for which keep(i) is true, where i is the key's position in k.
 func (k *KeyRows) Where(keep func(i int) bool) *KeyRows {
 	rest := (&column.Batch{N: k.N, Cols: k.Cols}).Where(keep)
 	out := &KeyRows{Cols: rest.Cols, N: rest.N}

@@ -34,13 +34,13 @@ import (
 type Rules struct {
 	catalog  uint64                  // catalog version at compile time
 	path     string                  // search path at compile time; another path can resolve to other functions
-	defaults map[int]*compiler.Query // by field
+	defaults map[int]*compiler.Query // DEFAULT expressions, by column index
 	checks   []RowCheck
-	// Generated are the expressions of generated columns, by field.
+	// Generated holds the expressions of the generated columns, by column index.
 	Generated map[int]*RowExpr
 	keys      map[string]*IndexKey // unique indexes by name
-	// policy is the WITH CHECK condition of one session, or nil. Rules with a policy are not
-	// shared.
+	// policy is the row-level security WITH CHECK condition for one session, or nil. Rules with a
+	// policy are not shared between sessions.
 	policy *compiler.Query
 }
 
@@ -58,10 +58,11 @@ type RowExpr struct {
 	// sets it.
 	Mutable string
 
-	sideEffects []plan.SideEffect // see checkSideEffects
+	sideEffects []plan.SideEffect // calls such as nextval, which checkSideEffects must authorize
 }
 
-// eval computes the expression for rows with the columns of the table.
+// eval evaluates the expression for a batch that contains all of the table's columns, in schema
+// order.
 func (x *RowExpr) eval(ctx *fn.Context, rows *column.Batch) (*column.Vector, error) {
 	in := &column.Batch{N: rows.N, Cols: make([]*column.Vector, len(x.Fields))}
 	for k, f := range x.Fields {
@@ -260,7 +261,8 @@ func CompileRowExpr(ctx context.Context, env *stmt.Env, t *schema.Table, text, w
 	return x, nil
 }
 
-// rowExprOf extracts the single output of a leaf. place maps a column ID to a field index.
+// rowExprOf extracts the expression from the plan of SELECT expr FROM table. It fails unless the
+// plan is a plain scan with one output. place maps a column ID to the column's index in the schema.
 func rowExprOf(root plan.Node, what, text string, place func(id uint32) int) (*RowExpr, error) {
 	leaf, ok := root.(*plan.Leaf)
 	if !ok || leaf.Aggregate || len(leaf.Joins) > 0 || len(leaf.Output) != 1 {

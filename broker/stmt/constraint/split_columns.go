@@ -39,10 +39,12 @@ func isPeriodLength(x *schema.Temporal, f *schema.Field) bool {
 }
 
 // CheckSplitColumns checks the generated columns in fields after the transaction's writes have
-// split stored rows of a temporal table. If a column cannot be computed for a shortened period, it
-// returns the same error as an INSERT would. keys holds the key columns of the written rows, or is
-// nil if they are unknown. Periods that were already committed are ignored, because a stream or an
-// earlier release may have split them.
+// split the valid-time periods of stored rows. If a column cannot be computed for a shortened
+// period, it returns the same error as an INSERT would. keys holds the key columns of the written
+// rows, or is nil if they are unknown.
+//
+// Periods that were already committed are ignored, because stream ingestion or an earlier release
+// may have split them without this check.
 func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields []int, keys *column.Batch) error {
 	rules, err := RulesOf(r.Ctx, env, t)
 	if err != nil || keys != nil && keys.N == 0 {
@@ -69,8 +71,8 @@ func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields
 			invalid = (&Rules{Generated: map[int]*RowExpr{field: x}}).Generate(r.FnCtx, t, rows)
 			return invalid
 		}
-		// Most tables have no invalid rows, so try a plain scan first. Only if it finds one, repeat
-		// it with an anti join that excludes committed rows.
+		// Most tables have no invalid rows, so try a plain scan first. If the scan finds an invalid
+		// row, repeat it with an anti join that excludes committed rows.
 		if err = scanUnguarded(env, r, b.Statement(q.Node()), generate); invalid != nil {
 			committed := sql.Select{Columns: []*pg.Node{sql.True()}, From: fromState(env, &b, t, "committed", sql.PointTime), Where: keyFilter(t, keys)}
 			for _, name := range append(slices.Clone(t.Temporal().Key), t.Temporal().ValidFrom, t.Temporal().ValidTo) {
@@ -91,7 +93,9 @@ func keyFilter(t *schema.Table, keys *column.Batch) (conditions []*pg.Node) {
 	if keys == nil || keys.N > maxFilterKeys {
 		return nil
 	}
-	format := &fn.Context{} // default settings, because the session's could round the values
+	// Format the keys with default settings, because a session setting such as extra_float_digits
+	// could round them.
+	format := &fn.Context{}
 	for c, name := range t.Temporal().Key {
 		list := &pg.List{}
 		for i := range keys.N {

@@ -55,7 +55,7 @@ func SplitChecks(t *schema.Table) (checks []schema.Check) {
 	changes := func(i int) bool { return isBound(i) || storedexpr.ComputedOnRead(x, &t.Schema.Fields[i]) }
 	for _, c := range t.Schema.Checks {
 		fields := storedexpr.ReferencedFields(t.Schema, c.Expression)
-		// The common CHECK (start < end) holds for every period.
+		// Skip the common CHECK (start < end), which shortening a period cannot violate.
 		trivial := len(fields) == 2 && isBound(fields[0]) && isBound(fields[1]) && comparesColumns(c.Expression)
 		if !trivial && slices.ContainsFunc(fields, changes) {
 			checks = append(checks, c)
@@ -126,7 +126,8 @@ func findViolation(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []s
 	})
 }
 
-// fromState returns a FROM clause for all periods of t, with or without the pending writes.
+// fromState returns a FROM clause that reads the temporal table t over all of valid time. It
+// includes the transaction's uncommitted writes if state is sql.PointPending.
 func fromState(env *stmt.Env, b *sql.Builder, t *schema.Table, alias string, state sql.PointKind) []*pg.Node {
 	latest := sql.TimePoint{Kind: state, Node: sql.String("infinity")}
 	times := sql.Times{System: &sql.TimeClause{From: latest, Current: true}, Valid: &sql.TimeClause{Kind: sql.TimeAll}}

@@ -32,8 +32,9 @@ type KeyChecker struct {
 	// env and ctx evaluate index expressions.
 	env *stmt.Env
 	ctx *fn.Context
-	// Written is the table's committed row count before the statement's first read. All its queries
-	// see at least these rows.
+	// Written is the number of rows that had been committed to the table before the statement's
+	// first read. The statement's key lookups see at least these rows, so the commit only needs to
+	// be validated against later ones.
 	Written uint64
 	// Checked names the unique keys that ON CONFLICT has already looked up. Fresh is the number of
 	// leading rows that have new values for these keys. The remaining rows keep the key of the
@@ -98,7 +99,7 @@ func (k *KeyChecker) AddKey(u schema.Unique) {
 // twice their size.
 const keyBytes = 100
 
-// Add collects the keys of rows that have the columns of the table.
+// Add collects the keys of the rows in b, which must contain all of the table's columns.
 func (k *KeyChecker) Add(b *column.Batch) error {
 	n := keyBytes * int64(b.N*len(k.Keys))
 	for _, c := range k.cols {
@@ -291,7 +292,7 @@ func (k *KeyChecker) Check(env *stmt.Env, r *stmt.Execution, deleted *txn.RowSet
 	return k.KeyWrites(), nil
 }
 
-// EachEncoded calls f with every encoded key, which is valid during the call. k may be nil.
+// EachEncoded calls f with every encoded key. f must not retain the slice. k may be nil.
 func (k *KeyChecker) EachEncoded(f func([]byte)) {
 	if k != nil {
 		k.each(func(_ *UniqueKey, _ int, text []byte) { f(text) })
@@ -307,7 +308,8 @@ func NewKeyCollector(t *schema.Table, memory *resource.Account) *KeyChecker {
 // Len returns the number of rows that have been added.
 func (k *KeyChecker) Len() int { return k.rows.N }
 
-// keyMatch receives the number of a new row, and the segment of a stored row with the same key.
+// keyMatch is called when a new row has the same key as a stored row. It receives the index of the
+// new row and the segment that contains the stored row.
 type keyMatch func(row int, segment []byte) error
 
 // Find calls f for each new row whose key exists in the latest data. It ignores the stored rows in
@@ -319,7 +321,9 @@ func (k *KeyChecker) Find(env *stmt.Env, r *stmt.Execution, key *UniqueKey, dele
 
 // FindVisible is like Find, but reads the statement's snapshot.
 func (k *KeyChecker) FindVisible(env *stmt.Env, r *stmt.Execution, key *UniqueKey, deleted *txn.RowSet, f keyMatch) error {
-	if env.Txn.BufferMayConflict(k.table, k.EachEncoded) { // flush only if a buffered row can match
+	if env.Txn.BufferMayConflict(k.table, k.EachEncoded) {
+		// The lookup query cannot see the transaction's write buffer, so flush the buffer if it may
+		// contain one of the keys.
 		if err := env.Txn.FlushWrites(r.Ctx); err != nil {
 			return err
 		}

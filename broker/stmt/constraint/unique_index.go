@@ -2,8 +2,6 @@ package constraint
 
 import (
 	"context"
-	"slices"
-	pg "github.com/sqlc-dev/oliphant"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -12,6 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
+	pg "github.com/sqlc-dev/oliphant"
+	"slices"
 )
 
 // A unique expression index or partial index is a unique key with computed values. The broker
@@ -21,7 +21,7 @@ import (
 // IndexKey holds the compiled expressions of a unique index.
 type IndexKey struct {
 	parts []RowExpr
-	where *RowExpr // nil for all rows
+	where *RowExpr // the predicate of a partial index, or nil
 }
 
 // CompileIndexKey compiles and type-checks the key expressions and the predicate of a unique index.
@@ -153,7 +153,8 @@ func indexExpressions(b *sql.Builder, x *schema.UniqueIndex) (parts []*pg.Node, 
 	return parts, where, err
 }
 
-// ArbiterIndex returns the unique index that ON CONFLICT (…) WHERE … describes, nil for none.
+// ArbiterIndex returns the unique index that matches the conflict target of ON CONFLICT (…) WHERE
+// …, or nil if there is none.
 func ArbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, error) {
 	var parts []string
 	for _, n := range c.IndexElems {
@@ -216,8 +217,8 @@ func SameByIndex(t *schema.Table, x *schema.UniqueIndex, target, other string) (
 
 func anyColumn(string) bool { return true }
 
-// readExpression parses a stored expression into a tree that does not depend on its text, so that it
-// can become a part of a client's statement.
+// readExpression parses a stored expression and removes the source positions, so that the tree can
+// be embedded in a statement that has different SQL text.
 func readExpression(text string) (*pg.Node, error) {
 	e, err := sql.ParseExpression(text, false)
 	if err != nil {
@@ -244,7 +245,7 @@ func readColumnExpression(t *schema.Table, text string) (*pg.Node, error) {
 	return e, nil
 }
 
-// sameExpression reports whether two texts are spellings of the same syntax tree.
+// sameExpression reports whether two SQL expressions parse to the same syntax tree.
 func sameExpression(a, b string) bool {
 	canonical := func(text string) string {
 		if n, err := readExpression(text); err == nil {

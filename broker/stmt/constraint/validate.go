@@ -25,8 +25,9 @@ func ValidateUniqueIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, x *s
 	return rejectDuplicates(env, r, b.Statement(duplicateKey(env, t, parts, where)), x.Name, x.Parts)
 }
 
-// ValidateForeignKey fails if an existing row violates a new foreign key, and adds the referenced
-// rows to held. A key on a new column is checked when the column is filled.
+// ValidateForeignKey fails if an existing row violates a new foreign key. It adds the referenced
+// rows to the read set held, so that the commit fails if they are deleted concurrently. A key on a
+// column that is being added is skipped here and checked during the column's backfill.
 func ValidateForeignKey(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *schema.ForeignKey, held *txn.ReadSet) error {
 	to := cmp.Or(f.Table, t.Name)
 	var b sql.Builder
@@ -61,7 +62,8 @@ func ValidateForeignKey(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *sc
 		WithDetail("%s is not present in table %q.", DescribeKey(r.FnCtx, f.Columns, orphan.Cols, 0), catalog.BaseName(to))
 }
 
-// addReferencedRows adds the rows that a query finds in the referenced table to held.
+// addReferencedRows runs a query that returns the segment and row number of each referenced row,
+// and adds these rows to the read set held.
 func addReferencedRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *schema.ForeignKey, query *sql.Statement, held *txn.ReadSet) error {
 	to, err := referencedTable(r.Ctx, env, t, f)
 	if err != nil {
@@ -77,8 +79,8 @@ func addReferencedRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *sch
 	})
 }
 
-// ValidateUnique fails if existing rows violate a new unique key. A key on a new column is checked
-// when the column is filled.
+// ValidateUnique fails if existing rows violate a new unique key. A key on a column that is being
+// added is skipped here and checked during the column's backfill.
 func ValidateUnique(env *stmt.Env, r *stmt.Execution, t *schema.Table, u schema.Unique) error {
 	key := make([]*pg.Node, len(u.Columns))
 	for i, k := range u.Columns {
@@ -90,8 +92,9 @@ func ValidateUnique(env *stmt.Env, r *stmt.Execution, t *schema.Table, u schema.
 	return rejectDuplicates(env, r, new(sql.Builder).Statement(duplicateKey(env, t, key, nil)), u.Name, u.Columns)
 }
 
-// duplicateKey returns a query for one value of a key that several rows have. It ignores keys with
-// a NULL, and rows that do not satisfy where, which may be nil.
+// duplicateKey builds a query that returns one duplicated value of a key, if there is any. The
+// query ignores keys that contain a NULL, and rows that do not satisfy the optional predicate
+// where.
 func duplicateKey(env *stmt.Env, t *schema.Table, key []*pg.Node, where *pg.Node) *pg.Node {
 	q := sql.Select{
 		Columns: key, From: sql.From(env.TableRef(t, "")), GroupBy: key,

@@ -77,7 +77,9 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 		}
 		return bindDefinition(ctx, env, t, k.Table)
 	})
-	unchanged := env.Txn.RequireUnchanged(k.Table) // must precede every read of the table
+	// Capture the table's version before reading any rows, so that the commit detects every write
+	// that validation could have missed.
+	unchanged := env.Txn.RequireUnchanged(k.Table)
 	if err == nil {
 		err = validateRows(ctx, env, k, t.Validations)
 	}
@@ -293,8 +295,8 @@ func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k
 		}
 	}
 	policies, err := grant.DropColumnPolicies(env, r, k, a, yes)
-	// A policy on another table that reads the column is not dropped. It fails closed, with an
-	// error.
+	// Do not drop a policy on another table that reads this column. Such a policy fails closed:
+	// queries that are subject to it return an error.
 	dependents := slices.DeleteFunc(env.Catalog().Dependents(k.ID), func(o *pb.SQLObject) bool { return o.Kind == access.KindPolicy })
 	if column == "" || len(dependents) == 0 || err != nil {
 		return append(policies, cmds...), err

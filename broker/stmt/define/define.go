@@ -87,7 +87,9 @@ func (d Handler) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 		return sqlerr.Unsupported("DDL on this server")
 	}
 	env.BeginWithRunner(ctx, r, p.Text(), false)
-	if wait := env.CatchUpFunc(r); wait != nil { // see DDL from other brokers
+	if wait := env.CatchUpFunc(r); wait != nil {
+		// Wait for DDL that was committed through other brokers, so that names resolve against the
+		// latest catalog.
 		if err := wait(); err != nil {
 			return err
 		}

@@ -67,7 +67,9 @@ func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	for _, name := range x.temporary {
 		env.Txn.Temps.Drop(name)
 	}
-	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.ViewDefinition) bool { return x.seen[d.Rollup] }) // the base table is dropped too
+	// A view's star-tree index need not be removed if the table that has the index is being dropped
+	// too.
+	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.ViewDefinition) bool { return x.seen[d.Rollup] })
 	trees, err := rollupCommands(ctx, env, r, false, x.rollups...)
 	if err != nil {
 		return tag, err
@@ -81,10 +83,10 @@ type dropPlan struct {
 	r                  *stmt.Execution
 	cascade, missingOk bool // CASCADE, IF EXISTS
 	cmds               []*pb.Command
-	tables             []string // names in the cluster state of the dropped tables
+	tables             []string // the dropped tables, as named in the cluster state
 	temporary          []string
 	seen               map[uint32]bool
-	rollups            []*catalog.ViewDefinition // views whose star-trees are no longer needed
+	rollups            []*catalog.ViewDefinition // dropped materialized views whose star-tree indexes must be removed
 }
 
 var relationKinds = map[pg.ObjectType]string{
@@ -118,7 +120,8 @@ func (x *dropPlan) relation(ctx context.Context, name []string, typ pg.ObjectTyp
 	return x.table(k.ID, k.Raw, k.Object)
 }
 
-// table drops a table or an object with all that depends on it.
+// table adds the commands that drop a table, or the object o if it is not nil, along with all
+// dependent objects.
 func (x *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 	if x.seen[id] {
 		return nil
@@ -145,8 +148,8 @@ func (x *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 	return nil
 }
 
-// dependents drops and returns the objects that depend on an object. It fails without CASCADE, or
-// if there is a legal hold.
+// dependents adds the commands that drop an object's dependents, and returns the dependents. It
+// fails if there are dependents but no CASCADE, or if the object is under a legal hold.
 func (x *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
 	var list []*pb.SQLObject
 	for _, d := range x.env.Catalog().Dependents(id) {
@@ -288,7 +291,8 @@ func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 		}
 	}
 	slices.Sort(owned)
-	for _, id := range slices.Backward(owned) { // newer objects can depend on older ones
+	for _, id := range slices.Backward(owned) {
+		// Drop in reverse order of creation, because newer objects can depend on older ones.
 		if err := x.object(id); err != nil {
 			return tag, err
 		}
@@ -303,7 +307,8 @@ func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 	return tag, edits.Apply(ctx, r, append(cmds, x.cmds...)...)
 }
 
-// object drops an object by ID. Owned sequences are dropped with their table instead.
+// object adds the commands that drop the object with the given ID. It skips a sequence that is
+// owned by a table, because dropping the table drops the sequence.
 func (x *dropPlan) object(id uint32) error {
 	o, k := x.env.Catalog().Object(id), x.env.Catalog().ByID(id)
 	switch {
@@ -318,8 +323,8 @@ func (x *dropPlan) object(id uint32) error {
 	return nil
 }
 
-// dropDependents returns the commands that drop dependent objects. It fails if there are any and
-// yes (CASCADE) is false.
+// dropDependents returns the commands that drop dependent objects. The parameter yes is true if the
+// statement has CASCADE. Without CASCADE, any dependent object is an error.
 func dropDependents(env *stmt.Env, r *stmt.Execution, what string, dependents []*pb.SQLObject, yes bool) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	var names string

@@ -143,7 +143,8 @@ func functionOptions(c *pg.CreateFunctionStmt, def *catalog.Definition) error {
 	return nil
 }
 
-// validateFunction plans a call with only the required arguments, and one with all arguments.
+// validateFunction checks the body of a function by planning calls to it: one with all arguments
+// and, if there are default arguments, one with only the required ones.
 func validateFunction(ctx context.Context, env *stmt.Env, f *plan.Function) error {
 	needed := slices.IndexFunc(f.Args, func(a plan.FunctionArg) bool { return a.Default != nil })
 	if needed >= 0 {
@@ -154,7 +155,7 @@ func validateFunction(ctx context.Context, env *stmt.Env, f *plan.Function) erro
 	return planCall(ctx, env, f, len(f.Args))
 }
 
-// planCall plans a call with the first n arguments.
+// planCall plans a call of f that passes typed NULLs for the first n arguments.
 func planCall(ctx context.Context, env *stmt.Env, f *plan.Function, n int) error {
 	args := make([]*pg.Node, n)
 	for i, a := range f.Args[:n] {

@@ -49,7 +49,8 @@ func dropOrphanedIndexes(env *stmt.Env, k *catalog.ResolvedRelation, t *ddl.Tabl
 	return cmds
 }
 
-// remapIndexes updates index definitions with the IDs of rewritten columns.
+// remapIndexes updates the column IDs in a table's index definitions. A column gets a new ID when
+// ALTER COLUMN TYPE rewrites it.
 func remapIndexes(ctx context.Context, env *stmt.Env, r *stmt.Execution, table uint32, t *ddl.Table) error {
 	k := env.Catalog().ByID(table)
 	if k == nil || k.Table == nil {

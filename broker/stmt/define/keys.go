@@ -23,8 +23,9 @@ func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
 	})
 }
 
-// addKeys validates existing rows against new unique and foreign keys, and calls apply in the
-// same commit. unchanged is the result of Txn.RequireUnchanged.
+// addKeys validates existing rows against new unique and foreign keys, and calls apply to change
+// the table's definition in the same commit. unchanged comes from Txn.RequireUnchanged, and makes
+// the commit fail if the table was written to during validation.
 func addKeys(ctx context.Context, env *stmt.Env, r *stmt.Execution, old *schema.Table, unchanged txn.Change, t *ddl.Table, apply func() error) error {
 	return env.Txn.Atomically(ctx, func() error {
 		for _, u := range newKeysIn(t, old) {
@@ -61,8 +62,8 @@ func newIndexesIn(t *ddl.Table, old *schema.Table) []schema.UniqueIndex {
 	})
 }
 
-// resolveForeignKeys resolves and authorizes the targets of a table's new foreign keys. raw is the
-// table's own name.
+// resolveForeignKeys resolves the tables that t's new foreign keys reference, and checks the
+// REFERENCES privilege. raw is the stored name of t, which is needed to recognize self-references.
 func resolveForeignKeys(ctx context.Context, env *stmt.Env, t *ddl.Table, raw string) error {
 	for _, ref := range t.References {
 		f, loc := t.Foreign(ref.Name), int(ref.To.Location)

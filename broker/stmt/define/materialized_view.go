@@ -78,7 +78,8 @@ func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
 	return kind, others, nil
 }
 
-// createRollup creates a view that is backed by star-trees.
+// createRollup creates a materialized view that is backed by a star-tree index, which stores
+// pre-aggregated rows in each segment of the base table.
 func createRollup(ctx context.Context, env *stmt.Env, r *stmt.Execution, at object.Name, v *viewDefinition, tree *schema.StarTreeConfig) error {
 	put, err := ddl.PutObjectCommand(&pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.Raw, Uses: object.Uses(v.def.Refs), Owner: env.Authz.User}, v.def)
 	if err != nil {
@@ -103,7 +104,8 @@ func editRollups(env *stmt.Env, r *stmt.Execution, table uint32, change func(*dd
 	return editHybrid(env, r, k, change)
 }
 
-// createStored atomically creates a view and its storage table, and fills the table.
+// createStored atomically creates a materialized view and the table that stores its rows, and fills
+// that table.
 func createStored(ctx context.Context, env *stmt.Env, r *stmt.Execution, at object.Name, v *viewDefinition, options []*pg.Node) (tag string, err error) {
 	own := object.Name{Raw: at.Raw + "~" + txn.RandomText(), Schema: at.Schema}
 	_, own.Base = schema.SplitSchema(own.Raw)
@@ -217,7 +219,8 @@ func refill(ctx context.Context, env *stmt.Env, r *stmt.Execution, store *schema
 	})
 }
 
-// rollupTree derives the star-tree of a view, with the current column names.
+// rollupTree returns the configuration of the star-tree index that backs a materialized view, using
+// the base table's current column names.
 func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition) (*schema.StarTreeConfig, error) {
 	q, err := env.AnalyzeQuery(ctx, d.Stmt, d.Catalog)
 	if err != nil {
@@ -279,7 +282,8 @@ func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep 
 	return cmds, nil
 }
 
-// RollupsOf returns an EXPLAIN line for each materialized view whose star-tree can serve a leaf.
+// RollupsOf returns an EXPLAIN line for each materialized view whose star-tree index can compute
+// the aggregation in the table scan l.
 func RollupsOf(ctx context.Context, env *stmt.Env, l *plan.Leaf) (lines []string) {
 	if on, _ := env.Settings.Get("star_tree"); on == "off" || !l.Aggregate {
 		return nil

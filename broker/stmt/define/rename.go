@@ -191,7 +191,9 @@ func renameIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.Re
 	}
 	space, old := schema.SplitSchema(o.Name)
 	return env.Txn.Atomically(ctx, func() error {
-		if k := env.Catalog().ByID(o.Uses[0]); k != nil && k.Table != nil { // a unique index is also named in the table's schema
+		if k := env.Catalog().ByID(o.Uses[0]); k != nil && k.Table != nil {
+			// The name of a unique index is also stored in the table's schema, so rename it there
+			// too.
 			err := object.EditTable(ctx, env, r, k, func(t *ddl.Table) error { _, err := t.RenameConstraint(old, n.Newname); return err })
 			if err != nil {
 				return err

@@ -43,7 +43,7 @@ func createSequence(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	return tag, object.Create(ctx, env, r, catalog.KindSequence, at, catalog.Definition{Sequence: q}, ownerOf(q), sqlerr.DuplicateTable)
 }
 
-// ownerOf returns the OWNED BY table as a dependency list.
+// ownerOf returns the dependencies of a sequence: the ID of its OWNED BY table, or nil.
 func ownerOf(q *catalog.Sequence) []uint32 {
 	if q.Table == 0 {
 		return nil
@@ -89,7 +89,9 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		if now.Version != o.Version {
 			return nil, txn.DDLError(api.ErrConflict, sqlerr.SerializationFailure)
 		}
-		next.Drawn = now.Drawn // the command fails if more values are allocated in the meantime
+		// Record the allocation counter, so that the command fails if more values are allocated in
+		// the meantime.
+		next.Drawn = now.Drawn
 		if now.Drawn > 1 || def.Called {
 			def.Last, def.Called = def.LastOf(now.Drawn - 1)
 		}
@@ -99,13 +101,16 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		return nil, err
 	}
 	if *def == before {
-		def.Set++ // force a new definition, which resets the allocation counter
+		// Make the definition differ from the stored one, because the allocation counter is reset
+		// only when the definition changes.
+		def.Set++
 	}
 	next.Uses = ownerOf(def)
 	return ddl.PutObjectCommand(next, catalog.Definition{Sequence: def})
 }
 
-// sequenceOptions applies the options of CREATE and ALTER SEQUENCE.
+// sequenceOptions applies the options of CREATE SEQUENCE or ALTER SEQUENCE to q and validates the
+// result.
 func sequenceOptions(ctx context.Context, env *stmt.Env, q *catalog.Sequence, list []*pg.Node, isNew bool) error {
 	given := map[string]*pg.DefElem{}
 	for _, n := range list {
@@ -221,7 +226,8 @@ func ownSequence(ctx context.Context, env *stmt.Env, q *catalog.Sequence, name [
 	return nil
 }
 
-// nameSequences names the sequences that a table needs, as PostgreSQL does.
+// nameSequences chooses names for the sequences of serial and identity columns. As in PostgreSQL,
+// the default is table_column_seq, with a numeric suffix if that name is taken.
 func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.Name) error {
 	for i := range t.SerialColumns {
 		n := &t.SerialColumns[i]

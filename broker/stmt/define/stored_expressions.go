@@ -18,11 +18,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
-// bindDefinition binds the stored expressions of a new or changed table and checks its options.
-// old is the table before the change, or nil.
+// bindDefinition resolves and type-checks the stored expressions of a new or changed table, such as
+// defaults and CHECK constraints, and checks the table's options. old is the table before the
+// change, or nil.
 //
-// The stricter checks apply only to expressions that the statement adds, so that a table which an
-// earlier release accepted can still be written to and altered.
+// Sequence names and immutability are checked only in expressions that the statement adds. A table
+// that an earlier release accepted without these checks can therefore still be written to and
+// altered.
 func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
 	if known := env.KnowsStreamProperty; known != nil {
 		if err := t.CheckStreamOptions(known); err != nil {
@@ -75,7 +77,9 @@ func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name stri
 	case k != nil:
 		return catalog.QualifiedName(k.Raw), nil
 	}
-	for _, n := range t.SerialColumns { // The statement itself creates these sequences.
+	for _, n := range t.SerialColumns {
+		// The name may refer to a sequence that this statement is about to create for a serial
+		// column.
 		if catalog.BaseName(n.Sequence) == v.Relname && (v.Schemaname == "" || schema.JoinSchema(v.Schemaname, v.Relname) == n.Sequence) {
 			return catalog.QualifiedName(n.Sequence), nil
 		}
@@ -83,8 +87,9 @@ func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name stri
 	return "", sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name)
 }
 
-// bindUniqueIndexes binds the new unique indexes of a table. An index whose values depend on the
-// time or on the session would not keep rows unique.
+// bindUniqueIndexes type-checks the expressions of a table's new unique indexes. It rejects
+// expressions that depend on the time or on session settings, because such an index could not keep
+// rows unique.
 func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
 	for _, index := range newIndexesIn(t, old) {
 		for _, text := range index.Expressions() {
@@ -125,8 +130,8 @@ func (x *dropPlan) checkUnreferenced() error {
 	return nil
 }
 
-// drops reports whether the statement drops an object that expressions can use. A sequence is also
-// dropped with the table that owns it.
+// drops reports whether o is a function or sequence that the statement drops. Dropping a table also
+// drops the sequences that the table owns.
 func (x *dropPlan) drops(o *pb.SQLObject) bool {
 	switch o.Kind {
 	case catalog.KindFunction:

@@ -20,8 +20,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
-// createTemporaryIndex accepts an index that would only affect performance, and remembers its name
-// for DROP INDEX.
+// createTemporaryIndex executes CREATE INDEX on a temporary table. It builds nothing and only
+// records the name for DROP INDEX. A unique index is rejected, because it would have to be
+// enforced.
 func createTemporaryIndex(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, x *pg.IndexStmt) error {
 	if x.Unique {
 		return sqlerr.Unsupported("a unique index on a temporary table").WithHint("Declare a UNIQUE constraint in CREATE TEMPORARY TABLE.")
@@ -158,8 +159,8 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	return nil
 }
 
-// reshape converts a table's rows to new fields. Existing columns are matched by ID, and new ones
-// get their default.
+// reshape converts the rows of a temporary table to a new list of columns. Existing columns are
+// matched by ID, and new columns get their default value.
 func reshape(env *stmt.Env, x *txn.TempTable, fields []schema.Field) ([]txn.TempBlock, error) {
 	next := txn.TempTable{Table: x.Table}
 	read := env.Txn.Temps.Rows(x)

@@ -23,7 +23,7 @@ import (
 type truncatePlan struct {
 	tables       []*schema.Table
 	catalogIndex uint64 // Txn.CatalogIndex at prepare time
-	// restart is RESTART IDENTITY.
+	// restart is true if the statement has RESTART IDENTITY.
 	restart bool
 }
 

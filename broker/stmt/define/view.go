@@ -89,8 +89,9 @@ type viewDefinition struct {
 	reads  *object.Recorder
 }
 
-// viewSource prepares the query that fills a materialized view. It has the privileges of the view's
-// owner, or the session's if view is 0.
+// viewSource prepares the query that fills a materialized view. The query runs with the privileges
+// of the view's owner. view is the view's OID, or 0 for a new view, in which case the session's
+// privileges apply.
 func viewSource(ctx context.Context, env *stmt.Env, parsed *sql.Statement, names plan.Catalog, view uint32) (*stmt.Prepared, error) {
 	q, err := env.Compile(ctx, parsed, plan.Options{Catalog: names, Dialect: fn.Postgres, Guard: env.Authz.ViewGuard(ctx, parsed, view)})
 	if err != nil {

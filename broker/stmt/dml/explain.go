@@ -67,7 +67,8 @@ func nameWith(e *planprint.Explained) {
 	}
 }
 
-// change describes the operator that writes to a table. query is nil for VALUES.
+// change returns the EXPLAIN node that writes to a table, such as "Insert on t". query supplies the
+// rows, and is nil for INSERT … VALUES.
 func (t *writeTree) change(verb string, table *schema.Table, query *stmt.Prepared) (*planprint.Explained, error) {
 	input := &planprint.Explained{Title: "Result"}
 	if query != nil {
@@ -86,7 +87,8 @@ func (t *writeTree) change(verb string, table *schema.Table, query *stmt.Prepare
 	return out, nil
 }
 
-// parts describes the main statement, with its CTEs as additional inputs.
+// parts returns the EXPLAIN tree of a statement with data-modifying CTEs. The CTEs appear as
+// additional inputs of the main statement.
 func (t *writeTree) parts(c *ctePlan) (*planprint.Explained, error) {
 	var out *planprint.Explained
 	var with []*planprint.Explained

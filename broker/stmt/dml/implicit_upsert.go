@@ -15,9 +15,11 @@ import (
 // implicitUpsert is the conflict action of a table in upsert or partial_upsert mode that has no
 // stream. An INSERT without ON CONFLICT merges rows as stream ingestion would.
 type implicitUpsert struct {
-	how     []schema.Strategy // merge strategy by field; "" overwrites
-	keys    []int
-	compare []int // comparison columns; if empty, the last row wins
+	how  []schema.Strategy // merge strategy by field; "" overwrites
+	keys []int
+	// compare lists the comparison columns, which decide which of two rows is newer. If there are
+	// none, the last row wins.
+	compare []int
 
 	// incoming holds the statement's new rows, as recorded by implicitUpsert.latest. groups lists
 	// their row numbers for each key in input order, and groupOf maps a key to its index in groups.
@@ -26,15 +28,17 @@ type implicitUpsert struct {
 	groupOf  map[string]int
 }
 
-// prepareImplicitUpsert returns the conflict action that the table's mode implies, if any. from is
-// insertPlan.from: in a partial upsert, omitted columns keep their values.
+// prepareImplicitUpsert returns the conflict action that the table's upsert or dedup mode implies.
+// from[i] is negative if the INSERT omits column i. In a partial upsert, omitted columns keep their
+// stored values.
 func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, from []int) (conflictHandler, error) {
 	if !t.Config.Overwrites() {
 		return rejectDuplicates{}, nil
 	}
 	clause := &pg.OnConflictClause{Action: pg.OnConflictAction_ONCONFLICT_NOTHING, Infer: &pg.InferClause{Conname: schema.PrimaryKeyName(t.Name), Location: -1}, Location: -1}
 	u := t.Config.Upsert
-	if u == nil { // dedup: the first row of a key stays
+	if u == nil {
+		// In dedup mode the first row with a key wins, as with ON CONFLICT DO NOTHING.
 		return prepareConflict(ctx, env, p, t, to, clause, nil)
 	}
 	clause.Action = pg.OnConflictAction_ONCONFLICT_UPDATE

@@ -1,10 +1,12 @@
 // Package dml plans and executes INSERT, PUT, UPDATE, DELETE and MERGE, with ON CONFLICT,
-// RETURNING, data-modifying CTEs and referential actions.
+// RETURNING, data-modifying CTEs and referential actions. PUT is an insert into a temporal table
+// that overrides existing versions instead of failing. Package session dispatches to this package,
+// and package txn commits the resulting changes.
 //
 // Segments are immutable, so rows change in one of two ways. In an ordinary table, a statement
-// marks the old rows in delete bitmaps and appends their replacements. In a versioned table
-// (temporal, or upsert with a stream), it only appends new versions and tombstones. The strategy
-// interface holds the differences.
+// marks the old rows in delete bitmaps and appends their replacements. In a versioned table (a
+// temporal table, or an upsert table fed by a stream), it only appends new versions and tombstones.
+// The strategy interface hides the differences.
 package dml
 
 import (
@@ -33,16 +35,17 @@ type insertPlan struct {
 	table *schema.Table
 	// from maps each field of the table to a column of the source, or to -1 for the default.
 	from []int
-	// exempt lists the fields that checkDocuments skips: stored values and input that is already checked.
+	// exempt lists the columns whose jsonb values checkDocuments need not validate, because they
+	// are copied from stored rows or were validated during parsing.
 	exempt []int
 	// fixed overrides the defaults of some fields with constants.
 	fixed     map[int]column.Value
-	rules     *constraint.Rules // nil if the table has none
+	rules     *constraint.Rules // defaults and constraints; nil if the table has none
 	values    *valueRows        // the source, for VALUES
 	query     *stmt.Prepared    // the source, for INSERT … SELECT
 	returning *returning        // nil without RETURNING
 	conflict  conflictHandler
-	action    conflictAction // for a versioned table
+	action    conflictAction // used only for append-only (temporal or upsert) tables
 }
 
 // PrepareInsert prepares INSERT or PUT INTO.
@@ -141,7 +144,8 @@ func (ins *insertPlan) identity(i int, override pg.OverridingKind) error {
 		WithDetail("Column %q is an identity column defined as GENERATED ALWAYS.", f.Name).WithHint("Use OVERRIDING SYSTEM VALUE to override.")
 }
 
-// checkCount compares the number of values with that of columns.
+// checkCount rejects an INSERT that has more values than target columns. Fewer values are an error
+// only if the statement lists the columns explicitly (named).
 func checkCount(values, columns int, named bool, loc int) error {
 	switch {
 	case values > columns:
@@ -222,7 +226,9 @@ func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 	} else {
 		env.BeginWithRunner(ctx, r, p.Text(), false)
 	}
-	if ins.table.ID == 0 && env.Txn.Temps.Of(ins.table) == nil { // the temporary table was altered or recreated
+	if ins.table.ID == 0 && env.Txn.Temps.Of(ins.table) == nil {
+		// The target is a temporary table that has been altered or recreated since the statement
+		// was prepared.
 		if err := PrepareInsert(r.Ctx, env, p, p.Parsed.Node.GetInsertStmt()); err != nil {
 			return err
 		}

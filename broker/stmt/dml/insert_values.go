@@ -24,7 +24,7 @@ import (
 // evaluated together, as the single row of one query.
 type valueRows struct {
 	rows  [][]cell
-	exprs *stmt.Prepared // nil if there is none
+	exprs *stmt.Prepared // the query that evaluates the expressions; nil if there are none
 }
 
 // cell is one entry of a VALUES row.
@@ -121,7 +121,8 @@ func defaultParamTypes(types []schema.Type) []schema.Type {
 	return types
 }
 
-// valueBinder reads the expressions of VALUES.
+// valueBinder classifies each entry of a VALUES list as a constant, a parameter, DEFAULT or an
+// expression, and infers the types of parameters.
 type valueBinder struct {
 	ctx    *fn.Context
 	types  []schema.Type // parameter types
@@ -251,7 +252,7 @@ func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field in
 	return nil
 }
 
-// compute returns the values of the expressions.
+// compute evaluates the entries of the VALUES list that are neither constants nor parameters.
 func (v *valueRows) compute(env *stmt.Env, r *stmt.Execution, params []column.Value) ([]column.Value, error) {
 	if v.exprs == nil {
 		return nil, nil

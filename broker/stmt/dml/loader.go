@@ -25,7 +25,8 @@ func NewLoader(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.T
 	return Loader{insertPlan{table: t, rules: rules, conflict: rejectDuplicates{}}}, err
 }
 
-// SetColumns declares the fields of the table that the input has, in the order of the input.
+// SetColumns declares which columns of the table the input supplies. cols holds their schema
+// indexes in input order.
 func (l *Loader) SetColumns(ctx context.Context, env *stmt.Env, p *stmt.Prepared, target *pg.RangeVar, cols []int) (err error) {
 	l.mapColumns(cols)
 	l.ins.nullOmittedColumns()
@@ -54,8 +55,9 @@ func (l *Loader) WithConstants(cols []int, constants map[int]column.Value) Loade
 // Constant returns the value that WithConstants gave to a field.
 func (l *Loader) Constant(field int) column.Value { return l.ins.fixed[field] }
 
-// FillDefaults returns v, the input of a field, with the field's default in place of each NULL. A
-// NULL remains where the boolean vector explicit, which may be nil, is true.
+// FillDefaults returns the input values v of a column, with each NULL replaced by the column's
+// default. The optional Boolean vector explicit marks the NULLs that the input spelled out, which
+// are kept.
 func (l *Loader) FillDefaults(ctx *fn.Context, field int, v, explicit *column.Vector) (*column.Vector, error) {
 	missing := func(i int) bool { return v.IsNull(i) && (explicit == nil || explicit.IsNull(i) || !explicit.Bools[i]) }
 	count := 0
@@ -121,8 +123,8 @@ func (l *Load) TakeSpare() *column.Batch {
 	return spare
 }
 
-// Finish checks the keys, commits the rows or adds them to the transaction, and returns their
-// number. The number is meaningless after an error.
+// Finish checks unique and foreign keys, and then commits the rows or adds them to the open
+// transaction. It returns the row count, which is meaningless after an error.
 func (l *Load) Finish() (n int64, err error) {
 	if _, err := l.conflict.resolve(l.r, l.w, nil); err != nil {
 		return 0, err

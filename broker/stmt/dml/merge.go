@@ -32,7 +32,7 @@ type mergePlan struct {
 type mergeClause struct {
 	old  bool        // the action updates or deletes the target row
 	rows *insertPlan // builds the row to write, or nil
-	op   schema.Op   // operation of that row in a temporal table
+	op   schema.Op   // in a temporal table, whether the written row is a new version or a tombstone
 }
 
 // PrepareMerge prepares MERGE.
@@ -75,7 +75,9 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	}
 	clause := sql.Case(which...)
 	sel := &pg.SelectStmt{WithClause: n.WithClause, TargetList: append(selectPosition(name), syntax.ResTarget(clause))}
-	if t.Model() == schema.ModelTemporal { // rows of a temporal table are never deleted by position
+	if t.Model() == schema.ModelTemporal {
+		// Select placeholders for the segment and row number. A temporal table is append-only, so
+		// its rows are never deleted by position.
 		sel.TargetList[0], sel.TargetList[1] = syntax.ResTarget(sql.Int(0)), syntax.ResTarget(sql.Int(0))
 	}
 	for i, list := range values {
@@ -95,8 +97,9 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	return nil
 }
 
-// ofSource qualifies ambiguous column names in WHEN NOT MATCHED with the source, because there is
-// no target row.
+// ofSource rewrites a WHEN NOT MATCHED clause so that column names which also exist in the target
+// are qualified with the source's alias. Such a clause has no target row, so the names can only
+// mean the source.
 func ofSource(c *pg.MergeWhenClause, source *pg.Node, table *schema.Schema) *pg.MergeWhenClause {
 	name := aliasOf(source)
 	if c.MatchKind != pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET || name == "" {
@@ -113,7 +116,7 @@ func ofSource(c *pg.MergeWhenClause, source *pg.Node, table *schema.Schema) *pg.
 	return out
 }
 
-// aliasOf returns the name of an item of FROM, "" for a join.
+// aliasOf returns the alias or table name of a FROM item, or "" for a join.
 func aliasOf(n *pg.Node) string {
 	switch f := n.Node.(type) {
 	case *pg.Node_RangeVar:
@@ -126,7 +129,8 @@ func aliasOf(n *pg.Node) string {
 	return ""
 }
 
-// present returns a target column that is NULL exactly for unmatched source rows.
+// present returns the name of a target column that is never NULL in a stored row. After the left
+// join, it is NULL exactly for the source rows without a match.
 func (m *mergePlan) present() string {
 	if m.table.Model() == schema.ModelTemporal {
 		return "_valid_from"
@@ -134,8 +138,8 @@ func (m *mergePlan) present() string {
 	return "_row"
 }
 
-// whenOf returns the condition of a WHEN clause. present references the column from
-// mergePlan.present.
+// whenOf returns the full condition of a WHEN clause, including the MATCHED or NOT MATCHED test.
+// present is an expression that is NULL if the source row has no match.
 func whenOf(c *pg.MergeWhenClause, present *pg.Node) (*pg.Node, error) {
 	switch c.MatchKind {
 	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET:
@@ -192,7 +196,9 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 			}
 		}
 	}
-	first := 3 // columns of the query before the values of this clause
+	// Find the index of this clause's first output column. It follows the segment, the row number,
+	// the clause number and the values of the earlier clauses.
+	first := 3
 	for _, before := range m.clauses {
 		for _, from := range before.rows.sources() {
 			if from >= 0 {
@@ -256,7 +262,8 @@ func clausesOf(b *column.Batch) []int {
 	return clause
 }
 
-// collect runs the query, passes the changes to a, and returns the number of affected rows.
+// collect runs the query that joins source and target, passes the resulting changes to the applier
+// a, and returns the number of affected rows.
 func (m *mergePlan) collect(env *stmt.Env, r *stmt.Execution, a applier, params []column.Value) (n int64, err error) {
 	err = env.ForEachBatch(r, m.query, params, func(b *column.Batch) error {
 		clause := clausesOf(b)

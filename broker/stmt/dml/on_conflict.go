@@ -21,7 +21,9 @@ import (
 
 // onConflict is the plan of ON CONFLICT for a table with unique keys.
 type onConflict struct {
-	keys   []schema.Unique     // the arbiters; a conflict on any other key is an error
+	// keys are the arbiters: the unique keys whose conflicts the clause handles. A conflict on any
+	// other key is an error.
+	keys   []schema.Unique
 	index  *schema.UniqueIndex // set if the sole arbiter is an expression or partial index
 	update *updatePlan         // nil for DO NOTHING
 	// excluded are the conflicting new rows of the current execution.
@@ -45,7 +47,8 @@ func (rejectDuplicates) resolve(r *stmt.Execution, k *tableWriter, _ []column.Va
 // excluded is the SQL name of the rows proposed for insertion.
 const excluded = "excluded"
 
-// prepareConflict plans ON CONFLICT for a table with delete bitmaps. implicit may be nil.
+// prepareConflict plans ON CONFLICT for an ordinary table, which is one that is not append-only.
+// implicit is nil unless the action comes from the table's upsert mode.
 func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause, implicit *implicitUpsert) (conflictHandler, error) {
 	keys, index, err := arbiters(t, c)
 	if err != nil || len(keys) == 0 {
@@ -70,7 +73,8 @@ func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *sc
 			where = append(where, sql.Equal(syntax.InternalColumn(target, name), syntax.InternalColumn(excluded, name)))
 		}
 	}
-	if err := rejectSnapshotTarget(p.Parsed, to, "UPDATE"); err != nil { // report this error rather than a missing privilege
+	// Check this before the privileges, so that the more specific error is reported.
+	if err := rejectSnapshotTarget(p.Parsed, to, "UPDATE"); err != nil {
 		return nil, err
 	}
 	out.update = &updatePlan{extra: excludedRows(t, &out.excluded)}
@@ -260,8 +264,9 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 	}
 	frees := c.update.newFreed(env)
 	if frees != nil {
-		// Take a new snapshot. Conflict detection for foreign keys starts at the committed row
-		// counts that newFreed has just recorded, so the query must see all rows up to them.
+		// Take a new snapshot. newFreed has just recorded how many rows each referencing table has
+		// committed. The commit checks only later rows for new references, so the statement's own
+		// search must see all rows up to that count.
 		r.Runner = env.OpenRunner(r, false)
 	}
 	_, err := c.update.collect(r, strategyOf(k.table).newApplier(r, k), k, params, frees)
@@ -274,7 +279,8 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 	return err
 }
 
-// checkVisible fails with 40001 if a conflicting row is missing from the transaction's snapshot.
+// checkVisible returns a serialization failure if DO UPDATE would have to update a row that the
+// transaction's snapshot does not contain.
 func (c *onConflict) checkVisible(env *stmt.Env, r *stmt.Execution, t *schema.Table) error {
 	if !env.Txn.ReadsSnapshot() {
 		return nil

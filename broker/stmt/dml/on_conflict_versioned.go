@@ -22,7 +22,7 @@ import (
 // have the same key and, in a temporal table, overlapping valid time.
 type conflictKey struct {
 	key      []string
-	from, to string // columns of valid time, "" for none
+	from, to string // start and end columns of the valid-time period; "" if absent
 }
 
 func conflictKeyOf(t *schema.Table) conflictKey {
@@ -92,7 +92,9 @@ func (ins *insertPlan) resolveConflictAction(parsed *sql.Statement, n *pg.Insert
 	if c.WhereClause != nil || !ins.allExcluded(parsed, c.TargetList) {
 		ins.action = doUpdate
 	}
-	return nil // a DO UPDATE that copies every column is equivalent to PUT
+	// A DO UPDATE that just copies every column from EXCLUDED needs no conflict action, because
+	// appending the new row has the same effect.
+	return nil
 }
 
 // allExcluded reports whether SET copies every column except the key and the valid time from
@@ -172,7 +174,9 @@ func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *colum
 // overlaps it. For the rest of its period, the new row is written unchanged.
 type versionedConflict struct {
 	action conflictAction
-	update *updatePlan // for doUpdate: the stored versions, updated and clipped to the new row's period
+	// update is set for doUpdate. It computes the updated stored versions, with their periods
+	// clipped to the period of the new row.
+	update *updatePlan
 	// excluded are the conflicting new rows of the current execution.
 	excluded *column.Batch
 }

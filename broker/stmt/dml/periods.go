@@ -19,10 +19,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Temporal tables are append-only. PUT INTO and COPY are blind writes: a row overrides earlier
-// versions in its period. INSERT first checks for overlaps, and UPDATE and DELETE derive new
-// versions from stored ones. These three record the commit at which they read, and conflict with
-// any later commit that writes one of their keys.
+// Temporal tables are append-only. PUT INTO and COPY are blind writes: a row overrides the earlier
+// versions of its key during its valid-time period. The other statements read before they write.
+// INSERT checks for overlaps, and UPDATE and DELETE derive new versions from stored ones. Such a
+// statement records the commit as of which it read, and conflicts with any later commit that writes
+// one of the same keys.
 
 // checkPut rejects PUT INTO for tables that keep no history.
 func checkPut(parsed *sql.Statement, t *schema.Table, n *pg.InsertStmt) error {
@@ -239,7 +240,8 @@ func (t *periodIndex) of(row int) (from, to int64) {
 	return from, t.to.Value(row).I
 }
 
-// overlaps reports whether a row overlaps one that has been added.
+// overlaps reports whether a row with the same key and an overlapping period has already been
+// added.
 func (t *periodIndex) overlaps(row int) bool {
 	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
 	s := t.added[string(t.buf)]
@@ -258,7 +260,8 @@ func (t *periodIndex) add(row int) {
 	s.add(from, to)
 }
 
-// appendCut appends a copy of a row whose valid-time period is replaced with the interval part.
+// appendCut appends a copy of a row to dst, with its valid-time period replaced by [part[0],
+// part[1]).
 func (t *periodIndex) appendCut(table *schema.Table, dst, rows *column.Batch, row int, part [2]int64) {
 	by := conflictKeyOf(table)
 	for c, v := range rows.Cols {

@@ -28,9 +28,11 @@ type freedKey struct {
 // freedKeys collects the referenced key values that one execution removes. The slices of keys and
 // row counts have one element per foreign key.
 type freedKeys struct {
-	of      []freedKey
-	rows    []*column.Batch // old key values
-	written []uint64        // committed row count of the referencing table before the search
+	of   []freedKey
+	rows []*column.Batch // old key values
+	// written is the committed row count of each referencing table before the search for
+	// references. The commit checks the rows that were added after that.
+	written []uint64
 	next    []*column.Batch // new key values, for an UPDATE
 	// deferred are the referential actions that must run after the statement's own change.
 	deferred []func() error
@@ -95,7 +97,8 @@ func (f *freedKeys) add(b *column.Batch) {
 	}
 }
 
-// addNew collects the new keys of the rows from the last call of add.
+// addNew collects the key values after an UPDATE. rows must be the updated versions of the rows
+// that were last passed to add.
 func (f *freedKeys) addNew(t *schema.Table, rows *column.Batch) {
 	if f == nil {
 		return
@@ -193,7 +196,8 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 	return changes, nil
 }
 
-// changes reports whether the UPDATE changes key i of a row.
+// changes reports whether the UPDATE changes the row's values in the columns that foreign key i
+// references.
 func (f *freedKeys) changes(i, row int) bool {
 	return string(rel.AppendRowKey(nil, f.rows[i].Cols, row)) != string(rel.AppendRowKey(nil, f.next[i].Cols, row))
 }
@@ -224,7 +228,8 @@ func (f *freedKeys) stillReferred(r *stmt.Execution, t *schema.Table, ref *freed
 		WithDetail("%s is still referenced from table %q.", constraint.DescribeKey(r.FnCtx, ref.Key.Keys, values.Cols, at), other).On(constraint.ErrorFields(ref.Table, "", ref.Key.Name))
 }
 
-// Referential actions. The empty string rejects the change.
+// Referential actions, as stored in a foreign key's definition. The empty string means that
+// deleting or updating a referenced key is an error.
 const (
 	cascade    = "cascade"
 	setDefault = "set default"

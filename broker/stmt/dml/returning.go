@@ -21,8 +21,8 @@ type returning struct {
 	rows  *column.Batch // input of the current execution
 }
 
-// writtenRows is the relation that a RETURNING clause reads. Subqueries that name the table read
-// the table itself.
+// writtenRows is the internal name of the relation that a RETURNING clause reads. It differs from
+// the table's name, so that a subquery in RETURNING can still read the real table.
 var writtenRows = sql.HiddenName("written")
 
 // prepareReturning plans a RETURNING clause and sets p.Columns.

@@ -19,10 +19,11 @@ import (
 type strategy interface {
 	// checkWritable fails if the session's settings forbid a write that depends on stored rows.
 	checkWritable(tx *txn.Txn, verb string) error
-	// checkUpdate rejects the clauses of an UPDATE or DELETE that the model does not support.
+	// checkUpdate rejects the clauses of an UPDATE or DELETE that this kind of table does not
+	// support.
 	checkUpdate(parsed *sql.Statement, u updateClauses) error
-	// assignments validates a SET list and returns the expressions of the new row by field, with nil
-	// for the stored value.
+	// assignments validates a SET list and returns the new row's expression for each column of the
+	// table. A nil expression keeps the stored value.
 	assignments(parsed *sql.Statement, set []*pg.Node) ([]*pg.Node, error)
 	// tombstone returns the expressions and the operation of the row that is appended to delete a
 	// stored row. values has the same form as the result of assignments. It is nil if the table
@@ -44,13 +45,13 @@ type applier interface {
 	// retire handles the old rows that the query of an UPDATE or DELETE has found, for example by
 	// marking them as deleted. It returns the rows that x must change.
 	retire(x *updatePlan, found *column.Batch) *column.Batch
-	// retireMatched is like retire for a batch from the query of a MERGE. clause is the result of
-	// clausesOf. If a target row is changed twice, either retireMatched or writeMerged returns
-	// errMergedTwice.
+	// retireMatched handles the old rows that a MERGE updates or deletes, as retire does for
+	// UPDATE. clause holds the 1-based number of each row's WHEN clause, or 0. If a target row is
+	// changed twice, either retireMatched or writeMerged returns errMergedTwice.
 	retireMatched(m *mergePlan, found *column.Batch, clause []int) error
 	// writeMerged writes the table rows that a WHEN clause has built.
 	writeMerged(c mergeClause, rows *column.Batch) error
-	// validate enforces the constraints that span rows.
+	// validate enforces the constraints that involve several rows, such as unique keys.
 	validate() error
 	// commit commits the changes, or adds them to the open transaction.
 	commit() error

@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// temporalStrategy appends versions that override the old ones in their valid time.
+// temporalStrategy changes a temporal table by appending versions. A new version overrides the
+// older versions of its key during its valid-time period.
 type temporalStrategy struct{ versionedStrategy }
 
 func (s temporalStrategy) tombstone() ([]*pg.Node, schema.Op, error) {
@@ -37,8 +38,8 @@ func (s temporalStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]
 	return s.assign(parsed, set, make([]*pg.Node, len(s.table.Schema.Fields)), func(int, int) error { return nil })
 }
 
-// clip limits the new versions, which have the given values, to the period of FOR PORTION OF. name
-// is the table's alias.
+// clip rewrites values, the expressions of the new versions, so that their valid time is limited to
+// the FOR PORTION OF period. name is the table's alias.
 func (x *updatePlan) clip(period *sql.TimeClause, name string, values []*pg.Node) {
 	valid := x.table.Temporal()
 	values[x.table.Schema.Index(valid.ValidFrom)] = sql.Greatest(syntax.InternalColumn(name, valid.ValidFrom), period.From.Node)

@@ -11,10 +11,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// An upsert table with a stream is append-only, for the stream and for SQL. A row supersedes the
-// previous row of its key, subject to the comparison columns. UPDATE appends the updated rows and
-// DELETE appends tombstones. In a partial upsert table, they contain only the changed columns, so
-// concurrent stream updates to other columns survive.
+// An upsert table that is fed by a stream is append-only, even for SQL writes. A row supersedes the
+// previous row with the same key, unless its comparison columns (typically a timestamp) show that
+// it is older. UPDATE appends the updated rows and DELETE appends tombstones. In a partial upsert
+// table, the appended rows contain only the changed columns, so concurrent stream updates to other
+// columns survive.
 
 // upsertStrategy appends rows that supersede those with the same primary key.
 type upsertStrategy struct{ versionedStrategy }

@@ -20,8 +20,9 @@ func (versionedStrategy) checkWritable(tx *txn.Txn, verb string) error {
 	return tx.CheckNoTimeTravel(verb)
 }
 
-// assign stores the expressions of a nonempty SET list in values. check rejects a field that the
-// model cannot update; at is the location of its assignment.
+// assign stores the expressions of a nonempty SET list in values, by column index. It calls check
+// for each assigned column, with the assignment's position in the SQL text, so that the caller can
+// reject the column.
 func (s versionedStrategy) assign(parsed *sql.Statement, set, values []*pg.Node, check func(field, at int) error) ([]*pg.Node, error) {
 	cols, err := syntax.ColumnsOf(parsed, s.table, set)
 	if err != nil {
@@ -45,19 +46,24 @@ func (versionedStrategy) newApplier(r *stmt.Execution, k *tableWriter) applier {
 	return &versionApplier{r: r, k: k}
 }
 
-// versionApplier appends versions, which supersede the old rows without any further step.
+// versionApplier is the applier for append-only tables. It never removes old rows, because
+// appending a new version is enough to supersede them.
 type versionApplier struct {
 	r *stmt.Execution
 	k *tableWriter
 
 	// The remaining fields are nil except in MERGE.
-	deletes  *tableWriter  // rows with OpDelete, because a tableWriter has one operation at a time
+
+	// deletes receives the tombstones. They need a separate writer, because all rows that a
+	// tableWriter buffers have the same operation.
+	deletes  *tableWriter
 	matched  *periodIndex  // the versions that were updated or deleted
-	inserted *column.Batch // must not overlap the stored versions of a temporal table
+	inserted *column.Batch // the inserted rows, which validate checks for overlaps with stored versions
 }
 
-// begin makes the commit fail after a concurrent write to the same keys. In an upsert table, only SQL
-// writes count, because the comparison columns resolve conflicts with the stream.
+// begin makes the commit fail if the same keys are written concurrently. In an upsert table, only
+// SQL writes count as conflicts. Against a row from the stream, the row with the greater comparison
+// values simply wins.
 func (a *versionApplier) begin(verb string, _ []string) {
 	k, t := a.k, a.k.table
 	if k.setBase(); k.read == nil {
@@ -78,7 +84,9 @@ func (*versionApplier) retireMatched(*mergePlan, *column.Batch, []int) error    
 func (a *versionApplier) writeMerged(c mergeClause, rows *column.Batch) (err error) {
 	switch {
 	case !c.old:
-		if rows, err = a.k.applyPrivacy(rows); err != nil { // look up the keys in their stored form
+		// Privacy transforms such as hashing are applied first, because the overlap check
+		// compares the keys with stored, already transformed keys.
+		if rows, err = a.k.applyPrivacy(rows); err != nil {
 			return err
 		}
 		a.inserted.Extend(rows)

@@ -23,7 +23,8 @@ type tableWriter struct {
 	temp  *txn.TempTable // working copy of a temporary table, or nil
 	ctx   context.Context
 	table *schema.Table
-	// privacyColumns are the columns with privacyConfigs. They are resolved with the first rows.
+	// privacyColumns are the columns that the table's privacyConfigs transform before storage, for
+	// example by hashing. The list is built when the first rows arrive.
 	privacyColumns []*privacy.Column
 	rows           *column.Batch // the block being filled, or nil
 	// borrowed is true if the memory of rows must not be modified or reused.
@@ -35,14 +36,15 @@ type tableWriter struct {
 	n        int64
 	// retained, if not nil, collects all rows for RETURNING or an overlap check.
 	retained *column.Batch
-	// keys is nil if the table has no unique keys. checkKeys sets keyWrites, which the commit
-	// validates.
+	// keys collects the unique keys of the rows, and is nil if the table has none. keyWrites holds
+	// the key hashes for the commit to validate, and is set by checkKeys.
 	keys      *constraint.KeyChecker
 	keyWrites *pb.KeyWrites
-	// refs is nil if the table has no foreign keys.
+	// refs collects the foreign key values of the rows. It is nil if the table has no foreign keys.
 	refs *constraint.ForeignKeyChecker
-	// deleted are the stored rows that are deleted atomically with the write, or nil. catalogIndex is
-	// their txn.Change.CatalogIndex.
+	// deleted are the stored rows that are deleted atomically with the write, or nil. catalogIndex
+	// is the log index of the catalog that the statement was planned against (see
+	// txn.Change.CatalogIndex).
 	deleted      *txn.RowSet
 	catalogIndex uint64
 	// more are other changes that must commit with the rows.
@@ -84,7 +86,8 @@ func emptyRows(t *schema.Table) *column.Batch {
 	return b
 }
 
-// add copies rows that have the columns of the table.
+// add copies the rows of b into the current block, and sends the block when it is full. b must
+// contain all of the table's columns.
 func (k *tableWriter) add(b *column.Batch) error {
 	b, err := k.applyPrivacy(b)
 	if err != nil {
@@ -111,7 +114,9 @@ func (k *tableWriter) add(b *column.Batch) error {
 			return err
 		}
 	}
-	if k.bufferOnly { // the rows, plus the copies that the conflict action makes
+	if k.bufferOnly {
+		// Reserve twice the size: once for the buffered rows, and once for the copies that ON
+		// CONFLICT makes.
 		return k.keys.Reserve(2 * txn.BatchSize(b))
 	}
 	if k.retained != nil {
@@ -358,7 +363,7 @@ func (k *tableWriter) finishWithDeletes() error {
 	return k.env.Txn.Apply(k.ctx, append([]txn.Change{{Table: k.table.ID, Dead: dead, CatalogIndex: k.catalogIndex}}, k.takeChanges()...)...)
 }
 
-// close releases memory and discards the blocks that were not handed over.
+// close releases memory and discards the staged blocks that were not handed to the transaction.
 func (k *tableWriter) close() {
 	k.keys.Release()
 	if k.refs != nil {

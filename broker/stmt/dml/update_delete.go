@@ -23,9 +23,11 @@ import (
 
 // updateClauses are the parts of an UPDATE or DELETE.
 type updateClauses struct {
-	verb           string
-	target         *pg.RangeVar
-	sel            *pg.SelectStmt // WITH, WHERE and the additional tables; planning completes it
+	verb   string
+	target *pg.RangeVar
+	// sel holds the WITH, WHERE and FROM or USING clauses. Planning adds the target table and the
+	// outputs.
+	sel            *pg.SelectStmt
 	set, returning []*pg.Node
 }
 
@@ -41,25 +43,29 @@ func PrepareUpdate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.U
 	return new(updatePlan).prepare(ctx, env, p, updateClauses{"UPDATE", n.Relation, sel, n.TargetList, n.ReturningClause.GetExprs()})
 }
 
-// updatePlan is a prepared UPDATE or DELETE of a table of any model. It also serves ON CONFLICT DO
-// UPDATE and referential actions. A query finds the rows and computes their replacements. Retiring
-// the old rows and writing the new ones commit atomically.
+// updatePlan is a prepared UPDATE or DELETE of any kind of table. It also serves ON CONFLICT DO
+// UPDATE and referential actions. A query finds the rows and computes their replacements. The old
+// rows are removed and the new ones are written in the same commit.
 type updatePlan struct {
 	verb  string // DELETE or UPDATE
 	table *schema.Table
 	query *stmt.Prepared
-	// rows builds table rows from the query's output: the new rows of an UPDATE, or the tombstones of
-	// a DELETE. It is nil for a DELETE by position, unless RETURNING needs the old rows.
+	// rows builds table rows from the query's output: the new rows of an UPDATE, or the tombstones
+	// of a DELETE. It is nil for a DELETE that only sets bits in delete bitmaps, unless RETURNING
+	// needs the old rows.
 	rows       *insertPlan
 	returnOnly bool      // the rows are only for RETURNING, and are not written
-	op         schema.Op // operation of the rows in a temporal table
-	// resumed restores the old values at the end of FOR PORTION OF in a FORWARD table, whose rows
-	// have no end of their own. Otherwise it is nil.
+	op         schema.Op // in a temporal table, whether the written rows are new versions or tombstones
+	// resumed builds the rows that restore the old values at the end of a FOR PORTION OF period. It
+	// is set only for a FORWARD temporal table, in which a row stays valid until the next version
+	// of its key.
 	resumed *insertPlan
-	// moved builds the old rows if the statement changes the key or valid time of a temporal table.
-	// Otherwise it is nil.
-	moved     *insertPlan
-	mayMove   bool // the statement is a plain UPDATE of a temporal table, so moved is supported
+	// moved builds the tombstones for the old rows if the statement changes the key or valid time
+	// of a temporal table. Otherwise it is nil.
+	moved *insertPlan
+	// mayMove is true if the statement may change the key or valid time, which only a plain UPDATE
+	// of a temporal table can do.
+	mayMove   bool
 	joined    bool // FROM or USING can make the query return a row more than once
 	returning *returning
 	set       []string      // the columns that an UPDATE sets
@@ -115,8 +121,8 @@ func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepare
 	return err
 }
 
-// assign returns the strategy's tombstone for a DELETE, or its assignments for an UPDATE. It sets
-// x.op or x.set accordingly.
+// assign returns the expression for each column of the row to write: the updated row for an UPDATE,
+// or the tombstone for a DELETE. It also sets x.set or x.op, respectively.
 func (x *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*pg.Node, err error) {
 	if x.verb == "DELETE" {
 		values, x.op, err = strategyOf(x.table).tombstone()
@@ -183,9 +189,9 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 	return row.Args[m.Colno-1], nil
 }
 
-// plan adds the outputs to sel and plans it as x.query. values are the result of assign, and given
-// are the known parameter types. With delete bitmaps, the row's position precedes the values, and
-// the keys that foreign keys reference follow them.
+// plan adds the outputs to sel and plans it as x.query. values holds the new row's expressions, and
+// given holds the known parameter types. For a table with delete bitmaps, the outputs are the row's
+// position, then the values, and then the old keys that foreign keys reference.
 func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) (err error) {
 	var position []*pg.Node
 	if !x.table.Model().Versioned() {

@@ -40,7 +40,9 @@ func (x *updatePlan) collectMoved(r *stmt.Execution, k *tableWriter, params []co
 		}
 		rows, err := x.rows.buildRows(r.FnCtx, b)
 		if err == nil {
-			rows, err = k.applyPrivacy(rows) // look up the keys in their stored form
+			// Apply privacy transforms such as hashing now, because checkMoved compares the keys
+			// with stored, already transformed keys.
+			rows, err = k.applyPrivacy(rows)
 		}
 		if err != nil {
 			return err

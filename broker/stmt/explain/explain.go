@@ -76,7 +76,8 @@ func Prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, e *pg.Explain
 		return err
 	}
 	if p.Statement, p.Kind = opt, stmt.KindRead; opt.args != nil {
-		p.ParamTypes = nil // the arguments are in the statement
+		// EXPLAIN EXECUTE includes its arguments, so the client supplies no parameters.
+		p.ParamTypes = nil
 	}
 	p.Columns = []plan.OutCol{stmt.TextColumn("QUERY PLAN")}
 	if opt.format == "json" {
@@ -94,8 +95,8 @@ func enterExplain(env *stmt.Env, o *explainPlan) (done func()) {
 	return func() { env.Authz.Explaining = before }
 }
 
-// planExplained plans the inner statement without the cache, whose key is the
-// text of the whole statement.
+// planExplained plans the statement inside EXPLAIN. It bypasses the plan cache, because the cache
+// key would be the text of the whole EXPLAIN statement.
 func planExplained(ctx context.Context, env *stmt.Env, p *stmt.Prepared, inner *sql.Statement) error {
 	q, err := env.Plan(ctx, inner, p.DeclaredTypes, env.Settings.Parsed().KeepSubqueries)
 	if err != nil {
@@ -176,7 +177,9 @@ func (o *explainPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 
 // addPlanDetails adds costs and routing details to extra, which holds the results of ANALYZE.
 func addPlanDetails(env *stmt.Env, r *stmt.Execution, o *explainPlan, extra planprint.ExplainOptions) planprint.ExplainOptions {
-	if r.Hides || o.mutation != nil && env.Authz.Rights().Key() != "" { // estimates and pruning would reveal hidden rows
+	if r.Hides || o.mutation != nil && env.Authz.Rights().Key() != "" {
+		// Omit row estimates and segment pruning, which would leak information about rows that a
+		// security policy hides.
 		return extra
 	}
 	if !o.noCosts {
@@ -217,7 +220,7 @@ func (o *explainPlan) setResult(r *stmt.Execution, p *stmt.Prepared, tree *planp
 	return nil
 }
 
-// print returns the rows of EXPLAIN: a plan, and lines about the execution as a whole.
+// print formats the output of EXPLAIN: the plan tree, followed by the summary lines in tail.
 func (o *explainPlan) print(tree *planprint.Explained, tail []string) ([]string, error) {
 	if o.format == "text" {
 		return append(tree.Text(), tail...), nil

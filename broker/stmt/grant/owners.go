@@ -18,7 +18,9 @@ func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access
 	rights := env.Authz.Rights()
 	owner, err := roleNamed(env, spec, false)
 	switch {
-	case err != nil && spec.Rolename == "postgres" && rights.Superuser(): // pg_dump output names this role
+	case err != nil && spec.Rolename == "postgres" && rights.Superuser():
+		// pg_dump output usually assigns objects to the role postgres. Ignore that, so that the
+		// dump can be restored without such a role.
 		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, `role "postgres" does not exist, so the owner is unchanged`)
 		return nil
 	case err != nil:

@@ -41,7 +41,7 @@ func findPolicyTable(ctx context.Context, env *stmt.Env, v *pg.RangeVar) (policy
 	return policyTable{o, k.Table}, env.Authz.CheckOwner(o.ID, k.Raw)
 }
 
-// policyNamed returns a policy or mask of a table, nil if it has none of that name.
+// policyNamed returns the table's policy or column mask with the given name, or nil.
 func policyNamed(env *stmt.Env, t policyTable, name string) *access.Policy {
 	for _, p := range env.Authz.Rights().Model().Policies(t.ID) {
 		if strings.EqualFold(p.Name, name) {
@@ -75,7 +75,8 @@ func CreatePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 	return tag, nil
 }
 
-// storedPolicy returns a policy that is to be changed.
+// storedPolicy looks up an existing policy for ALTER POLICY. It returns the table, the policy's
+// catalog object and its definition.
 func storedPolicy(ctx context.Context, env *stmt.Env, table *pg.RangeVar, name string) (policyTable, *pb.SQLObject, *catalog.PolicyDefinition, error) {
 	t, err := findPolicyTable(ctx, env, table)
 	if err != nil {
@@ -146,7 +147,8 @@ func putPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, t policyTa
 	return object.Put(ctx, env, r, next, def, sqlerr.DuplicateObject)
 }
 
-// validateRule plans an expression of a policy, and notes the columns that it reads.
+// validateRule checks an expression of a policy or mask by planning it, and records the columns
+// that it reads in p.Reads.
 func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access.Policy, text string, names plan.Catalog) error {
 	rule, simple, err := rls.ReadRule(text, t)
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// SQLSTATEs of privileges.
+// SQLSTATEs for statements that manage roles and privileges.
 const (
 	warning             = "01000"
 	invalidGrant        = "0LP01"
@@ -76,7 +76,7 @@ func rolesNamed(env *stmt.Env, list []*pg.Node, public bool) (out []string, err 
 	return out, nil
 }
 
-// grantedKinds are the kinds of objects in GRANT.
+// grantedKinds maps the object types that GRANT accepts to their access.Kind.
 var grantedKinds = map[pg.ObjectType]access.Kind{
 	pg.ObjectType_OBJECT_TABLE: access.Table, pg.ObjectType_OBJECT_SEQUENCE: access.Sequence, pg.ObjectType_OBJECT_FUNCTION: access.Function,
 	pg.ObjectType_OBJECT_ROUTINE: access.Function, pg.ObjectType_OBJECT_SCHEMA: access.Schema, pg.ObjectType_OBJECT_DATABASE: access.Database,
@@ -231,7 +231,8 @@ func Privileges(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 }
 
 // grantable reduces list to the privileges that the session may grant, and sets their grantor. As
-// in PostgreSQL, the rest cause only a warning, unless the session has no privilege on the object.
+// in PostgreSQL, a privilege that the session may not grant causes only a warning, unless the
+// session has no privilege at all on the object.
 func grantable(env *stmt.Env, r *stmt.Execution, parsed *pg.GrantStmt, o access.Object, list []access.Grant) ([]access.Grant, error) {
 	rights, all, some := env.Authz.Rights(), true, false
 	for i := range list {
@@ -256,7 +257,7 @@ func grantable(env *stmt.Env, r *stmt.Execution, parsed *pg.GrantStmt, o access.
 	return slices.DeleteFunc(list, func(g access.Grant) bool { return g.Privileges == 0 }), nil
 }
 
-// changeACL grants privileges to the roles of a statement, or revokes them.
+// changeACL grants the privileges in list to each grantee of the statement, or revokes them.
 func changeACL(env *stmt.Env, acl *access.ACL, parsed *pg.GrantStmt, list []access.Grant) error {
 	roles, err := rolesNamed(env, parsed.Grantees, true)
 	if err != nil {
@@ -366,7 +367,9 @@ func ReassignOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stm
 		return tag, err
 	}
 	heir, edits := roles[len(roles)-1], NewACLEdits(env)
-	if !env.Authz.Rights().CanSetRole(heir) { // reassigned views would read with the new owner's privileges
+	if !env.Authz.Rights().CanSetRole(heir) {
+		// Require SET ROLE, because a reassigned view reads its tables with the new owner's
+		// privileges.
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "must be able to SET ROLE %q", heir)
 	}
 	for o, acl := range env.Authz.Rights().Model().ACLs() {

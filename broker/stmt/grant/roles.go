@@ -88,7 +88,8 @@ func mustAdminister(role string) error {
 		WithDetail("Only administrators and roles with the ADMIN option on this role may grant or revoke it.")
 }
 
-// leave ends a membership, or some of its options.
+// leave removes member from role. If options are given, as in REVOKE ADMIN OPTION FOR, it revokes
+// only the options and keeps the membership.
 func (e *roleEdits) leave(member, role string, options []*pg.Node) error {
 	u, err := e.of(member)
 	m := access.MembershipOf(u, role)
@@ -107,7 +108,7 @@ func (e *roleEdits) leave(member, role string, options []*pg.Node) error {
 	return nil
 }
 
-// membershipOptions reads WITH ADMIN OPTION, INHERIT FALSE and the like.
+// membershipOptions applies options such as WITH ADMIN OPTION and INHERIT FALSE to m.
 func membershipOptions(m *pb.Membership, options []*pg.Node) error {
 	for _, n := range options {
 		switch d := n.GetDefElem(); d.Defname {
@@ -247,7 +248,8 @@ func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node,
 	return nil
 }
 
-// members applies IN ROLE, ROLE and ADMIN.
+// members applies the IN ROLE, ROLE or ADMIN clause of CREATE ROLE, or the ADD USER or DROP USER
+// clause of ALTER GROUP.
 func (e *roleEdits) members(u *pb.User, d *pg.DefElem, add bool) error {
 	names, err := rolesNamed(e.env, d.Arg.GetList().GetItems(), false)
 	for i := 0; err == nil && i < len(names); i++ {
@@ -287,7 +289,8 @@ func validUntil(ctx context.Context, env *stmt.Env, text string) (int64, error) 
 	return max(v.I, 1), nil
 }
 
-// attributePrefix marks names in ALTER ROLE … SET that are role attributes instead of settings.
+// attributePrefix marks a name in ALTER ROLE … SET as a custom role attribute, which security
+// policies can read, instead of a session setting.
 const attributePrefix = "attribute."
 
 // setAttribute executes ALTER ROLE … SET attribute.name and RESET attribute.name.

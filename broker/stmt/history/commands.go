@@ -1,6 +1,15 @@
 // Package history executes the statements that manage the history of temporal tables: CREATE and
 // DROP of tags and legal holds, ALTER TABLE … RETAIN and PARTITION BY, EXPIRE, ERASE, ROLLBACK
-// TABLE, VERIFY, RECEIPT and SHOW SNAPSHOT.
+// TABLE, VERIFY, RECEIPT and SHOW SNAPSHOT. Package session dispatches to it.
+//
+// Terms:
+//
+//   - A tag is a name for a commit.
+//   - A legal hold protects rows from EXPIRE, ERASE and DROP.
+//   - The horizon of a table is the point before which its history has been dropped.
+//   - A receipt is a signed record of a query's result as of one commit.
+//   - A bucket is one hash partition of a temporal table, with its own range of row sequence
+//     numbers.
 package history
 
 import (
@@ -22,7 +31,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// command is a prepared statement of this package.
+// command is a prepared history command, such as CREATE TAG, EXPIRE or VERIFY.
 type command struct{ *sql.Command }
 
 var commandHandlers = map[string]func(env *stmt.Env, r *stmt.Execution, c *sql.Command) error{
@@ -42,7 +51,7 @@ var commandHandlers = map[string]func(env *stmt.Env, r *stmt.Execution, c *sql.C
 // commandColumns are the result columns of the commands that return rows.
 var commandColumns = map[string][]plan.OutCol{"VERIFY": verifyColumns, "SHOW SNAPSHOT": snapshotColumns, "EXPIRE": expireColumns, "RECEIPT": receiptColumns}
 
-// Prepare prepares one of the commands that the package comment lists.
+// Prepare prepares a history command, such as CREATE TAG, EXPIRE or VERIFY.
 func Prepare(p *stmt.Prepared, c *sql.Command) {
 	p.Statement, p.Columns = command{c}, commandColumns[c.Name]
 }
@@ -66,8 +75,9 @@ func (v command) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 var requiredPrivileges = map[string]access.Privileges{
 	"ALTER TABLE": access.Operate, "CREATE HOLD": access.Operate, "DROP HOLD": access.Operate, "CREATE TAG": access.Operate, "DROP TAG": access.Operate,
 	"EXPIRE": access.Erase, "ERASE": access.Erase, "ROLLBACK TABLE": access.Operate,
-	// A receipt reveals a commit hash, with which a user could confirm a guess about the contents
-	// of any table. RECEIPT therefore requires the audit privilege.
+	// A receipt (a signed query result) reveals the hash of the latest commit, with which a user
+	// could confirm a guess about the contents of any table. RECEIPT therefore requires the audit
+	// privilege.
 	"RECEIPT": access.Audit,
 }
 

@@ -264,7 +264,8 @@ func bucketEnds(st *clusterview.State, t *schema.Table) clusterstate.BucketEnds 
 func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *clusterstate.Hold) error {
 	var b sql.Builder
 	// events builds a query for the sequence numbers of all stored row versions that satisfy
-	// condition. Column names in condition are resolved as of the point in time given by names.
+	// condition. Columns can be renamed, so the argument names selects the commit whose column
+	// names the condition uses.
 	events := func(condition string, names sql.TimePoint) (sql.Select, error) {
 		x, err := b.Expression(condition)
 		table := b.WithTimes(env.TableRef(t, ""), sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: names}})

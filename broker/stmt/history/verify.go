@@ -5,9 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
-	"slices"
-	pg "github.com/sqlc-dev/oliphant"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -19,6 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
+	pg "github.com/sqlc-dev/oliphant"
+	"math"
+	"slices"
 )
 
 // verifyColumns describe what VERIFY returns: a row for each commit of the table.
@@ -35,7 +35,8 @@ const (
 	partlyChecked   = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
 )
 
-// severities orders the states. A commit gets the most severe state of its buckets.
+// severities lists the outcomes of VERIFY from least to most severe. Each hash bucket of a table is
+// verified separately, and a commit reports the most severe outcome among its buckets.
 var severities = []string{verified, partlyGone, partlyChecked, withoutContents, changedColumns, otherRows, brokenChain}
 
 // commitResult is the outcome of verifying one commit, either within one hash bucket of the table
@@ -157,7 +158,7 @@ type checkedCommit struct {
 	number uint64
 	*pb.TableCommit
 	intact  bool // the record matches the hash chain
-	changed bool // the commit changed the schema, possibly between its blocks
+	changed bool // the commit changed the schema, so its blocks may have different columns
 }
 
 // verification checks one hash bucket of a table. It reads the rows in sequence number order and
@@ -170,7 +171,7 @@ type verification struct {
 	block   int
 	first   uint64
 	rows    *column.Batch // rows of the current block so far
-	wrong   bool          // a block of the current commit does not match
+	wrong   bool          // some block of the current commit does not match its digest
 	removed uint64        // rows of the current commit that were removed
 	results []commitResult
 
@@ -275,7 +276,9 @@ func (v *verification) advanceTo(seq uint64) {
 	}
 }
 
-// compare checks the collected rows against a block's digest, or counts the rows that were removed.
+// compare checks the rows that were read for a block against the block's digest. If some rows are
+// absent, it counts them as removed if a recorded removal can explain that, and otherwise marks the
+// commit as corrupt.
 func (v *verification) compare(b *pb.CommitBlock) {
 	there := uint64(0)
 	if v.rows != nil {

@@ -47,8 +47,9 @@ func ReportNotices(r *stmt.Execution, t *ddl.Table) {
 }
 
 // EditCommand returns the command that applies change to a table, or nil if nothing changes. An
-// unchanged schema is omitted, because a new schema version starts new segments. For a hybrid table,
-// it changes the shared schema and the config of the REALTIME table.
+// unchanged schema is left out of the command, because a new schema version forces servers to start
+// new segments. For a hybrid table, the command changes the shared schema and the config of the
+// REALTIME part.
 func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) (*pb.Command, error) {
 	t, err := ddl.Open(k.Table)
 	if err != nil {

@@ -152,8 +152,8 @@ func FindOrSkip(ctx context.Context, env *stmt.Env, r *stmt.Execution, rel *pg.R
 	return k, err
 }
 
-// ResolveUnusedName resolves the name of a new relation, and fails if it exists. With ifNot (IF NOT
-// EXISTS), it adds a notice and reports taken instead.
+// ResolveUnusedName resolves the name of a new relation, and fails if the relation already exists.
+// With ifNot (IF NOT EXISTS), it instead adds a notice and returns taken = true.
 func ResolveUnusedName(ctx context.Context, env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, ifNot bool) (at Name, taken bool, err error) {
 	if at, err = ResolveNewName(env, v.Schemaname, v.Relname, int(v.Location)); err != nil {
 		return at, false, err

@@ -35,7 +35,7 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 	return out
 }
 
-// actionsOf lists the result's actions in order.
+// actionsOf formats the result of an apply request as a list of "action name" pairs.
 func actionsOf(r rest.ApplyResult) string {
 	var out []string
 	for _, t := range r.Things {

@@ -52,7 +52,8 @@ func (n *testNode) setGrace(t *testing.T, value string) {
 	}
 }
 
-// recoveryPointMetric returns the value of the metric as a time.
+// recoveryPointMetric returns the time up to which the cluster state is archived, according to the
+// archive's metric.
 func (n *testNode) recoveryPointMetric(t *testing.T) time.Time {
 	t.Helper()
 	registry := prometheus.NewRegistry()

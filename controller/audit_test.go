@@ -59,7 +59,7 @@ func testAuditOfCalls(t *testing.T) {
 	root, ann := as("root", "hunter2 of root"), as("ann", "hunter2 of ann")
 	n.call(t, "POST", "/users", `{"username":"root","password":"hunter2 of root","role":"ADMIN"}`)
 	n.call(t, "POST", "/users", `{"username":"ann","password":"hunter2 of ann","role":"USER"}`, root)
-	n.call(t, "DELETE", "/tables/none", "", root) // this kind is not audited
+	n.call(t, "DELETE", "/tables/none", "", root) // this kind of event is not enabled for auditing
 	n.call(t, "DELETE", "/tables/none", "", ann)
 	n.call(t, "GET", httpapi.AuditEntriesPath, "", ann)
 	n.call(t, "GET", "/tables", "", as("ann", "hunter2"))

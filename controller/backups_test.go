@@ -30,7 +30,8 @@ func withFiles(t *testing.T) (*testNode, *pb.Table) {
 	return n, n.State().TableByName("events")
 }
 
-// A manifest that exceeds the gRPC message limit can be restored, and watchers receive the table.
+// A backup whose manifest exceeds the gRPC message limit can be restored, and watchers receive the
+// restored table.
 func TestLargeManifest(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testLargeManifest)

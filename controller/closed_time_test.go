@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// If a commit is timestamped before a time barrier but reaches the leader after the barrier, its
-// timestamp must be advanced past the barrier.
+// A time barrier guarantees readers that no later commit gets a timestamp at or before it. A commit
+// that is timestamped before the barrier but reaches the leader after it must therefore have its
+// timestamp advanced.
 func TestCommitFollowsTimeBarrier(t *testing.T) {
 	testutil.VirtualTime(t, testCommitFollowsTimeBarrier)
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// An interrupted archival is retried under the same key and leaves no orphan.
+// If archiving old commit records to the deep store is interrupted, the retry uses the same object
+// key and leaves no orphaned object.
 func TestOldCommitsInTheDeepStore(t *testing.T) {
 	testutil.VirtualTime(t, testOldCommitsInTheDeepStore)
 }

@@ -58,8 +58,8 @@ type Config struct {
 	// empty, this controller is the only voter. It applies only while DataDir is empty.
 	Peers map[string]string
 	// Others lists the gRPC addresses of the other controllers. A controller with an empty DataDir
-	// contacts them before it bootstraps from Peers, and rejoins if a cluster exists. Without Peers
-	// it waits to be added.
+	// contacts them before it bootstraps a cluster from Peers, and rejoins if a cluster already
+	// exists. If Peers is empty, the controller waits until an operator adds it to the cluster.
 	Others []string
 	// Secret authenticates the cluster's processes to each other.
 	Secret string
@@ -84,12 +84,14 @@ type Config struct {
 	// DeepStore stores loaded segments, backups and archives. If it is nil, loads are rejected. The
 	// caller closes it.
 	DeepStore objstore.Store
-	// Signer signs the head of the hash chain of temporal tables. If it is nil, nothing is signed.
+	// Signer signs the head of the hash chain over the commits of temporal tables, which makes
+	// their history tamper-evident. If it is nil, nothing is signed.
 	Signer attestation.Signer
 	// Keys, if not nil, encrypts the Raft log and its snapshots, and enables per-table encryption
 	// keys.
 	Keys *keyring.Ring
-	// KeyCheck is the interval between checks of table keys; zero means keyring.DefaultCheckEvery.
+	// KeyCheck is the interval between checks that the tables' encryption keys are still usable;
+	// zero means keyring.DefaultCheckEvery.
 	KeyCheck time.Duration
 	// TempFS holds temporary files; nil means the operating system's file system.
 	TempFS vfs.FS
@@ -97,17 +99,17 @@ type Config struct {
 	Meter *metering.Meter
 	// AuditSinks configures connections to audit log receivers.
 	AuditSinks sink.Options
-	// LoadExpiry is how long an open load may be idle; zero means DefaultLoadExpiry. RetiredKeep is
-	// how long replaced segments are retained for snapshots; zero means DefaultRetiredKeep. Cluster
-	// settings override both.
+	// LoadExpiry is how long an uncommitted batch load may be idle; zero means DefaultLoadExpiry.
+	// RetiredKeep is how long replaced segments are retained for queries that read an older
+	// snapshot; zero means DefaultRetiredKeep. Cluster settings override both.
 	LoadExpiry, RetiredKeep time.Duration
 	// TasksPeriod is how often the leader looks for background work; zero means 20 s.
 	TasksPeriod time.Duration
-	// WholeCommits is the minimum number of recent temporal commits that stay unarchived; zero
-	// means DefaultWholeCommits.
+	// WholeCommits is the minimum number of recent commits to temporal tables whose full records
+	// stay in the cluster state instead of being archived; zero means DefaultWholeCommits.
 	WholeCommits int
-	// Now is the clock; nil means time.Now. It is used for decisions that are
-	// proposed, never while they are applied.
+	// Now is the clock; nil means time.Now. It is read when a Raft command is proposed, never when
+	// the command is applied, so that applying stays deterministic.
 	Now func() time.Time
 	// ElectionTimeout overrides the Raft timeouts; zero means 1 s, or 100 ms
 	// for a single voter.
@@ -127,8 +129,8 @@ type Config struct {
 	// RenameColumns renames columns in stored expressions. If it is nil, the columns of a table with
 	// expressions cannot be renamed through the HTTP API.
 	RenameColumns schema.ExpressionRenamer
-	// QueryOffset returns the byte offset of the query that follows leading SET statements. If it is
-	// nil, the query is assumed to start the text.
+	// QueryOffset returns the byte offset of the query that follows leading SET statements. If
+	// QueryOffset is nil, the offset is assumed to be 0.
 	QueryOffset func(sql string) int
 	// WithDefaultLimit adds a LIMIT to a query that has none. If it is nil, materialized views cannot
 	// be refreshed.
@@ -142,7 +144,8 @@ type Config struct {
 	// FindPartitions returns, by column ID, the partitions that a segment's values fall into. If it
 	// is nil, loaded segments get no partition pruning.
 	FindPartitions func(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error)
-	// OpenFile opens a URI from a request. If it is nil, such requests are rejected.
+	// OpenFile opens a file that an API request refers to by URI. If it is nil, such requests are
+	// rejected.
 	OpenFile func(ctx context.Context, uri string) (io.ReadCloser, error)
 	// FindFiles lists the input files that a table's batch ingestion config refers to. If it is
 	// nil, such files are not loaded.
@@ -278,7 +281,7 @@ func instanceID(role, addr string) string {
 	return role + "_" + host + "_" + port
 }
 
-// raftDial returns how Raft opens its connections; nil means plain TCP.
+// raftDial returns the dial function for Raft connections; nil means plain TCP.
 func (c *Config) raftDial() func(addr string, timeout time.Duration) (net.Conn, error) {
 	if c.Dial == nil || c.dial != nil {
 		return c.dial

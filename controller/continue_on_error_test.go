@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// For a table created by an earlier release, continueOnError takes effect from a new schema version
-// on.
+// If an earlier release created a table with continueOnError but did not enforce it, the controller
+// enables the option by adding a new schema version. The old version is unchanged.
 func TestContinueOnErrorIsActivated(t *testing.T) {
 	testutil.VirtualTime(t, testContinueOnErrorIsActivated)
 }

@@ -178,8 +178,9 @@ func (c *Controller) Close() error {
 // Handler serves the admin HTTP API and the UI.
 func (c *Controller) Handler() http.Handler { return c.handler }
 
-// Health returns the state of the controller's components. The controller is ready when the
-// cluster has a leader, has been bootstrapped, and knows this controller's command version.
+// Health returns the state of the controller's components. The controller is ready when the cluster
+// has a leader and has been bootstrapped, the disk is writable, and this controller has registered
+// which version of Raft commands it supports.
 func (c *Controller) Health() (components map[string]string, ready bool) {
 	h := map[string]string{"raft": "ok", "cluster": "ok"}
 	if c.cluster.Node == nil || c.cluster.Node.Leader() == "" {

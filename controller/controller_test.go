@@ -43,7 +43,7 @@ func TestParsePeers(t *testing.T) {
 	}
 }
 
-// TestCompletion takes a segment through each step of the completion protocol.
+// TestCompletion takes a consuming segment through each step of the segment completion protocol.
 func TestCompletion(t *testing.T) { testutil.VirtualTime(t, testCompletion) }
 
 func testCompletion(t *testing.T) {
@@ -95,7 +95,7 @@ func testCompletion(t *testing.T) {
 	}
 }
 
-// TestRestart reopens a data directory.
+// TestRestart checks that the cluster state survives a restart on the same data directory.
 func TestRestart(t *testing.T) { testutil.VirtualTime(t, testRestart) }
 
 func testRestart(t *testing.T) {
@@ -111,7 +111,7 @@ func testRestart(t *testing.T) {
 	}
 	propose(t, n, tab.Id, 1)
 	n.stop()
-	// No password is needed, because the state already has one.
+	// The restart needs no admin password, because the stored cluster state already has one.
 	n = startSingleNode(t, func(c *Config) { c.DataDir, c.Demo = dir, false })
 	eventually(t, "the log is replayed", func() bool { return consuming(n, tab.Id, 1) != nil })
 	if got := consuming(n, tab.Id, 0); got == nil || got.Name != seg.Name || n.State().ClusterID != id {
@@ -156,7 +156,8 @@ func testReassign(t *testing.T) {
 	}
 }
 
-// TestLateServer creates partitions before there is a server to take them.
+// TestLateServer checks that partitions created while there is no server are assigned once a server
+// registers.
 func TestLateServer(t *testing.T) { testutil.VirtualTime(t, testLateServer) }
 
 func testLateServer(t *testing.T) {

@@ -32,7 +32,8 @@ func takesName(tab *pb.Table, name string) *pb.Command {
 		TableId: tab.Id, ExpectedVersion: tab.Version, Name: name, SchemaJson: next.SchemaJson, ConfigJson: next.ConfigJson}}}
 }
 
-// Each DDL command of a transaction sees the earlier ones, and all become visible atomically.
+// Retrying a DDL request with the same idempotency key returns the original result. The same
+// request with a different key is a conflict.
 func TestDefineIsIdempotent(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)

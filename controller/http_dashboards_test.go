@@ -105,7 +105,7 @@ func testDashboards(t *testing.T) {
 	f("bob", "DELETE", "/v1/savedQueries/mine", "", 200, "Deleted")
 }
 
-// TestFrames checks that other sites may embed only the pages of share links.
+// TestFrames checks that other sites may embed shared dashboards in a frame, but no other UI page.
 func TestFrames(t *testing.T) { testutil.VirtualTime(t, testFrames) }
 
 func testFrames(t *testing.T) {

@@ -27,7 +27,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/pinot-controller-api.md")
 
-// pinotOp is a Pinot operation, with {} for path parameters.
+// pinotOp is an endpoint of Pinot's controller API, with {} for path parameters.
 type pinotOp struct{ method, path string }
 
 func pinotOperations(t *testing.T) (out []pinotOp) {
@@ -237,7 +237,7 @@ func testPinotCluster(t *testing.T) {
 	}
 }
 
-// TestSchemaAsForm sends a schema as Pinot's tools do.
+// TestSchemaAsForm uploads a schema as a multipart form, as Pinot's tools do.
 func TestSchemaAsForm(t *testing.T) { testutil.VirtualTime(t, testSchemaAsForm) }
 
 func testSchemaAsForm(t *testing.T) {
@@ -310,7 +310,7 @@ func testSegmentFiles(t *testing.T) {
 	}
 }
 
-// TestReplaceSegments starts, completes and reverts a replacement.
+// TestReplaceSegments starts, completes and reverts a segment replacement through Pinot's API.
 func TestReplaceSegments(t *testing.T) { testutil.VirtualTime(t, testReplaceSegments) }
 
 func testReplaceSegments(t *testing.T) {
@@ -350,7 +350,8 @@ func testReplaceSegments(t *testing.T) {
 	visible("a")
 }
 
-// TestIngestFile checks how requests are translated, using a fake BuildFile.
+// TestIngestFile checks how /ingestFromFile requests are translated into file loads, using a fake
+// BuildFile.
 func TestIngestFile(t *testing.T) { testutil.VirtualTime(t, testIngestFile) }
 
 func testIngestFile(t *testing.T) {

@@ -30,7 +30,7 @@ func formOf(file string) string {
 
 func asForm(r *http.Request) { r.Header.Set("Content-Type", "multipart/form-data; boundary=x") }
 
-// tarGz packs alternating names and contents.
+// tarGz builds a tar.gz archive. The arguments are alternating file names and contents.
 func tarGz(files ...string) string {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
@@ -156,7 +156,7 @@ func testPushAfterCrash(t *testing.T) {
 	}
 }
 
-// TestPushByAddress pushes segments by URI during a replacement.
+// TestPushByAddress pushes segments by URI while a segment replacement is in progress.
 func TestPushByAddress(t *testing.T) { testutil.VirtualTime(t, testPushByAddress) }
 
 func testPushByAddress(t *testing.T) {

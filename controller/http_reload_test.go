@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// reportLayout makes the server report the named segments as ONLINE with an index layout.
+// reportLayout sends a heartbeat in which the fake server reports the named segments as ONLINE.
+// layout identifies the set of indexes that the segments were built with.
 func (l *loader) reportLayout(layout string, names ...string) {
 	l.t.Helper()
 	r := &pb.HeartbeatRequest{InstanceId: loadServer}
@@ -60,7 +61,7 @@ func testReload(t *testing.T) {
 	l.stage(load.ID, "two", 2)
 	before := l.layout()
 	l.reportLayout(before, "one", "two")
-	l.must("POST", "/segments/events/reload", "", 200, `\"numMessagesSent\":\"0\"`) // staged segments are not counted
+	l.must("POST", "/segments/events/reload", "", 200, `\"numMessagesSent\":\"0\"`) // segments of an uncommitted load are not counted
 	l.commit(load.ID, 2, 200, nil)
 	l.must("GET", "/segments/events/needReload", "", 200, `{"needReload":false}`)
 

@@ -16,7 +16,8 @@ func testSegmentsByTime(t *testing.T) {
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))
 	propose(t, n, tab.Id, 0)
-	for i := range 3 { // rows of the seconds 10-19, 20-29, 30-39
+	// Create three segments that cover Unix seconds 10-19, 20-29 and 30-39.
+	for i := range 3 {
 		seg := consuming(n, tab.Id, 0)
 		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: "Server_1", Segment: seg.Name, EndOffset: offset(i + 1), Rows: 1, Records: 1}); err != nil {
 			t.Fatal(err)

@@ -367,7 +367,8 @@ func TestSettingsChangeTogether(t *testing.T) { testutil.VirtualTime(t, testSett
 
 func testSettingsChangeTogether(t *testing.T) {
 	n := startSingleNode(t, nil)
-	eventually(t, "settings that came in one entry", func() bool { // unrelated entries may be interleaved
+	// Retry, because unrelated Raft entries may advance the index during the request.
+	eventually(t, "settings that came in one entry", func() bool {
 		before := n.State().Index
 		body := fmt.Sprintf(`{%q:"%ds",%q:"%d",%q:"on"}`, settings.ReassignGrace, before+1, settings.RebalanceMoves, before, settings.Rebalance)
 		if status, answer := n.call(t, "POST", "/cluster/configs", body); status != 200 {

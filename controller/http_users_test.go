@@ -53,7 +53,7 @@ func testUsers(t *testing.T) {
 	f(ann, "PUT", "/users/root", `{"password":"pw-9"}`, 403, "own password")
 	f(ann, "DELETE", "/users/root", "", 403, "")
 	f(ann, "PUT", "/users/ann", `{"password":"pw-4"}`, 200, "updated")
-	f(ann, "GET", "/tables", "", 401, "") // rejected immediately despite recent use
+	f(ann, "GET", "/tables", "", 401, "") // the old password stops working immediately
 	ann = as("ann", "pw-4")
 	f(ann, "GET", "/tables", "", 200, "")
 

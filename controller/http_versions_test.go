@@ -28,7 +28,7 @@ func columnsOf(t *testing.T, tab *pb.Table, version uint32) string {
 	return strings.Join(out, " ")
 }
 
-// A live table is changed, shown, compared and rolled back.
+// TestLiveChanges alters an existing table, lists and diffs its versions, and rolls it back.
 func TestLiveChanges(t *testing.T) { testutil.VirtualTime(t, testLiveChanges) }
 
 func testLiveChanges(t *testing.T) {

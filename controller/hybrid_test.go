@@ -16,7 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// hybrid adds a REALTIME table to the loader's OFFLINE table.
+// hybrid turns the fixture's OFFLINE table into a hybrid table by adding a REALTIME table of the
+// same name.
 func (l *loader) hybrid() (offline, realtime *pb.Table) {
 	l.t.Helper()
 	if status, body := l.call(l.t, "POST", "/tables", testTable); status != 200 {
@@ -61,7 +62,7 @@ func testHybridOverHTTP(t *testing.T) {
 	f("GET", "/tables/events/timeBoundary", "", 200, `"timeColumn":"ts"`, `"timeValue":""`)
 	f("POST", "/tables/events/timeBoundary", "", 503, "no rows with a time")
 
-	// Schema changes and column renames apply to both tables of the pair.
+	// Schema changes and column renames apply to both the OFFLINE and the REALTIME table.
 	f("PUT", "/schemas/events", strings.Replace(testSchema, `[{"name":"user"`, `[{"name":"city","dataType":"STRING"},{"name":"user"`, 1), 200)
 	f("POST", "/v1/tables/events/columns/user/rename?to=who", "", 200)
 	for _, tab := range l.State().TablesNamed("events") {
@@ -126,8 +127,9 @@ func testApplyHybrid(t *testing.T) {
 	f("none events_REALTIME, delete events_OFFLINE", "prune=true", wide, testTable)
 }
 
-// TestBoundaryFollowsLoads checks that the time boundary tracks batch loads and the server's
-// reports on consuming segments.
+// TestBoundaryFollowsLoads checks the time boundary of a hybrid table, at which queries switch from
+// OFFLINE to REALTIME data. The boundary must track batch loads and the server's reports on
+// consuming segments.
 func TestBoundaryFollowsLoads(t *testing.T) { testutil.VirtualTime(t, testBoundaryFollowsLoads) }
 
 func testBoundaryFollowsLoads(t *testing.T) {
@@ -201,7 +203,8 @@ func testWatermarkIsSetOnce(t *testing.T) {
 	})
 }
 
-// The boundary advances past REALTIME segments before they expire.
+// Before retention deletes REALTIME segments of a hybrid table, the time boundary must advance past
+// them, so that queries read that time range from the OFFLINE table.
 func TestRetentionLeavesNoHole(t *testing.T) { testutil.VirtualTime(t, testRetentionLeavesNoHole) }
 
 func testRetentionLeavesNoHole(t *testing.T) {
@@ -237,7 +240,8 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	}
 }
 
-// Retention waits a limited time for RealtimeToOfflineSegmentsTask.
+// Retention waits a limited time for RealtimeToOfflineSegmentsTask to move expired rows to the
+// OFFLINE table before it deletes them.
 func TestExpiredRowsAreMovedFirst(t *testing.T) {
 	testutil.VirtualTime(t, testExpiredRowsAreMovedFirst)
 }
@@ -279,7 +283,8 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	f(names[:2]...)
 }
 
-// Late rows in every segment do not block RealtimeToOfflineSegmentsTask.
+// RealtimeToOfflineSegmentsTask must make progress even if every segment contains late-arriving
+// rows with old timestamps.
 func TestLateRowsKeepNothingOpen(t *testing.T) { testutil.VirtualTime(t, testLateRowsKeepNothingOpen) }
 
 func testLateRowsKeepNothingOpen(t *testing.T) {
@@ -305,7 +310,8 @@ func testLateRowsKeepNothingOpen(t *testing.T) {
 	}
 }
 
-// A future timestamp in the OFFLINE table does not keep the boundary in the future.
+// An OFFLINE row with a future timestamp must not push the hybrid table's time boundary into the
+// future, which would hide all REALTIME rows.
 func TestWrongTimesHideNoStream(t *testing.T) { testutil.VirtualTime(t, testWrongTimesHideNoStream) }
 
 func testWrongTimesHideNoStream(t *testing.T) {

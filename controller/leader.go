@@ -102,13 +102,16 @@ func (c *Controller) lead(ctx context.Context) {
 	c.runReconcileLoop(ctx)
 }
 
-// takeOver waits for all committed entries to be applied, and bootstraps a new cluster.
+// takeOver prepares a newly elected leader. It waits for all committed Raft entries to be applied,
+// bootstraps the cluster if it is new, and registers this controller.
 func (c *Controller) takeOver(ctx context.Context) error {
 	if err := c.cluster.Node.Barrier(ctx); err != nil {
 		return err
 	}
 	if err := c.cluster.Node.Halted(); err != nil {
-		c.cluster.CaughtUp.Store(len(c.cluster.Node.Voters()) == 1) // a single voter has the newest state
+		// This node has stopped applying the log. Its state counts as current only if it is the
+		// sole voter, because then no other node can be ahead of it.
+		c.cluster.CaughtUp.Store(len(c.cluster.Node.Voters()) == 1)
 		return errors.Join(err, c.cluster.Node.TransferLeadership())
 	}
 	st := c.State()
@@ -170,8 +173,9 @@ func (c *Controller) putAdmin(ctx context.Context) error {
 	return err
 }
 
-// runReconcileLoop repairs placement, steps jobs and collects garbage until ctx is done. It runs them on
-// one goroutine, so their per-term state needs no locks.
+// runReconcileLoop repairs segment placement, advances jobs and collects garbage until ctx is done.
+// All of this work runs on one goroutine, so the state that it keeps during a leadership term needs
+// no locks.
 func (c *Controller) runReconcileLoop(ctx context.Context) {
 	repair := time.NewTicker(min(repairPeriod, c.cfg.Lease/4))
 	defer repair.Stop()
@@ -301,13 +305,14 @@ func (c *Controller) admit(cmd *pb.Command) *pb.ApplyResponse {
 	return nil
 }
 
-// reconcileLoads moves stalled consumers, finishes or aborts open loads, and deletes what loads leave
-// behind.
+// reconcileLoads moves stalled stream consumers to other servers, finishes or aborts uncommitted
+// batch loads, and deletes replaced segments and leftover files.
 func (c *Controller) reconcileLoads(ctx context.Context) error {
 	return errors.Join(c.placement.MoveStuck(ctx), c.subtasks.AbortAbandoned(ctx), c.loads.FinishRereads(ctx), c.loads.AbortIdle(ctx), c.gc.DropRetired(ctx), c.loads.DeleteLeftovers(ctx))
 }
 
-// periodicTasks returns the leader's recurring tasks by Pinot name. Most can run on any controller.
+// periodicTasks returns the leader's recurring tasks, keyed by their names in Pinot, so that the
+// HTTP API can trigger them on demand. Most can be triggered on any controller.
 func (c *Controller) periodicTasks() map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
 		"RetentionManager":          func(ctx context.Context) error { return errors.Join(c.gc.Expire(ctx), c.gc.AdvanceHorizons(ctx)) },

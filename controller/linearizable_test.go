@@ -25,7 +25,7 @@ import (
 // gate blocks connections while it is closed, to simulate a paused or partitioned controller.
 type gate struct {
 	mu     sync.Mutex
-	opened chan struct{} // nil while it is open
+	opened chan struct{} // closed to release blocked connections; nil while the gate is open
 }
 
 func (g *gate) close() {
@@ -54,7 +54,7 @@ func (g *gate) pass() {
 	}
 }
 
-// Accept returns connections that the gate controls.
+// gatedListener accepts connections whose reads and writes block while the gate g is closed.
 type gatedListener struct {
 	net.Listener
 	g *gate
@@ -140,7 +140,8 @@ func (h *history) add(client int, in registerOp, call time.Duration, out string,
 
 var registers = []string{settings.ReassignGrace, settings.LoadExpiry, settings.RetiredKeep}
 
-// client writes and reads registers at any controller until ctx ends.
+// client reads and writes random cluster settings through random controllers until ctx is done, and
+// records each operation in the history.
 func (h *history) client(ctx context.Context, id int, urls func() []string) {
 	rng := rand.New(rand.NewPCG(uint64(id), 7))
 	for n := 1; ctx.Err() == nil; n++ {
@@ -191,7 +192,7 @@ func ask(ctx context.Context, client *http.Client, method, url, body, key string
 // duration.
 func TestLinearizable(t *testing.T) {
 	testutil.SlowUnlessRace(t)
-	t.Parallel() // on the real clock, so that requests overlap
+	t.Parallel() // uses real rather than virtual time, so that requests overlap
 	length := 6 * time.Second
 	if d, err := time.ParseDuration(os.Getenv("ALLUVIUM_LINEARIZABLE")); err == nil {
 		length = d
@@ -216,7 +217,8 @@ func TestLinearizable(t *testing.T) {
 	}()
 	h := &history{start: time.Now(), http: &http.Client{Transport: &http.Transport{DialContext: memnet.DialContext}}}
 	defer h.http.CloseIdleConnections()
-	for _, key := range registers { // every register begins with a value of its own
+	// Give every setting a known initial value.
+	for _, key := range registers {
 		if value, status := ask(t.Context(), h.http, "POST", nodes[0].http.URL+"/cluster/configs", fmt.Sprintf(`{%q:"1ms"}`, key), key); status != http.StatusOK {
 			t.Fatalf("%s: %d %s", key, status, value)
 		}
@@ -243,7 +245,8 @@ func TestLinearizable(t *testing.T) {
 	for fault := 0; ctx.Err() == nil && (time.Now().Before(end) || h.reads() < minReads); fault++ {
 		time.Sleep(700 * time.Millisecond)
 		l := leader(t, nodes)
-		if fault%3 < 2 { // pause for either less or more than an election timeout
+		if fault%3 < 2 {
+			// Pause the leader's Raft traffic, alternating between a short and a long pause.
 			gates[l.id].close()
 			time.Sleep(time.Duration(1+fault%3*4) * 200 * time.Millisecond)
 			gates[l.id].open()

@@ -29,12 +29,13 @@ import (
 const testOfflineTable = `{"tableName":"events","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts","replication":"1"},
  "tableIndexConfig":{"invertedIndexColumns":["user"]}}`
 
-// loader is a controller with a deep store, a scripted server and an OFFLINE table.
+// loader is a test fixture for batch loads: a controller with a deep store, a fake server and an
+// OFFLINE table.
 type loader struct {
 	*testNode
 	t      *testing.T
 	deep   objstore.Store
-	store  *movable // the controller's wrapper of deep
+	store  *movable // wraps deep; this is the store that the controller uses
 	folder string
 	now    atomic.Int64 // fake clock in Unix µs, shared with the controller
 }
@@ -55,7 +56,8 @@ func (m *movable) URI(key string) string {
 	return "s3://old-bucket/prefix/" + key
 }
 
-// TestMovedStoreKeepsLoads moves the deep store right after a load.
+// TestMovedStoreKeepsLoads changes the deep store's URI right after a batch load, and checks that
+// the loaded file is not deleted as an orphan.
 func TestMovedStoreKeepsLoads(t *testing.T) { testutil.VirtualTime(t, testMovedStoreKeepsLoads) }
 
 func testMovedStoreKeepsLoads(t *testing.T) {
@@ -353,7 +355,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
-	// Simulate a crash between the upload and the log entry.
+	// Simulate a crash after a segment file is uploaded but before it is recorded in the Raft log.
 	orphan := loads.KeyPrefix("events", load.ID) + "lost-00000000.seg"
 	if err := l.deep.Put(t.Context(), orphan, strings.NewReader("x"), 1); err != nil {
 		t.Fatal(err)
@@ -402,7 +404,8 @@ func testAbortLoad(t *testing.T) {
 	}
 }
 
-// A file that no server has is deleted by the controllers.
+// When a load is aborted, the controller deletes an uploaded file from the deep store itself if the
+// segment is not assigned to any server.
 func TestAbortWithoutServers(t *testing.T) { testutil.VirtualTime(t, testAbortWithoutServers) }
 
 func testAbortWithoutServers(t *testing.T) {

@@ -28,7 +28,8 @@ func startCandidate(t *testing.T, id string, others ...*testNode) *testNode {
 	return start(t, cfg)
 }
 
-// changeTo requests a membership change and expects success or the given error.
+// changeTo requests a Raft membership change. It expects an error that contains refusal, or success
+// if refusal is empty.
 func changeTo(t *testing.T, n *testNode, add, remove, refusal string) *pb.ControllersResponse {
 	t.Helper()
 	res, err := n.members.Controllers(t.Context(), &pb.ControllersRequest{Add: add, Remove: remove})
@@ -160,7 +161,7 @@ func testEmptyDiskOfVoter(t *testing.T) {
 			cfg.Others = append(cfg.Others, n.grpcL.Addr().String())
 		}
 	}
-	again := start(t, cfg) // at other addresses, as a new machine would be
+	again := start(t, cfg) // restart at new addresses, like a replacement machine
 	ready(t, again)
 	if again.State().TableByName("events") == nil {
 		t.Error("the state was not replicated")
@@ -207,7 +208,7 @@ func testForeignControllersAreRejected(t *testing.T) {
 	cfg := stranger.cfg
 	cfg.ID, cfg.RaftListener, cfg.GRPCListener = "x", nil, nil
 	cfg.Others, cfg.Peers = twin.Others, map[string]string{"x": "127.0.0.1:1", "y": "127.0.0.1:2"}
-	alone := start(t, cfg) // it stays in its own cluster
+	alone := start(t, cfg) // must stay in its own cluster despite the new peers
 	ready(t, alone)
 	if alone.State().ClusterID == nodes[0].State().ClusterID {
 		t.Error("a controller changed its cluster")

@@ -41,7 +41,7 @@ func (c *fakeServers) work() {
 	}
 }
 
-// held returns how many segments a server holds.
+// held returns the number of consuming and sealed segments assigned to a server.
 func (c *fakeServers) held(id string) int {
 	h := c.n.State().Held(0, id)
 	return h.Consuming + h.Sealed
@@ -56,7 +56,7 @@ func (c *fakeServers) until(what string, ok func() bool) {
 	})
 }
 
-// done waits for the job in a response to succeed.
+// done reads a job ID from an HTTP response body and waits for the job to succeed.
 func (c *fakeServers) done(answer string) {
 	c.t.Helper()
 	var res struct{ JobID, ID string }

@@ -38,8 +38,9 @@ type logOfTerm struct {
 
 func (l logOfTerm) Term(uint64) uint64 { return l.term }
 
-// The surviving controller's log is longer than the archive. If the archive has a later Raft term,
-// it must win anyway, because the survivor's extra entries came from a deposed leader.
+// When recovering from quorum loss, the archived state must win if it has a later Raft term, even
+// though the surviving controller's log is longer. The survivor's extra entries came from a deposed
+// leader.
 func TestRecoverQuorumComparesTerms(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		dir, ctx := t.TempDir(), t.Context()

@@ -119,7 +119,8 @@ func testFutureRowsAreReported(t *testing.T) {
 	}
 }
 
-// The leader deletes the object if its server leaves before processing the deletion.
+// The leader deletes a dropped segment's file from the deep store itself if the segment's server
+// leaves the cluster before doing so.
 func TestPurgeAfterItsServerLeft(t *testing.T) { testutil.VirtualTime(t, testPurgeAfterItsServerLeft) }
 
 func testPurgeAfterItsServerLeft(t *testing.T) {
@@ -196,7 +197,7 @@ func testPurge(t *testing.T) {
 	if err != nil || left() != 1 {
 		t.Fatalf("%d left after the first pass, %v", left(), err)
 	}
-	beat(t, n, "Server_a_1") // it has not seen the deletion
+	beat(t, n, "Server_a_1") // the server has not applied the deletion yet
 	if before, err = n.gc.PruneDeleted(ctx, before); err != nil || left() != 1 {
 		t.Fatalf("%d left before the server has seen it, %v", left(), err)
 	}

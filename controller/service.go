@@ -46,7 +46,9 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 		}
 	}
 	if err := proposer.CheckRelease(c.State().Instance(r.GetInstanceId())); err != nil {
-		return err // an upgraded instance retries until its new registration is applied
+		// The instance is registered with an unsupported release. If it has just been upgraded, it
+		// retries until this controller has applied its new registration.
+		return err
 	}
 	c.metrics.watchers.Inc()
 	defer c.metrics.watchers.Dec()
@@ -155,8 +157,9 @@ func (c *Controller) StopPartition(ctx context.Context, r *pb.StopPartitionReque
 func (c *Controller) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	res, err := c.cluster.Propose(ctx, cmd)
 	if err == nil && len(cmd.GetUpdateLocks().GetSession().GetWanted()) > 0 {
-		// The broker waits until its watch reaches this index. Request a notification explicitly,
-		// because an entry without changes does not wake watchers.
+		// A broker that requests locks waits until its state watch reaches this Raft index. Request
+		// a notification explicitly, because a log entry that changes nothing does not wake
+		// watchers.
 		c.cluster.Node.Expect(res.Index)
 	}
 	return res, err

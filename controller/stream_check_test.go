@@ -27,7 +27,8 @@ func (s *fakeStreamChecker) CheckStream(context.Context, *pb.CheckStreamRequest)
 	return s.answer, nil
 }
 
-// TestStreamIsCheckedByAServer covers errors, warnings and success.
+// TestStreamIsCheckedByAServer checks that the controller has a server test a table's stream
+// connection, and passes on the resulting errors and warnings.
 func TestStreamIsCheckedByAServer(t *testing.T) {
 	testutil.VirtualTime(t, testStreamIsCheckedByAServer)
 }

@@ -36,7 +36,7 @@ func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
 		c.Lease, c.TasksPeriod = 24*time.Hour, time.Hour
 	})
-	f.node.jobs.Register(schema.TaskMerge, nil) // only expectAfter runs the task's steps
+	f.node.jobs.Register(schema.TaskMerge, nil) // disable background steps, so that only expectAfter advances the task
 	table := f.node.createTable(t)
 	register(t, f.node, serverInstance(subtaskServer, 1))
 	register(t, f.node, &pb.Instance{Id: subtaskMinion, Role: pb.Role_ROLE_MINION})
@@ -120,7 +120,7 @@ func TestUnloadableOutputIsRetried(t *testing.T) {
 		t.Errorf("the subtask's error is %q, want the server's", got.Error)
 	}
 
-	f.expectAfter(time.Minute, tasks.Waiting) // the backoff
+	f.expectAfter(time.Minute, tasks.Waiting) // wait out the retry backoff
 	f.build()
 	if got := tasks.SubtaskStates(f.node.State(), f.job, f.plan)[0]; got.Status != tasks.Built || got.Attempts != 2 {
 		t.Errorf("the subtask is %+v, want a second attempt", got)
@@ -138,7 +138,8 @@ func TestRejectedCommitIsRetried(t *testing.T) {
 	}
 }
 
-// A minion that crashes on a subtask and restarts within the lease gets the same attempt again.
+// If a minion crashes during a subtask and restarts before its lease expires, it is granted the
+// same attempt again. After MaxGrants grants, the attempt counts as failed.
 func TestRestartingMinionUsesUpItsAttempt(t *testing.T) {
 	f := newSubtaskFixture(t)
 	for i := range tasks.MaxGrants {

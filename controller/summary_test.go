@@ -74,7 +74,7 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 	segments("limit=1&sort=-created", 2, 1)
 	segments("search=events__0", 1, 1)
 	segments("status=durable", 0, 0)
-	segments("faulty=true", 1, 1) // partition 1 has no report
+	segments("faulty=true", 1, 1) // partition 1 is faulty because no server reports on it
 
 	var st clusterapi.ClusterStatus
 	n.get(t, "/v1/status", &st)

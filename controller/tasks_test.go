@@ -40,7 +40,7 @@ func TestSubtaskLeaseExpires(t *testing.T) {
 }
 
 func testSubtaskLeaseExpires(t *testing.T) {
-	var ahead atomic.Int64 // a time.Duration
+	var ahead atomic.Int64 // nanoseconds by which the controller's clock is ahead
 	n := startSingleNode(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		c.Lease, c.TasksPeriod = time.Hour, time.Hour
@@ -75,7 +75,7 @@ func testSubtaskLeaseExpires(t *testing.T) {
 	if other := lease("Minion_b_1"); other != nil {
 		t.Errorf("two minions leased the same subtask: %v", other)
 	}
-	ahead.Add(int64(time.Minute)) // past the lease; a backoff follows
+	ahead.Add(int64(time.Minute)) // expire the subtask's lease, which starts a retry backoff
 	eventually(t, "the piece waits again", func() bool {
 		var states map[string]string
 		n.json(t, "GET", "/tasks/subtask/"+task+"/state", "", &states)
@@ -116,7 +116,7 @@ func testSubtaskLeaseExpires(t *testing.T) {
 	}
 }
 
-// mergeWait exceeds the minimum age for merging.
+// mergeWait is long enough for a new segment to become eligible for merging.
 const mergeWait = 20 * time.Minute
 
 // json sends a request that must succeed and decodes the response, unless out is nil.
@@ -133,7 +133,8 @@ func (n *testNode) json(t *testing.T, method, path, body string, out any) {
 	}
 }
 
-// Referenced files and uploads in progress are not orphans.
+// Deep store files that the cluster state refers to, or that are still being uploaded, must not be
+// treated as orphans.
 func TestOrphans(t *testing.T) { testutil.VirtualTime(t, testOrphans) }
 
 func testOrphans(t *testing.T) {
@@ -165,7 +166,8 @@ func testOrphans(t *testing.T) {
 		t.Errorf("orphans: %s", got)
 	}
 
-	// A backup keeps the files and the ledger of a table that is gone.
+	// A backup protects the segment files of a dropped table, and its stream bookkeeping under
+	// sources/, from orphan deletion.
 	m, err := n.backups.CreateManifest(t.Context(), tab, true, time.Minute)
 	if err != nil {
 		t.Fatal(err)

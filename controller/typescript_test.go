@@ -72,7 +72,8 @@ func (d *uiDocument) typeScript() string {
 	return b.String()
 }
 
-// names lists the parameters of one kind.
+// names returns a TypeScript union of the names of the operation's parameters in one location, such
+// as "path" or "query".
 func (op *uiOperation) names(in string) string {
 	var out []string
 	for _, p := range op.Parameters {
@@ -86,8 +87,8 @@ func (op *uiOperation) names(in string) string {
 	return strings.Join(out, " | ")
 }
 
-// ts returns the TypeScript type of the JSON content. If there is no JSON content, it returns the
-// fallback type in the parameter otherwise.
+// ts returns the TypeScript type of a JSON request or response body, or the given fallback type if
+// there is no JSON body.
 func (c uiContent) ts(otherwise string) string {
 	if doc, ok := c["application/json"]; ok {
 		return tsType(doc.Schema, "  ")
@@ -99,7 +100,7 @@ func tsType(schema map[string]any, indent string) string {
 	if ref, ok := schema["$ref"].(string); ok {
 		return strings.TrimPrefix(ref, "#/components/schemas/")
 	}
-	if all, ok := schema["allOf"].([]any); ok { // nullable
+	if all, ok := schema["allOf"].([]any); ok { // the document uses allOf only to make a reference nullable
 		return tsType(all[0].(map[string]any), indent) + " | null"
 	}
 	if values, ok := schema["enum"].([]any); ok {

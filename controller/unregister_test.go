@@ -78,9 +78,9 @@ func testDroppedComesBack(t *testing.T) {
 	}
 	f("first", false)
 	call("POST", "/v1/instances/s/drain")
-	f("second", false) // a drain outlasts restarts
+	f("second", false) // the server is still draining after a restart
 	call("DELETE", "/instances/s")
-	f("second", false) // a server registers when it stops, too
+	f("second", false) // the dropped process registers once more while it shuts down
 	f("third", true)
 	f("third", false)
 	if in := n.State().Instance("s"); in.Draining || in.Removed {

@@ -55,8 +55,8 @@ func testStorageIsCharged(t *testing.T) {
 	f(31, "0: 100")
 	f(31, "0: 100")
 	f(70, "0: 3000", "1: 1000")
-	f(65, "0: 3000", "1: 1000")            // charged by a leader whose clock is behind
-	f(310, "0: 3000", "1: 1000", "5: 100") // the cluster did not run meanwhile
+	f(65, "0: 3000", "1: 1000")            // a leader whose clock is behind must not charge twice
+	f(310, "0: 3000", "1: 1000", "5: 100") // the time during which the cluster was down is not charged
 }
 
 func TestDrainPreview(t *testing.T) { testutil.VirtualTime(t, testDrainPreview) }

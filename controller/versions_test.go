@@ -36,8 +36,8 @@ func testUnsupportedCommandIsRejected(t *testing.T) {
 	})
 }
 
-// TestReadyClusterAcceptsNewCommands sends a command that the first release did not have as soon as
-// every controller of a new cluster is ready.
+// TestReadyClusterAcceptsNewCommands checks that a new cluster accepts version-gated Raft commands
+// as soon as its controllers report that they are ready.
 func TestReadyClusterAcceptsNewCommands(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		for _, n := range startThreeVoters(t, nil) {

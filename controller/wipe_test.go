@@ -12,7 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// A wipe waits for instances of older releases, and not for those that never ran.
+// A wipe job, which removes leftover copies of purged rows, requires every instance to run a
+// release that supports it. An instance that was created through the API but has never started must
+// not block the job.
 func TestWipeIgnoresUnstartedInstances(t *testing.T) {
 	testutil.VirtualTime(t, testWipeIgnoresUnstartedInstances)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/bench/burst"
 )
 
-// benchKfake serves the Kafka stand-in from its own process, so that its CPU time is not charged
-// to the process under test.
+// benchKfake returns the command that runs an in-memory Kafka broker. The broker gets its own
+// process so that its CPU time is not charged to the process under test.
 func benchKfake() *cobra.Command {
 	return &cobra.Command{
 		Use: "kfake", Short: "Serve an in-memory Kafka stand-in for the other benchmarks", Hidden: true, Args: cobra.NoArgs,

@@ -108,8 +108,9 @@ func list(ctx context.Context, store objstore.Store, cluster string) ([]object, 
 	return out, err
 }
 
-// chain returns the newest snapshot, the consecutive journals that follow it, and the last log
-// index that they cover. It returns nil if there is no snapshot.
+// chain selects the objects needed to restore the latest state: the newest snapshot and the
+// consecutive journals that follow it. It also returns the last log index that they cover. It
+// returns nil if there is no snapshot.
 func chain(objects []object) (out []object, reached uint64) {
 	for i := len(objects) - 1; i >= 0 && out == nil; i-- {
 		if objects[i].snapshot {

@@ -45,7 +45,7 @@ func (h *history) Commands(after, to uint64, f func(uint64, []byte) error) error
 // Term implements Log.
 func (h *history) Term(index uint64) uint64 { return 1 + index/10 }
 
-// time is the recovery point of the current state.
+// time returns a fake timestamp for the current state, derived from its log index.
 func (h *history) time() time.Time { return time.Unix(int64(h.st.Index), 0) }
 
 func (h *history) apply(t *testing.T, cmd *pb.Command) {

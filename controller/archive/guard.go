@@ -41,8 +41,9 @@ type Guard struct {
 	own      func() string
 	log      *slog.Logger
 
-	// lock guards the fields below. It is held across requests to the deep store, so it is a channel:
-	// a waiter can give up, and does not stop the simulation's virtual clock as a mutex would.
+	// lock guards the fields below. It is held across slow requests to the deep store, so it is a
+	// channel rather than a mutex: a waiter can give up when its context is canceled. Waiting on a
+	// mutex would also stall the virtual clock in simulation tests.
 	lock       chan struct{}
 	refreshed  time.Time
 	refreshErr error                  // cached, so that pending deletions do not each repeat a failing read
@@ -139,7 +140,8 @@ func (g *Guard) refresh(ctx context.Context, own string) error {
 	return nil
 }
 
-// needs reports whether the cluster with the state st refers to an object or owns its directory.
+// needs reports whether the cluster with the state st needs a deep store object, because st refers
+// to the object or the object's path contains the cluster's ID.
 func needs(st *state.State, key string) bool {
 	if st.FileShared(key) || slices.Contains(strings.Split(key, "/"), st.ClusterID) {
 		return true

@@ -64,7 +64,8 @@ func NewWriter(store objstore.Store, cluster, clusterSecret string, fs vfs.FS, d
 // Reached returns the last archived log index.
 func (w *Writer) Reached() uint64 { return w.reached }
 
-// Time returns the recovery point of the archived state, or zero if it is unknown.
+// Time returns the recovery point of the archive: all commits acknowledged before that time are
+// archived. It returns zero if the time is unknown.
 func (w *Writer) Time() time.Time { return w.time }
 
 // Open determines the last archived log index, unless it is already known. It returns

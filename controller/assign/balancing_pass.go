@@ -2,12 +2,11 @@ package assign
 
 import "slices"
 
-// balance moves replicas from the fullest server to the emptiest until their counts for this group
-// differ by at most one, where constraints allow. The extra replicas go to the servers with the
-// least total load.
-//
-// It terminates because each move either reduces the sum of squared counts, or leaves it unchanged
-// and reduces the sum of squared loads.
+// balance moves replicas from the fullest server to the emptiest until the servers' replica counts
+// for this group of segments differ by at most one, where constraints allow. If the replicas do not
+// divide evenly, the remainder goes to the servers with the least total load. It terminates because
+// each move either reduces the sum of squared counts, or leaves that sum unchanged and reduces the
+// sum of squared loads.
 func (g *group) balance() {
 	order := slices.DeleteFunc(slices.Clone(g.members), func(s int32) bool { return !g.c.servers[s].alive })
 	if len(order) < 2 {
@@ -52,7 +51,7 @@ const slackDivisor = 20
 type balancingPass struct {
 	*group
 	order []int32   // servers, least loaded first
-	on    [][]int32 // items by server
+	on    [][]int32 // for each server, the indexes in items of its movable replicas
 	slack int64
 }
 

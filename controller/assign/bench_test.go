@@ -35,7 +35,8 @@ func BenchmarkPlan(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Milliseconds())/float64(b.N)/tables, "ms/table")
 }
 
-// largeCluster yields a cluster with two replicas per segment, spread over the first used servers.
+// largeCluster yields the state of a cluster with two replicas per segment. The parameter used is
+// the number of servers that hold replicas; the remaining servers are empty.
 func largeCluster(tables, segments, servers, used int) iter.Seq[*pb.Change] {
 	return func(yield func(*pb.Change) bool) {
 		id := func(i int) string { return fmt.Sprintf("Server_10.0.%d.%d_8098", i/256, i%256) }

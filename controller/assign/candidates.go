@@ -9,14 +9,15 @@ import (
 // candidates is the set of eligible servers, divided into failure domains (pools or replica
 // groups). A domain holds at most maxPerDomain replicas of a segment.
 type candidates struct {
-	domain       []int32 // by server; -1 if ineligible
+	domain       []int32 // failure domain of each server; -1 if the server is ineligible
 	members      []int32 // eligible servers, sorted
 	domains      int
 	maxPerDomain int
 	strict       bool // enforce maxPerDomain even if a replica stays unplaced
 }
 
-// candidatesFor returns the servers that may host one partition of a placement class.
+// candidatesFor returns the servers that may host a partition's segments of the given class, such
+// as consuming segments or a storage tier.
 func (c *Cluster) candidatesFor(class *Class, replication int, partition uint32) *candidates {
 	s := &candidates{domain: make([]int32, len(c.servers))}
 	for i := range s.domain {
@@ -24,7 +25,7 @@ func (c *Cluster) candidatesFor(class *Class, replication int, partition uint32)
 	}
 	parts := class.parts
 	if parts == nil && class.Clustered() {
-		parts, _ = PartitionInstances(c, class, nil) // Rules.Check reports this error
+		parts, _ = PartitionInstances(c, class, nil) // Rules.Check reports a shortage of servers to the user
 	}
 	if parts != nil {
 		s.byGroups(c, parts, partition)

@@ -1,5 +1,17 @@
 // Package assign computes the placement of segment replicas on servers. Placement is a pure
 // function of the cluster state and of server health. Package balance decides when to apply it.
+//
+// The package uses these terms:
+//
+//   - A placement class (Class) is a subset of a table's segments with its own eligible servers,
+//     such as the consuming segments or a storage tier.
+//   - A pool is a failure domain, such as an availability zone. Replicas are spread across pools.
+//   - A replica group is a set of servers that together hold one replica of each segment. As in
+//     Pinot, the assignment of servers to replica groups is called the instance partitions.
+//   - A Unit is a set of segments that must move together.
+//   - A leaving replica is the source of a move. It keeps serving queries until the new replicas
+//     do.
+//   - A lost server has been unresponsive for so long that its segments must be reassigned.
 package assign
 
 import (
@@ -112,13 +124,15 @@ func (c *Cluster) up(id string) bool {
 	return known && c.servers[i].alive
 }
 
-// HasSuspectServers reports whether a server is unresponsive but not yet lost. A plan made now
-// would soon be obsolete.
+// HasSuspectServers reports whether a server is unresponsive but has not yet been declared lost. A
+// placement plan made now would be obsolete as soon as the server either recovers or is declared
+// lost.
 func (c *Cluster) HasSuspectServers() bool {
 	return slices.ContainsFunc(c.servers, func(s server) bool { return !s.alive && !s.gone && !s.draining })
 }
 
-// LostServers returns the servers that are lost, by id.
+// LostServers returns the sorted IDs of the servers that have been unresponsive for so long that
+// their segments must be reassigned.
 func (c *Cluster) LostServers() []string {
 	var out []string
 	for i := range c.servers {
@@ -160,5 +174,6 @@ func (c *Cluster) Signature(silent bool) uint64 {
 	return max(h.Sum64(), 1)
 }
 
-// Pools returns the number of pools that have a usable server with the tag.
+// Pools returns the number of server pools (failure domains) that have a usable server with the
+// tag.
 func (c *Cluster) Pools(tag string) int { return len(c.poolsOf(&Class{Tag: tag})) }

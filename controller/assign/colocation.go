@@ -106,7 +106,8 @@ func (g *group) colocate(r *Rules) bool {
 	return true
 }
 
-// replace assigns an item to other servers.
+// replace discards the planned replicas of a segment and plans replicas on the given servers
+// instead.
 func (g *group) replace(it *item, servers []int32) {
 	for _, s := range it.at {
 		g.count[s]--

@@ -116,7 +116,7 @@ func (c *cluster) survey() *Cluster {
 
 func (c *cluster) plan(s Scope) *Plan { return c.survey().Table(c.rules(), s, 0) }
 
-// assign applies assignments.
+// assign applies segment-to-server assignments to the test's cluster state.
 func (c *cluster) assign(list ...*pb.Assignment) {
 	c.apply(&pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: list}}})
 }

@@ -72,8 +72,8 @@ func (u *Unit) keep(n int) *pb.Assignment {
 	return a
 }
 
-// dispensable reports whether the rows of seg survive without the replica on server id: in the deep
-// store, in the stream, or on another server.
+// dispensable reports whether the replica of seg on server id can be dropped without losing rows,
+// because they also exist in the deep store, in the stream, or on another server.
 func (c *Cluster) dispensable(seg *pb.Segment, id string) bool {
 	if seg.Status != pb.SegmentStatus_SEGMENT_ENDED && seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED {
 		return true
@@ -83,7 +83,8 @@ func (c *Cluster) dispensable(seg *pb.Segment, id string) bool {
 	})
 }
 
-// Waiting returns the servers whose new replica of seg does not serve yet.
+// Waiting returns the servers that are assigned a replica of seg but do not serve queries on it
+// yet.
 func (c *Cluster) Waiting(seg *pb.Segment) (added []string) {
 	for _, id := range seg.Replicas {
 		if !slices.Contains(seg.Leaving, id) && !c.serves(seg, id) {
@@ -93,9 +94,9 @@ func (c *Cluster) Waiting(seg *pb.Segment) (added []string) {
 	return added
 }
 
-// AbortMove returns the assignments that roll a move back: leaving replicas stay, and new replicas
-// that do not serve yet are dropped. It returns nil if there is nothing to drop or only lost
-// servers would remain.
+// AbortMove returns the assignments that roll back a segment move: the old replicas stay, and new
+// replicas that do not serve queries yet are dropped. It returns nil if there is nothing to drop,
+// or if only replicas on lost servers would remain.
 func (u *Unit) AbortMove() []*pb.Assignment {
 	seg := u.lead
 	if len(seg.Leaving) == 0 {
@@ -115,8 +116,8 @@ func (u *Unit) AbortMove() []*pb.Assignment {
 	return u.propagate(a)
 }
 
-// PlaceNew returns the servers for each of a table's new segments. A segment of a colocated
-// partition gets the servers of that partition.
+// PlaceNew returns the servers for each of a table's new segments. If all segments of a partition
+// must be on the same servers (Rules.Together), a new segment gets the partition's current servers.
 func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]string {
 	out := make([][]string, 0, len(segments))
 	groups := map[groupKey]*group{}
@@ -148,13 +149,14 @@ func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]stri
 	return out
 }
 
-// newCountedGroup returns an empty group with the table's current replica counts.
+// newCountedGroup returns a placement group that has no segments yet, but whose per-server counts
+// include the table's existing replicas.
 func (c *Cluster) newCountedGroup(r *Rules, key groupKey) *group {
 	g := &group{candidates: c.candidatesFor(&r.Classes[key.class], r.Replication, key.part), c: c, consuming: key.consuming,
 		want: r.Replication, count: make([]int32, len(c.servers))}
 	for i := range c.servers {
 		held := c.st.Held(r.TableID, c.servers[i].id)
-		// Colocated partitions are placed as a whole. Each has one consuming segment, so counting
+		// With r.Together, whole partitions are placed. Each has one consuming segment, so counting
 		// consuming segments counts partitions.
 		if g.count[i] = int32(held.Sealed); g.consuming || r.Together {
 			g.count[i] = int32(held.Consuming)

@@ -26,7 +26,7 @@ type Move struct {
 	Segment *pb.Segment
 	To      []string
 	Added   []string // servers in To that need a new replica
-	Bytes   int64    // size of one replica of the unit
+	Bytes   int64    // bytes to copy to each added server
 }
 
 // Plan lists the moves that make a table satisfy its placement rules.
@@ -66,23 +66,24 @@ func (p *Plan) Join(o *Plan) {
 	}
 }
 
-// item is the planned placement of a segment or Unit.
+// item is the planned placement of a segment, or of a set of segments that move together (a Unit).
 type item struct {
 	seg       *pb.Segment
-	segs      int // segments in the unit
+	segs      int // number of segments that move together
 	bytes     int64
-	scattered bool // the unit's segments are not all on the same servers
+	scattered bool // the segments belong together but are on different servers
 	at        []int32
 	weight    int64
-	// remoteWeight is the part of a unit's weight that is in a remote tier and needs no disk space.
+	// remoteWeight is the part of weight that needs no disk space, because those segments are read
+	// directly from the deep store.
 	remoteWeight int64
 	remote       bool // needs no local disk space
 	fixed        bool // excluded from balancing
 	// postponed is true if the item cannot move yet only because a segment file is still being
 	// built.
 	postponed bool
-	// lost lists the lost servers that had a replica. They stay assigned until there is a
-	// replacement, because they may return.
+	// lost lists the servers that had a replica and are now presumed dead. They stay assigned until
+	// there is a replacement, because they may come back.
 	lost []string
 }
 
@@ -107,8 +108,9 @@ type group struct {
 	later     int
 }
 
-// Table plans the moves of a table at now (Unix microseconds). Replicas stay in place unless the
-// rules or the balance require a move. Later plans on c treat these moves as done.
+// Table plans the replica moves for a table. now is the current time in Unix microseconds. Replicas
+// stay in place unless the placement rules or load balancing require a move. Later plans on c treat
+// these moves as done.
 func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
 	groups := map[groupKey]*group{}
 	var order []*group
@@ -172,7 +174,9 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, isRemote func(*pb.Segme
 			} else {
 				it.bytes += int64(s.Bytes)
 			}
-			if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING { // Survey gives consuming segments no weight
+			if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+				// Consuming segments are excluded, because Survey also excludes them from a
+				// server's load in bytes.
 				it.weight += weight(s)
 			}
 			building = building || s.Status == pb.SegmentStatus_SEGMENT_ENDED
@@ -219,7 +223,8 @@ func (g *group) stays(it *item, server int32) bool {
 }
 
 // allows reports whether placing a replica on server respects the limit on replicas per failure
-// domain. The replica on the server except is not counted.
+// domain. The parameter except names a server whose replica is being moved away and so does not
+// count, or is -1.
 func (g *group) allows(it *item, server, except int32) bool {
 	d := g.domain[server]
 	if d < 0 {
@@ -278,7 +283,8 @@ func (g *group) canAccept(server int32, it *item) bool {
 func (g *group) complete() {
 	for i := range g.items {
 		it := &g.items[i]
-		// The item cannot move now but still has a replica, so a later plan adds the missing ones.
+		// The segment cannot move now but still has a replica, so leave its missing replicas to a
+		// later plan.
 		if it.fixed && !g.scope.Lost && len(it.at) > 0 {
 			continue
 		}

@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The remote segments of a colocated partition need no disk space on its new server.
+// When a whole partition moves, its segments in a remote tier need no disk space on the new server,
+// because they are read from the deep store.
 func TestRemoteUnitsNeedNoDisk(t *testing.T) {
 	c := newCluster(t, realtime(""), "a", "b")
 	c.sealed(4, []string{"a"})

@@ -68,12 +68,14 @@ type groupBuilder struct {
 
 func (d *groupBuilder) eligible(s *server) bool { return d.c.eligible(d.class, d.pools, s) }
 
-// eligible reports whether s may hold segments of a class that uses the given pools.
+// eligible reports whether server s is in service, has the tag that the placement class requires,
+// and is in one of the given pools.
 func (c *Cluster) eligible(class *Class, pools []string, s *server) bool {
 	return !s.gone && !s.draining && HasTag(s.in, class.Tag) && slices.Contains(pools, s.pool)
 }
 
-// poolsOf returns the pools that a class uses, by name.
+// poolsOf returns the sorted names of the server pools (failure domains) that may host the segments
+// of a placement class.
 func (c *Cluster) poolsOf(class *Class) []string {
 	cfg := &class.Groups
 	var out []string
@@ -161,7 +163,8 @@ func (d *groupBuilder) closeHoles(group int) {
 	d.groups[group] = slices.DeleteFunc(d.groups[group], func(id string) bool { return id == "" })
 }
 
-// fill grows or shrinks every group to size, as far as servers are available.
+// fill grows or shrinks every replica group to the given number of servers, as far as enough
+// servers are available.
 func (d *groupBuilder) fill(size int) {
 	for group := range d.groups {
 		for count(d.groups[group]) < size {
@@ -201,7 +204,8 @@ func (d *groupBuilder) spread() {
 	}
 }
 
-// shift moves one server to a group with at least two fewer servers, and reports whether it could.
+// shift moves one server from a replica group to another group that has at least two fewer servers,
+// and reports whether it found such a move.
 func (d *groupBuilder) shift() bool {
 	for from := range d.groups {
 		for to := range d.groups {
@@ -249,7 +253,7 @@ func (d *groupBuilder) result() *pb.InstancePartitions {
 	return out
 }
 
-// With returns a copy of r that uses the given instance partitions.
+// With returns a copy of r that uses the given assignments of servers to replica groups.
 func (r *Rules) With(parts []*pb.InstancePartitions) *Rules {
 	out := *r
 	out.Classes = slices.Clone(r.Classes)
@@ -266,5 +270,6 @@ func (r *Rules) With(parts []*pb.InstancePartitions) *Rules {
 	return &out
 }
 
-// Parts returns the instance partitions of the class, or nil if it has none.
+// Parts returns the assignment of the class's servers to replica groups and partitions, or nil if
+// there is none.
 func (c *Class) Parts() *pb.InstancePartitions { return c.parts }

@@ -31,14 +31,15 @@ type Rules struct {
 	// Together is true if all segments of a partition must be on the same servers (see Unit). In
 	// that case, only Classes[0] is used.
 	Together bool
-	// Classes holds the class of new segments, then the class of sealed segments if it differs,
-	// then the tiers.
+	// Classes divides the table's segments by the servers that may host them. The class for new
+	// segments comes first, then the class for sealed segments if it differs, then one class per
+	// storage tier that has a server tag.
 	Classes []Class
 
 	def       *schema.Table
-	sealed    int                 // index of the class of sealed segments
-	tiers     []schema.TierConfig // tiers with a server tag
-	firstTier int                 // index of the first tier
+	sealed    int                 // index in Classes for sealed segments
+	tiers     []schema.TierConfig // storage tiers that have their own servers
+	firstTier int                 // index in Classes of the first storage tier
 }
 
 // RulesOf derives the placement rules from a table's config.
@@ -103,13 +104,14 @@ func partsOf(tab *pb.Table, class string) *pb.InstancePartitions {
 // other servers, when they are sealed or grow older.
 func (r *Rules) DependsOnAge() bool { return r.sealed > 0 || len(r.tiers) > 0 }
 
-// Clustered reports whether the class has replica groups.
+// Clustered reports whether the servers of the placement class are organized into replica groups.
 func (c *Class) Clustered() bool { return c.Groups.ReplicaGroups > 0 }
 
-// ClassOf returns the placement class of a segment at a time in Unix microseconds.
+// ClassOf returns the placement class of a segment, which determines the servers that may host it.
+// now is the current time in Unix microseconds.
 func (r *Rules) ClassOf(seg *pb.Segment, now int64) *Class { return &r.Classes[r.classOf(seg, now)] }
 
-// classOf returns the index of a segment's class at a time in µs.
+// classOf is like ClassOf but returns an index into r.Classes.
 func (r *Rules) classOf(seg *pb.Segment, now int64) int {
 	if r.Together || seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 		return 0

@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Unit is a set of segments that move together: a whole partition if the table requires colocation
-// (schema.TableConfig.Together), otherwise a single segment.
+// Unit is a set of segments that move together. For upsert and temporal tables (Rules.Together) it
+// is a whole partition, because a query needs all versions of a key on one server. Otherwise it is
+// a single segment.
 //
 // The lead segment defines the unit's servers, and segments added later inherit them. Callers must
 // reassign the whole unit in one command, so that some server always has all of it.
@@ -21,7 +22,8 @@ type Unit struct {
 	all  []*pb.Segment
 }
 
-// Unit returns the unit of seg. r is nil if the table's rules cannot be parsed.
+// Unit returns the set of segments that must move together with seg. r is nil if the table's
+// placement rules cannot be parsed.
 func (c *Cluster) Unit(r *Rules, seg *pb.Segment) *Unit {
 	u := &Unit{c: c, want: 1, lead: seg, all: []*pb.Segment{seg}}
 	if r != nil {
@@ -39,7 +41,7 @@ func (c *Cluster) Unit(r *Rules, seg *pb.Segment) *Unit {
 // individually.
 func (c *Cluster) units(r *Rules) iter.Seq2[*pb.Segment, []*pb.Segment] {
 	return func(yield func(*pb.Segment, []*pb.Segment) bool) {
-		var part []*pb.Segment // the current colocated partition
+		var part []*pb.Segment // segments of the current partition
 		for seg := range c.st.TableSegments(r.TableID) {
 			if !r.Together {
 				if !yield(seg, nil) {
@@ -83,7 +85,8 @@ func (u *Unit) Key() string {
 // Segments returns the unit's segments. The caller must not modify the slice.
 func (u *Unit) Segments() []*pb.Segment { return u.all }
 
-// has reports whether a server serves the whole unit.
+// has reports whether server id serves queries on every segment of u. In a multi-segment unit,
+// segments of uncommitted loads are ignored.
 func (u *Unit) has(id string) bool {
 	for _, seg := range u.all {
 		if (len(u.all) == 1 || !seg.Staged) && !u.c.serves(seg, id) {
@@ -93,12 +96,14 @@ func (u *Unit) has(id string) bool {
 	return true
 }
 
-// dispensable reports whether the unit's rows survive without the replicas on server id.
+// dispensable reports whether the replicas of u's segments on server id can be dropped without
+// losing rows.
 func (u *Unit) dispensable(id string) bool {
 	return !slices.ContainsFunc(u.all, func(seg *pb.Segment) bool { return !u.c.dispensable(seg, id) })
 }
 
-// propagate applies the lead segment's assignment to every segment of the unit.
+// propagate takes a new server assignment for u's lead segment and extends it to all segments that
+// must move with that segment.
 func (u *Unit) propagate(a *pb.Assignment) []*pb.Assignment {
 	if a == nil {
 		return nil
@@ -116,8 +121,7 @@ func sameServers(seg *pb.Segment, replicas, leaving []string) bool {
 	return slices.Equal(seg.Replicas, replicas) && slices.Equal(seg.Leaving, leaving)
 }
 
-// scattered reports whether any segment of a unit has different servers than the unit's lead
-// segment.
+// scattered reports whether any segment in all is assigned to different servers than lead.
 func scattered(lead *pb.Segment, all []*pb.Segment) bool {
 	return slices.ContainsFunc(all, func(seg *pb.Segment) bool { return !sameServers(seg, lead.Replicas, lead.Leaving) })
 }

@@ -1,5 +1,8 @@
 // Package auditlog moves audit entries from the cluster state to the deep store, expires them, and
 // forwards them to external receivers. Package audit creates the entries.
+//
+// A block is a batch of consecutive, hash-chained entries. A run is a sequence of blocks merged
+// into one deep store object.
 package auditlog
 
 import (
@@ -293,8 +296,9 @@ func (mgr *Manager) loadBlock(ctx context.Context, b *pb.AuditBlock) (*pb.AuditB
 	return b, nil
 }
 
-// ReadLines returns a page of entries, starting at from or at the oldest retained entry, and the
-// number of the first one. It verifies them against the hashes in the state.
+// ReadLines returns a page of audit entries and the sequence number of the first one. The page
+// starts at sequence number from, or at the oldest retained entry if that is later. The entries are
+// verified against the hashes in the cluster state.
 func (mgr *Manager) ReadLines(ctx context.Context, from uint64) (first uint64, lines [][]byte, err error) {
 	size := uint64(0)
 	for b := range mgr.Cluster.State().AuditLog().Blocks(from) {

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/audit/sink"
 )
 
-// The timeout for sending one page, and the backoff after a failure.
+// The timeout for sending one page of audit entries to a receiver, and the backoff after a failure.
 const (
 	sendTimeout = 30 * time.Second
 	sendBackoff = 2 * time.Second
@@ -32,7 +32,8 @@ func (all auditSenders) stop() {
 	}
 }
 
-// Receivers returns the addresses of the configured receivers by name.
+// Receivers returns the addresses of the external systems that the audit log is forwarded to, keyed
+// by name.
 func Receivers(st *state.State) map[string]string {
 	out := map[string]string{}
 	for key, address := range st.Settings() {
@@ -43,7 +44,8 @@ func Receivers(st *state.State) map[string]string {
 	return out
 }
 
-// reconcileSenders starts and stops senders to match the settings.
+// reconcileSenders starts and stops forwarding goroutines, so that there is one for each audit log
+// receiver in the cluster settings.
 func (mgr *Manager) reconcileSenders(ctx context.Context, senders auditSenders) {
 	st := mgr.Cluster.State()
 	wanted := Receivers(st)

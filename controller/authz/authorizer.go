@@ -82,7 +82,7 @@ func (az *Authorizer) Privileges(ctx context.Context) *access.Rights {
 	return az.models.of(az.Cluster.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
 }
 
-// modelCache caches the access model of the most recently used state.
+// modelCache caches the roles and grants decoded from the most recently used cluster state.
 type modelCache struct {
 	mu    sync.Mutex
 	state *state.State
@@ -148,7 +148,7 @@ func (az *Authorizer) Superuser(p *auth.Principal) bool {
 	return access.Superuser(az.Cluster.State().User, p)
 }
 
-// Model returns the access model of st.
+// Model returns the roles and grants in st, decoded for privilege checks.
 func (az *Authorizer) Model(st *state.State) *access.Model { return az.models.of(st) }
 
 // Disabled implements auth.Accounts.

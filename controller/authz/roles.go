@@ -31,8 +31,8 @@ type RoleDoc struct {
 	NoInherit         bool              `json:"noInherit,omitempty"`
 	MemberOf          []string          `json:"memberOf,omitempty"`
 	Attributes        map[string]string `json:"attributes,omitempty"`
-	// Grants lists the grants by owners and administrators. Grants made through a grant option are
-	// managed only with SQL.
+	// Grants lists the privileges that object owners and administrators have granted to the role.
+	// Privileges that other users passed on through WITH GRANT OPTION can be managed only with SQL.
 	Grants []GrantDoc `json:"grants,omitempty"`
 }
 
@@ -147,7 +147,8 @@ func (s RoleState) object(g *GrantDoc) (access.Object, error) {
 	return access.Object{}, apierr.Invalid("cannot grant privileges on %s %q: it does not exist", cmp.Or(g.On, `(field "on" is missing)`), g.Name)
 }
 
-// grants returns the privileges that a role document grants to the role.
+// grants resolves one grant entry of a role document. It returns the object and the grants to role:
+// one per listed column, or a single grant on the whole object.
 func (s RoleState) grants(role string, d *GrantDoc) (access.Object, []access.Grant, error) {
 	o, err := s.object(d)
 	if err != nil {

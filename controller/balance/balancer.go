@@ -51,10 +51,10 @@ type Balancer struct {
 	limits  Limits
 	tables  map[uint32]*tableState
 	movers  map[string]*mover
-	waiting map[string]time.Time // start of each move, by assign.Unit.Key
+	waiting map[string]time.Time // start time of each move in progress, keyed by assign.Unit.Key
 
-	servers uint64    // assign.Cluster.Signature in the last pass
-	changed time.Time // when the signature last changed
+	servers uint64    // hash of the servers' attributes in the last pass, to detect changes
+	changed time.Time // when the set of servers or their attributes last changed
 }
 
 // tableState caches a table's rules and the results of its last checks.
@@ -65,7 +65,7 @@ type tableState struct {
 	// checked is true once the table has been checked for missing replicas. short is true if that
 	// check could not place all of them.
 	checked, short bool
-	health         uint64 // assign.Cluster.Signature at the last check for missing replicas
+	health         uint64 // hash of the servers' status at the last check for missing replicas
 	tried          time.Time
 	// balanced is true if placement has been checked since the servers last changed.
 	balanced bool
@@ -188,7 +188,8 @@ func (k *Balancer) tableStateOf(tab *pb.Table) *tableState {
 	return w
 }
 
-// hashInstancePartitions returns a hash of a table's instance partitions, for change detection.
+// hashInstancePartitions returns a hash of a table's assignment of servers to replica groups, for
+// change detection.
 func hashInstancePartitions(tab *pb.Table) int {
 	if len(tab.InstancePartitions) == 0 {
 		return 0
@@ -203,8 +204,8 @@ func hashInstancePartitions(tab *pb.Table) int {
 	return int(h.Sum32())
 }
 
-// repair adds replicas to under-replicated segments. It starts no further table once it has
-// examined more than budget segments.
+// repair adds replicas to under-replicated segments, table by table. To bound the work per pass, it
+// stops after the table that takes the number of examined segments over budget.
 func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, budget int) (cmds []*pb.Command) {
 	var out []*pb.Assignment
 	health, gone, bare := c.Signature(true), c.LostServers(), map[uint32]bool{}
@@ -226,7 +227,8 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 		if lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
 			urgent = append(urgent, tab)
 		} else if !w.checked || w.health != health {
-			// Segments that were placed while servers were unresponsive can have too few replicas.
+			// Recheck the table, because segments that were placed while servers were unresponsive
+			// can have too few replicas.
 			unseen = append(unseen, tab)
 		}
 	}
@@ -245,7 +247,7 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 		if n < len(urgent) || !w.checked {
 			if cmd := repartition(c, tab, w.rules); cmd != nil {
 				cmds = append(cmds, cmd)
-				continue // plan after the new instance partitions are applied
+				continue // plan in a later pass, once the new replica groups are applied
 			}
 		}
 		p := c.Table(w.rules, assign.Scope{Lost: true}, now.UnixMicro())
@@ -297,7 +299,7 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 		}
 		if cmd := repartition(c, tab, w.rules); cmd != nil {
 			out = append(out, cmd)
-			continue // plan after the new instance partitions are applied
+			continue // plan in a later pass, once the new replica groups are applied
 		}
 		w.balanced, w.aged = true, now
 		if on := w.rules.Rebalance; on == "off" || on == "" && !k.limits.Auto {
@@ -315,8 +317,8 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 	return out
 }
 
-// repartition returns the command that updates a table's instance partitions, or nil if no update
-// is needed or possible.
+// repartition returns the command that updates a table's assignment of servers to replica groups,
+// or nil if no update is needed or possible.
 func repartition(c *assign.Cluster, tab *pb.Table, r *assign.Rules) *pb.Command {
 	parts := r.ChangedPartitions(c)
 	if len(parts) == 0 {

@@ -65,7 +65,8 @@ func newSim(t *testing.T, servers int) *sim {
 	return s
 }
 
-// A lost server gets segments again even if it returns before the rebalance delay has passed.
+// A server whose segments were reassigned during an outage gets segments again when it returns,
+// even if the outage was shorter than the rebalance delay.
 func TestRebalanceAfterQuickReturn(t *testing.T) {
 	s := newSim(t, 2)
 	s.createTable("t", 1, 4)
@@ -82,7 +83,8 @@ func TestRebalanceAfterQuickReturn(t *testing.T) {
 	}
 }
 
-// A flapping server must not make every pass spend its budget on the same table.
+// A repair pass examines a limited number of segments. A flapping server must not make every pass
+// restart at the same table and starve the other tables.
 func TestRecheckReachesEveryTable(t *testing.T) {
 	s := newSim(t, 2)
 	s.createTable("large", 1, 3)
@@ -97,8 +99,8 @@ func TestRecheckReachesEveryTable(t *testing.T) {
 	}
 }
 
-// The segments of a colocated partition are reassigned in a single command, even if the command
-// then exceeds the size limit.
+// All segments of an upsert partition are reassigned in a single command, even if the command then
+// exceeds the size limit.
 func TestCommandsKeepUnitsWhole(t *testing.T) {
 	const unit = 3
 	s := newSim(t, 1)
@@ -155,7 +157,7 @@ func TestConcurrentRebalancesShareTheLoad(t *testing.T) {
 	for tab := range s.st.Tables() {
 		s.decide(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}})
 	}
-	st := s.st // the leader steps all jobs on one snapshot
+	st := s.st // like the leader, advance all jobs from the same state snapshot
 	for job := range st.Jobs() {
 		cmds, _ := s.k.Step(st, s.health(), simLimits, s.now, job)
 		for _, cmd := range cmds {

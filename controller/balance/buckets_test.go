@@ -82,8 +82,8 @@ func TestFewBucketsAreNotColocated(t *testing.T) {
 	}
 }
 
-// During a burst of writes, a bucket often has a segment whose file is still being built when the
-// rebalance is planned.
+// A hash bucket cannot move while one of its segment files is being built, which is common during a
+// burst of writes. The balancer must move the bucket after the build finishes.
 func TestBucketsMoveAfterTheirBuilds(t *testing.T) {
 	s := newSim(t, 0)
 	s.addServers(1)
@@ -91,7 +91,8 @@ func TestBucketsMoveAfterTheirBuilds(t *testing.T) {
 	s.quiesce(100)
 	s.seal(tab)
 	s.addServers(1)
-	for range 2 { // passes during which the server finishes no build
+	// Run balancer passes while the segment files are still being built.
+	for range 2 {
 		s.now = s.now.Add(simLimits.Delay)
 		for _, cmd := range s.k.Reconcile(s.st, s.health(), simLimits, s.now) {
 			s.decide(cmd)

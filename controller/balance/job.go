@@ -21,7 +21,8 @@ const (
 	KindTenant    = "tenant-rebalance"
 )
 
-// Params are the parameters of a job. Zero limits default to the cluster's.
+// Params are the parameters of a rebalance or drain job. A limit of zero means that the
+// cluster-wide limit applies.
 type Params struct {
 	Reason string `json:"reason,omitempty"`
 	// KeepConsuming excludes consuming segments from the move.
@@ -126,7 +127,7 @@ func (k *Balancer) Step(st *state.State, h assign.Health, l Limits, now time.Tim
 // resume rebuilds a mover from the job's stored progress.
 func resume(job *pb.Job) *mover {
 	m := &mover{moving: map[string]activeMove{}, tries: map[string]int{}, done: job.Done}
-	json.Unmarshal(job.Parameters, &m.params) // written by encode
+	json.Unmarshal(job.Parameters, &m.params) // cannot fail: this package encoded the parameters
 	var p Progress
 	if json.Unmarshal(job.Progress, &p) == nil {
 		m.bytes, m.failed = p.Bytes, p.Failed
@@ -157,7 +158,9 @@ func (m *mover) refresh(st *state.State, job *pb.Job) {
 			if m.tries[name] >= maxTries {
 				m.failed = append(m.failed, name)
 			}
-			continue // another job may have changed the assignment: re-plan
+			// The move did not complete, because it timed out or another job reassigned the
+			// segment. The next round plans it again unless it has failed for good.
+			continue
 		}
 		m.done++
 		m.bytes += t.bytes

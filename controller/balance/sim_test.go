@@ -124,7 +124,8 @@ func (s *sim) join() {
 	s.say("%s joins in pool %s", id, in.Pool)
 }
 
-// simConfig returns a table config. Table t1 uses upserts, so its partitions are colocated.
+// simConfig returns a table config. Table t1 uses upserts, so all segments of one of its partitions
+// must stay on the same servers.
 func simConfig(name string, replication int, tenant string) []byte {
 	mode := map[bool]string{true: "FULL", false: "NONE"}[name == "t1"]
 	return fmt.Appendf(nil, `{"tableName":%q,"tableType":"REALTIME","segmentsConfig":{"replication":%d},"tenants":{"server":%q},"upsertConfig":{"mode":%q},
@@ -158,8 +159,8 @@ func (s *sim) create(tab *pb.Table, partitions []*pb.Partition) *pb.Table {
 	return tab
 }
 
-// health returns the leader's view. A new leader waits a full lease before it considers a server
-// lost.
+// health returns the servers' liveness as the leader sees it. A new leader waits a full lease
+// before it considers a server lost.
 func (s *sim) health() assign.Health {
 	silent := func(id string) time.Duration {
 		srv := s.servers[id]
@@ -259,7 +260,7 @@ func (s *sim) drain(id string) {
 	s.say("%s is drained", id)
 }
 
-// seal ends the consuming segments of a table whose servers have all of their rows.
+// seal ends each consuming segment of a table that has a ready replica on a running server.
 func (s *sim) seal(tab *pb.Table) {
 	s.offset++
 	for _, seg := range slices.Collect(s.st.TableSegments(tab.Id)) {
@@ -269,7 +270,9 @@ func (s *sim) seal(tab *pb.Table) {
 		if on := s.holder(seg); on != "" {
 			s.apply(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{
 				InstanceId: on, Segment: seg.Name, EndOffset: fmt.Appendf(nil, "%09d", s.offset), Rows: 1, Records: 1}}}})
-			for in, srv := range s.servers { // consumers continue with the next segment
+			// A server that had caught up on the ended segment is immediately ready to serve its
+			// successor.
+			for in, srv := range s.servers {
 				if next := s.following(seg); next != nil && s.ready(in, seg) {
 					srv.copies[next.Name] = s.now
 				}
@@ -402,7 +405,8 @@ func (s *sim) decide(cmd *pb.Command) {
 	}
 }
 
-// checkWhole fails if a colocated partition lost its last complete replica.
+// checkWhole fails the test if some live server served all segments of a partition in the state
+// before, and none does now.
 func (s *sim) checkWhole(before *state.State, tab *pb.Table) {
 	whole := func(st *state.State, partition uint32) bool {
 		var on []string
@@ -434,7 +438,8 @@ func (s *sim) checkTogether(tab *pb.Table) {
 	}
 }
 
-// checkKept fails if the last replica of a segment was dropped before its upload.
+// checkKept fails the test if the last replica of a segment was dropped before the segment was
+// uploaded to the deep store.
 func (s *sim) checkKept(old, now *pb.Segment) {
 	if now.Status != pb.SegmentStatus_SEGMENT_COMMITTED {
 		return
@@ -487,7 +492,8 @@ func (s *sim) converge() {
 		}
 	}
 	s.quiesce(400)
-	for tab := range s.st.Tables() { // cancelled jobs do not restart automatically
+	// Start a rebalance for every table, because canceled jobs do not restart automatically.
+	for tab := range s.st.Tables() {
 		s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}})
 	}
 	s.quiesce(400)

@@ -32,7 +32,8 @@ func TestTimeRangeValues(t *testing.T) {
 	}
 }
 
-// A dashboard without a time range may have been stored with a filter named "from".
+// The names "from", "to" and "interval" are reserved only in dashboards with a time range, so that
+// existing dashboards with a filter named "from" stay valid.
 func TestTimeParametersAreReservedOnlyWithTimeRange(t *testing.T) {
 	const body = `"filters":[{"name":"from","value":"x"}],"panels":[{"sql":"SELECT {from}"}]}`
 	d, err := Parse([]byte(`{` + body))

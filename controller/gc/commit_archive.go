@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -14,12 +12,15 @@ import (
 	"github.com/alluviumdb/alluvium/controller/jobs"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"io"
+	"net/http"
 )
 
 // commitsPerRun is the number of consecutive commit records that are archived together as one run.
 const commitsPerRun = 4096
 
-// RunCommitArchiver archives old temporal commits until ctx is done. It runs on the leader.
+// RunCommitArchiver periodically archives the old commit records of temporal tables until ctx is
+// done. It runs on the leader.
 func (c *Collector) RunCommitArchiver(ctx context.Context) {
 	for c.Cluster.Sleep(ctx, min(jobs.Period, c.Lease/4)) {
 		if err := c.ArchiveCommits(ctx, c.WholeCommits); err != nil && ctx.Err() == nil {
@@ -48,7 +49,7 @@ func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 			if err := deep.Put(ctx, run.Object, bytes.NewReader(records), int64(len(records))); err != nil {
 				return fmt.Errorf("%s: %w", run.Object, err)
 			}
-			if err := ctx.Err(); err != nil { // leadership was lost
+			if err := ctx.Err(); err != nil { // leadership was lost during the upload
 				return err
 			}
 		}

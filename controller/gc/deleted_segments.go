@@ -41,9 +41,10 @@ func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*sta
 	return st, nil
 }
 
-// acknowledgedDeletions returns the segments that were already deleted in the earlier state before,
-// and whose surviving servers have all applied that state. Segments that have lost a server are
-// returned in left instead of names, because their deep store objects may not have been deleted.
+// acknowledgedDeletions returns the deleted segments whose deletion all of their remaining servers
+// have processed. It considers only segments that were already deleted in before, an earlier state.
+// A segment that has no server or has lost one is returned in left instead of names, because its
+// deep store object may still have to be deleted.
 func acknowledgedDeletions(before, now *state.State, observed map[string]members.Observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
 	stillThere := map[string]bool{}
 	for seg := range now.Deleted() {
@@ -95,10 +96,11 @@ func (c *Collector) snapshotRetention(st *state.State, tab *pb.Table) time.Durat
 // purgedRetention is how long files with purged rows are retained for running queries.
 const purgedRetention = time.Minute
 
-// DropRetired deletes replaced, truncated and deleted segments after their snapshot retention.
+// DropRetired permanently deletes the segments that were replaced, truncated or deleted longer ago
+// than the table's snapshot retention period.
 func (c *Collector) DropRetired(ctx context.Context) error {
 	st := c.Cluster.State()
-	oldest := map[uint32]int64{} // by table
+	oldest := map[uint32]int64{} // by table ID: retention cutoff in Unix microseconds
 	byTable := map[uint32][]string{}
 	for seg := range st.RetiredSegments() {
 		if _, known := oldest[seg.TableId]; !known {

@@ -16,8 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// horizonStep is the minimum interval between automatic advances of a table's retention horizon,
-// each of which adds a commit. Tables with a short retention period use a shorter interval.
+// horizonStep is the minimum interval between automatic advances of a temporal table's retention
+// horizon, the point before which history is discarded. Advances are throttled because each adds a
+// commit. Tables with a short retention period use a shorter interval.
 const horizonStep = 24 * time.Hour
 
 // AdvanceHorizons expires old history of temporal tables by advancing their retention horizons
@@ -42,7 +43,8 @@ func (c *Collector) AdvanceHorizons(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// dueHorizon returns a table's next retention horizon, or nil if it is not yet time to advance it.
+// dueHorizon returns a temporal table's next retention horizon, the point before which history is
+// discarded. It returns nil if it is not yet time to advance the horizon.
 func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, error) {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
@@ -64,8 +66,8 @@ func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, err
 	return to, nil
 }
 
-// keepsPins reports whether the retention horizon next preserves everything that old preserves for
-// tags and legal holds.
+// keepsPins reports whether next has all the pins of old. A pin exempts part of a table's history
+// from expiry, because a tag or a legal hold refers to it.
 func keepsPins(old, next *pb.Horizon) bool {
 	for _, p := range old.GetPins() {
 		if !slices.ContainsFunc(next.Pins, func(n *pb.Pin) bool { return proto.Equal(n, p) }) {
@@ -86,8 +88,8 @@ func shortestRetention(t *schema.Temporal) time.Duration {
 	return least
 }
 
-// SealExpiredHistory seals consuming segments that contain expired history, because tasks read only
-// sealed segments.
+// SealExpiredHistory seals the consuming segments of temporal tables that contain expired row
+// versions, because the task that removes those versions reads only sealed segments.
 func (c *Collector) SealExpiredHistory(ctx context.Context, st *state.State) error {
 	var errs []error
 	for tab := range st.Tables() {

@@ -12,8 +12,9 @@ import (
 // segmentKey matches the key of a segment file, capturing the load ID, if any, and the segment name.
 var segmentKey = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]+)-[0-9a-f]{8}\.seg$`)
 
-// Orphans returns the keys of unreferenced segment files, manifests and ledgers. It never returns
-// keys of other forms, uploads in progress, or files that servers will delete.
+// Orphans returns the deep store keys, out of the given ones, that the cluster state no longer
+// refers to. It recognizes segment files, backup manifests and the bookkeeping files of stream
+// sources. It never returns other keys, uploads in progress, or files that servers will delete.
 func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
 	if len(keys) == 0 || c.DeepStore == nil {
 		return nil

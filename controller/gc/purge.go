@@ -29,7 +29,9 @@ type PurgeParameters struct {
 	// BucketEnds holds the end sequence number of each bucket of a temporal table at the time of
 	// ERASE. Rows written later are not erased.
 	clusterstate.BucketEnds
-	// Erasure also discards the stored contents of rejected records, which no predicate can match.
+	// Erasure makes the purge also discard the stored contents of records that ingestion rejected.
+	// They may hold personal data, but the predicate cannot match them because they never became
+	// rows.
 	Erasure bool `json:"erasure,omitempty"`
 }
 
@@ -42,8 +44,9 @@ type purgeProgress struct {
 	HeldBy []string `json:"heldBy,omitempty"`
 }
 
-// CheckUpsertPurge rejects purging an upsert or dedup table if purged values could survive or
-// reappear.
+// CheckUpsertPurge rejects purging an upsert table while ingestion could copy purged values from
+// old rows into new ones, as partial upserts do. The purge is allowed if the table is paused, or if
+// keptOut is true and the table filters out the erased values during ingestion.
 func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, keptOut bool) error {
 	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
 	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
@@ -137,7 +140,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		for i := range units {
 			var found struct {
 				Rows   uint64 `json:"rowsPurged"`
-				Erased uint64 `json:"rows"` // set if the result is a clusterstate.Removed
+				Erased uint64 `json:"rows"` // the row count as reported by ERASE subtasks (clusterstate.Removed)
 			}
 			if json.Unmarshal(units[i].Result, &found) == nil {
 				p.Rows += found.Rows + found.Erased
@@ -166,7 +169,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		if err != nil {
 			return nil, err
 		}
-		part.Parent, part.Locks = job.Number, []string{fmt.Sprintf("part/%d", job.Number)} // the parent holds the table lock
+		part.Parent, part.Locks = job.Number, []string{fmt.Sprintf("part/%d", job.Number)} // the parent purge job already holds the table lock
 		if _, err := c.Jobs.Begin(ctx, part); err != nil {
 			return nil, err
 		}

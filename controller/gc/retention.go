@@ -1,6 +1,17 @@
-// Package gc removes data: segments past their retention, retired segments, expired temporal
-// history, purged rows and their remnants in shared files. It also identifies orphaned objects and
-// moves old commits out of the state.
+// Package gc removes data from the cluster: segments past their retention period, retired segments,
+// expired history of temporal tables, and purged rows. It also identifies orphaned deep store
+// objects and moves old commit records out of the cluster state. The controller runs it on the
+// leader, except that every controller wipes its own Raft log.
+//
+// The package uses these terms:
+//
+//   - A retired segment has been replaced or deleted, but is retained for queries on older
+//     snapshots.
+//   - The retention horizon of a temporal table is the point before which its history is discarded.
+//   - A purge rewrites a table's segments without the rows that match a predicate, and deletes the
+//     old files.
+//   - A wipe removes leftover copies of purged rows from files that tables share, such as the Raft
+//     log.
 package gc
 
 import (
@@ -112,9 +123,10 @@ func (d *unexpirable) health() string {
 // that cannot expire.
 func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string) (names, kept []string) {
 	oldest := now.Add(-def.Config.Retention).UnixMicro()
-	// Upsert and dedup partitions expire in order. Otherwise superseded rows could reappear.
+	// If rows can supersede each other, as in upsert tables, a partition's segments must expire
+	// oldest first. Otherwise superseded rows could reappear.
 	together, stays := def.Model().Versioned(), map[uint32]bool{}
-	blocked := map[uint32]bool{} // partitions held back by a segment that is already listed in kept
+	blocked := map[uint32]bool{} // partitions in which an older segment was reported as unable to expire
 	for seg := range st.TableSegments(def.ID) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue

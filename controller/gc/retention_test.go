@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Timestamps in the wrong unit keep a segment from expiring, but a backfill of old rows expires.
+// Retention must not delete a segment that only looks old because its timestamps were read in the
+// wrong unit, unless a setting allows it. Backfilled rows that really are old do expire.
 func TestDoubtfulTimes(t *testing.T) {
 	now := time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC)
 	year := 365 * 24 * time.Hour

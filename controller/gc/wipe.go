@@ -19,19 +19,22 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 )
 
-// After a purge, row bytes can remain in files that tables share: write blocks, the Raft log, its
-// snapshots and the archive. During a wipe job, every instance cleans its own files and the leader
-// waits for their reports. Completion is soft state, so an instance that restarts repeats its part.
+// After a purge, copies of the rows can remain in files that tables share: the servers' write
+// blocks, the Raft log, its snapshots and the archived cluster state. During a wipe job, every
+// instance cleans its own files and the leader waits for their reports. An instance records its
+// completion only in memory, so it repeats the cleanup if it restarts.
 
 // WipeTimeout is how long a wipe waits for an unresponsive instance.
 const WipeTimeout = 2 * time.Minute
 
-// wipeProgress lists what a wipe is waiting for.
+// wipeProgress lists the instances and files that a wipe job is still waiting for.
 type wipeProgress struct {
 	Waiting []string `json:"waitingFor"`
 }
 
-// WipeStep advances a wipe job. It is a jobs.StepFunc.
+// WipeStep advances a wipe job, which removes leftover copies of purged rows from shared files. The
+// job is done when all controllers and servers have reported completion and the deep store is
+// clean. WipeStep is a jobs.StepFunc.
 func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	var all []string
 	for _, m := range c.Cluster.Node.Members() {
@@ -136,5 +139,6 @@ func (c *Collector) RunLogWiper() {
 	}
 }
 
-// LastLogWipe returns the number of the last wipe job that the local log has completed.
+// LastLogWipe returns the number of the last wipe job for which this controller has removed purged
+// rows from its Raft log.
 func (c *Collector) LastLogWipe() uint64 { return c.wipedLog.Load() }

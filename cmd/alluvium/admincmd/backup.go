@@ -52,7 +52,8 @@ func (m *manifestRequest) post(cmd *cobra.Command, path string, out any) (err er
 	return m.client.Do(cmd.Context(), "POST", path, body, out)
 }
 
-// createTable creates a table from a manifest and prints a summary.
+// createTable sends a restore, clone or branch request to path and prints a summary of the new
+// table.
 func (m *manifestRequest) createTable(cmd *cobra.Command, path string) error {
 	var res rest.CopyInfo
 	if err := m.post(cmd, path, &res); err != nil {

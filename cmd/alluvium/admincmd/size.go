@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 )
 
-// Reference rates. docs/operations/sizing.md lists them with the commands that measure them, and a
-// test compares that page with these values.
+// Benchmark results on which the sizing estimate is based. docs/operations/sizing.md lists them
+// with the commands that measure them, and a test compares that page with these values.
 const (
 	// Rows ingested from Kafka per CPU second, and the size of their records in bytes.
 	ingestedRows, demoRecordBytes = 1_212_121, 180
@@ -39,7 +39,7 @@ var queryKinds = map[string]struct {
 
 // These values are assumptions, not measurements.
 const (
-	diskFill      = 0.7   // leaves headroom for merges and rebalancing
+	diskFill      = 0.7   // target disk utilization; leaves headroom for merges and rebalancing
 	brokerQueryMs = 0.176 // upper bound: attributes a lookup query's entire CPU time to the broker
 	memoryPerCore = 4     // GB
 )

@@ -1,5 +1,5 @@
-// Package cli holds what the command packages share: connection flags, table and JSON output,
-// confirmation prompts, exit statuses and waiting for jobs.
+// Package cli provides helpers shared by the command packages: connection flags, table and JSON
+// output, confirmation prompts, exit statuses and waiting for jobs.
 package cli
 
 import "fmt"

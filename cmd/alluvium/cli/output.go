@@ -44,7 +44,8 @@ func WantsJSON(cmd *cobra.Command) bool {
 	return f != nil && f.Value.String() == string(outputJSON)
 }
 
-// ErrJSONNeedsDryRun is returned by commands that print a listing only as a preview.
+// ErrJSONNeedsDryRun is returned for --output json without --dry-run, by commands that have tabular
+// output only in a dry run.
 var ErrJSONNeedsDryRun = errors.New("--output json requires --dry-run")
 
 // NoteWriter returns the writer for text that accompanies a listing. With --output json it is
@@ -105,7 +106,7 @@ func (l *Listing) writeJSON(w io.Writer) error {
 	return e.Encode(objects)
 }
 
-// cellEscaper keeps a value within its row and column.
+// cellEscaper replaces tabs and newlines in a value, which would break the table layout.
 var cellEscaper = strings.NewReplacer("\t", " ", "\n", " ")
 
 // RowCount is a cell that is a plain number in JSON and has thousands separators in a table.

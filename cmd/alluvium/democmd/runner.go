@@ -35,7 +35,7 @@ type runner struct {
 	conn       *pgconn.PgConn
 	api        *rest.Client
 	page       *strings.Replacer // rewrites the addresses in the Markdown page to point at this database
-	mismatches int               // number of results that differ from the page
+	mismatches int               // number of results that differ from the expected output
 }
 
 // waitTimeout bounds each wait for a connection, a response or streamed rows.
@@ -190,7 +190,8 @@ func (s *runner) actions() map[string]pages.Action {
 	return map[string]pages.Action{"sql": {Do: sql}, "sql stream": {Do: sql, RetryFor: waitTimeout}, "sh": {Do: s.sh}, "sh stream": {Do: s.sh, RetryFor: waitTimeout}}
 }
 
-// run executes the code blocks of the page and compares their output with the expected output.
+// run executes the code blocks of the example's Markdown page and compares their output with the
+// expected output.
 func (s *runner) run(ctx context.Context, blocks []pages.Block) error {
 	actions := s.actions()
 	for i := range blocks {
@@ -220,8 +221,9 @@ func (s *runner) run(ctx context.Context, blocks []pages.Block) error {
 	return nil
 }
 
-// recheckAfterSealing seals all consuming segments and reruns the page's SELECT statements, except
-// those whose result a later block has changed.
+// recheckAfterSealing seals all consuming segments and reruns the example's SELECT statements, to
+// check that sealing does not change their results. It skips statements that already return a
+// different result because a later step of the example changed the data.
 func (s *runner) recheckAfterSealing(ctx context.Context, blocks []pages.Block) error {
 	tables, err := pages.RunSQL(ctx, s.conn, "SELECT DISTINCT table_name FROM system.consumers")
 	if err != nil {

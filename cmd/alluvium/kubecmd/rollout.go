@@ -75,8 +75,9 @@ func (k *kubeClient) setPartition(ctx context.Context, name string, from int) (s
 	return set, err
 }
 
-// rolledOut reports whether all pods are updated and available. The current revision must have
-// advanced too, because a blocked StatefulSet recreates its pods from that revision.
+// rolledOut reports whether all pods are updated and available. CurrentRevision must also have
+// caught up with UpdateRevision, because once rollingUpdate.partition blocks updates again,
+// Kubernetes recreates pods from CurrentRevision.
 func (s *statefulSet) rolledOut() bool {
 	st := s.Status
 	return st.ObservedGeneration >= s.Metadata.Generation && st.CurrentRevision == st.UpdateRevision &&

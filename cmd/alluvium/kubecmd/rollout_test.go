@@ -16,7 +16,7 @@ import (
 func TestRollout(t *testing.T) {
 	states := []string{
 		`"observedGeneration":1,"updatedReplicas":2,"availableReplicas":2,"currentRevision":"a","updateRevision":"a"`,
-		`"observedGeneration":2,"updatedReplicas":1,"availableReplicas":2,"currentRevision":"a","updateRevision":"a"`, // rolled back
+		`"observedGeneration":2,"updatedReplicas":1,"availableReplicas":2,"currentRevision":"a","updateRevision":"a"`, // a rollback is in progress
 		`"observedGeneration":2,"updatedReplicas":2,"availableReplicas":2,"currentRevision":"a","updateRevision":"b"`,
 		`"observedGeneration":2,"updatedReplicas":2,"availableReplicas":1,"currentRevision":"b","updateRevision":"b"`,
 		`"observedGeneration":2,"updatedReplicas":2,"availableReplicas":2,"currentRevision":"b","updateRevision":"b"`,

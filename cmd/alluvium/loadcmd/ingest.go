@@ -1,9 +1,9 @@
 // Package loadcmd implements the commands that read data files: ingest, segment and table suggest.
 //
-// ingest builds segments locally, stages them in a load on the controller, and commits the load,
-// which makes them visible together. The load's idempotency key is derived from the inputs and
-// options, so rerunning an interrupted command resumes it. Temporal tables are loaded with COPY
-// instead.
+// A load is a set of segments that the controller publishes atomically. ingest builds segments
+// locally, uploads (stages) them into a load, and commits the load. The load's idempotency key is
+// derived from the inputs and options, so rerunning an interrupted command resumes it. Temporal
+// tables are loaded with COPY instead.
 package loadcmd
 
 import (

@@ -51,8 +51,9 @@ func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
 	}
 }
 
-// targetName returns the name of the table to load into. With --table-config, the name includes the
-// config's type, so that an existing table of the other type is not mistaken for the target.
+// targetName returns the name of the table to load into. With --table-config, the name has the
+// config's table type (OFFLINE or REALTIME) as a suffix, so that an existing table of the other
+// type is not mistaken for the target.
 func (in *ingestion) targetName() (string, error) {
 	conf, err := readDocument(in.opt.tableConfig)
 	if conf == nil || err != nil {
@@ -211,7 +212,8 @@ func (in *ingestion) givenOrInferred(what string, given []byte, inferred json.Ra
 // dropTable deletes a table that ingest created. It fails if another load is using the table or the
 // table has segments.
 func (in *ingestion) dropTable(ctx context.Context) error {
-	// Include the type, so that the REALTIME table of a hybrid table is not affected.
+	// Use the name with its _OFFLINE suffix, so that a REALTIME table of the same name is not
+	// affected.
 	name := in.table.NameWithType()
 	loads, err := in.c.Loads(ctx, name)
 	if err != nil {
@@ -222,7 +224,8 @@ func (in *ingestion) dropTable(ctx context.Context) error {
 			return fmt.Errorf("batch load %d is still using table %q", l.ID, in.table.Name)
 		}
 	}
-	// Records of old loads expire while their rows remain, so check the segments too.
+	// The controller eventually drops old loads from its list although their rows remain in the
+	// table, so also check that the table has no segments.
 	var segments []map[string][]string
 	if err := in.c.Call(ctx, http.MethodGet, "/segments/"+url.PathEscape(name), nil, &segments); err != nil {
 		return err

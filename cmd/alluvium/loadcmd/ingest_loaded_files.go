@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 )
 
-// fileFingerprint identifies a file and its contents to the controller.
+// fileFingerprint returns a hash of a file's identity and contents, which the controller uses to
+// recognize files that are already loaded.
 func fileFingerprint(in file.Input) (string, error) {
 	marks, err := in.Fingerprints()
 	return fmt.Sprintf("%016x%016x", marks[0], marks[1]), err

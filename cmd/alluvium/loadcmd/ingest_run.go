@@ -43,7 +43,7 @@ type ingestion struct {
 
 	created  bool     // this command created the table
 	inferred bool     // the table is empty and its schema was inferred from the files
-	readAll  bool     // infer types from all rows, because those from a sample did not fit
+	readAll  bool     // infer types from all rows, because the types inferred from a sample did not fit
 	skipped  []string // files with an unrecognized extension
 	unused   []string // input columns that the table does not have
 	rejected load.Rejected
@@ -75,8 +75,8 @@ func (in *ingestion) run(ctx context.Context, paths []string) error {
 	return in.reportSkipped()
 }
 
-// apiName returns the table's name for API calls. For a hybrid table, a name without a type means
-// the OFFLINE table.
+// apiName returns the table's name for API calls. A REALTIME table needs its type suffix, because
+// the bare name refers to the OFFLINE table if both exist.
 func (in *ingestion) apiName() string {
 	if in.table.Type == schema.Realtime {
 		return in.table.NameWithType()
@@ -143,8 +143,8 @@ func (in *ingestion) reportSkipped() error {
 	return &cli.ExitError{Code: ExitSkipped}
 }
 
-// cleanUp deletes the table that this command created after its load failed, unless the load can be
-// resumed.
+// cleanUp handles a failed load. If this command created the table, cleanUp deletes the table
+// again, unless the load can be resumed.
 func (in *ingestion) cleanUp(ctx context.Context, cause error) error {
 	var unavailable *rest.UnavailableError
 	if !in.created || ctx.Err() != nil || errors.As(cause, &unavailable) {
@@ -156,9 +156,9 @@ func (in *ingestion) cleanUp(ctx context.Context, cause error) error {
 	return fmt.Errorf("%w; the new table was removed", cause)
 }
 
-// begin opens the load, or finds the existing load with the same key. If the table was altered
-// since that load began, its staged segments may split the rows differently, so it is aborted and
-// restarted.
+// begin starts a batch load on the controller, or resumes the load with the same idempotency key.
+// If the table was altered since that load began, the segments already uploaded may split the rows
+// differently from new ones, so the load is aborted and restarted.
 func (in *ingestion) begin(ctx context.Context) (rest.LoadInfo, error) {
 	l, err := in.c.Begin(ctx, in.apiName(), in.req)
 	if err != nil || l.Status != "OPEN" || l.Version == in.table.Version {
@@ -306,8 +306,8 @@ func formatSegments(n uint64) string {
 
 const tempPrefix = "alluvium-ingest-"
 
-// makeTempDir creates a temporary directory whose name contains the process ID, and removes those
-// of processes that no longer exist.
+// makeTempDir creates a temporary directory whose name contains the process ID. It also removes
+// directories left behind by processes that no longer exist.
 func makeTempDir(base string) (string, error) {
 	if base == "" {
 		base = os.TempDir()

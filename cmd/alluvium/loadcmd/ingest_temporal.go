@@ -25,8 +25,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
-// loadTemporal loads the inputs into a temporal table with COPY, as a single commit. The commit's
-// token identifies the load, so the same files are not committed twice.
+// loadTemporal loads the inputs into a temporal table with COPY, as a single commit. The commit
+// carries an idempotency token derived from the inputs, so the same files are not committed twice.
 func (in *ingestion) loadTemporal(ctx context.Context) error {
 	switch {
 	case in.req.Mode != "append":
@@ -36,7 +36,8 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 	}
 	start := time.Now()
 	token := in.opt.key
-	if token == "" { // tokens are unique across tables, so include the table ID
+	if token == "" {
+		// All tables share one namespace of idempotency tokens, so include the table ID.
 		token = fmt.Sprintf("%s-%d", in.idempotencyKey(), in.table.ID)
 	}
 	unused, err := transform.Unused(ctx, in.inputs, withoutGenerated(in.table), in.file)
@@ -91,7 +92,8 @@ func withoutGenerated(t *schema.Table) *schema.Table {
 	return &out
 }
 
-// commitOf returns the number of the commit with the given token, or 0 if there is none.
+// commitOf returns the number of the commit with the given idempotency token, or 0 if there is
+// none.
 func commitOf(ctx context.Context, conn *pgconn.PgConn, token string) (int64, error) {
 	const query = "SELECT coalesce(max(commit), 0) FROM system.commits WHERE token = $1"
 	result := conn.ExecParams(ctx, query, [][]byte{[]byte(token)}, nil, nil, nil).Read()

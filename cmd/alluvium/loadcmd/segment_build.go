@@ -97,8 +97,8 @@ func buildSegments(ctx context.Context, out io.Writer, o *ingestOptions, dir str
 	return nil
 }
 
-// localTable builds a table definition without a cluster. Without --schema, the missing documents
-// are inferred from the files and printed.
+// localTable builds a table definition without a cluster. Without --schema, it infers the schema
+// from the files and prints it, and does the same for the table config if that is missing too.
 func localTable(ctx context.Context, out io.Writer, o *ingestOptions, opt file.Options, inputs []file.Input) (*schema.Table, error) {
 	sch, err := readDocument(o.schemaFile)
 	if err != nil {
@@ -153,7 +153,7 @@ func parseTable(o *ingestOptions, sch, conf []byte) (*schema.Table, error) {
 	return schema.NewTable(1, 1, name, schema.Offline, s, cfg), nil
 }
 
-// printInferred prints an inferred document and returns it.
+// printInferred prints an inferred schema or table config and returns it.
 func printInferred(out io.Writer, what string, doc json.RawMessage) []byte {
 	var pretty bytes.Buffer
 	if json.Indent(&pretty, doc, "", "  ") == nil {

@@ -62,8 +62,8 @@ safe to run again. With --segments, it also copies the rows of Pinot's sealed se
 
 You can pass Pinot's address as an argument instead of using --controller. In that case,
 --controller refers to Alluvium, as it does in other commands. See docs/migration/from-pinot.md.`,
-		// Args runs before flags are filled in from the environment, so ALLUVIUM_CONTROLLER is
-		// never taken for Pinot's address.
+		// Cobra calls Args before flags are filled in from the environment, so ALLUVIUM_CONTROLLER
+		// is never mistaken for Pinot's address.
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 0:
@@ -135,7 +135,7 @@ func (m *importer) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // logical tables depend on physical ones
+	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // logical tables go last, because they depend on physical tables
 	for _, name := range m.only {
 		if !slices.Contains(names, name) {
 			return fmt.Errorf("table %q does not exist in Pinot", name)

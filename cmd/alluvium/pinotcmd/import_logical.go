@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
-// logicalNames returns the sorted names of a cluster's logical tables, or nil if its release does
-// not support them.
+// logicalNames returns the sorted names of a cluster's logical tables (unions of physical tables),
+// or nil if the cluster's version does not support them.
 func logicalNames(ctx context.Context, c *rest.Client) (names []string, err error) {
 	err = c.Do(ctx, http.MethodGet, "/logicalTables", nil, &names)
 	if rest.HasStatus(err, http.StatusNotFound) {

@@ -20,11 +20,12 @@ import (
 
 // Copying segments must neither lose nor duplicate rows. For each partition, the sealed segments
 // are copied up to an offset, and the new table's config starts the stream at exactly that offset.
-// The config therefore also records, for a rerun, which segments belong to the copy.
+// If the import is interrupted, a rerun reads these offsets from the config to select the same
+// segments.
 
 // segmentCopy lists the segments to load into one OFFLINE or REALTIME table.
 type segmentCopy struct {
-	table    string // including the type suffix
+	table    string // table name with its _OFFLINE or _REALTIME suffix
 	segments []pinotSegment
 }
 
@@ -174,7 +175,8 @@ func (t *tableImport) planCopy(ctx context.Context, typ string, started offsets)
 	return at, nil
 }
 
-// resume plans the copies that an earlier run did not complete for an existing table.
+// resume handles a table that already exists in Alluvium. It plans the segment copies that an
+// earlier, interrupted import did not complete.
 func (t *tableImport) resume(ctx context.Context) error {
 	if !t.segments {
 		return nil

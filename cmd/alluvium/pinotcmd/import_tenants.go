@@ -109,8 +109,8 @@ func useDefaultTenant(config map[string]any, tags []tenantTag) {
 	})
 }
 
-// createTenants adds tags to the instances of the default tenant. Their existing tags stay, so no
-// table loses an instance.
+// createTenants creates tenants by adding their tags to the instances of the default tenant. The
+// instances keep their existing tags, so no table loses an instance.
 func (t *tableImport) createTenants(ctx context.Context, tags []tenantTag) error {
 	for _, tag := range tags {
 		if t.oneTenant {

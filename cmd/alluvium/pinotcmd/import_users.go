@@ -16,7 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
-// pinotUser is a user of one of Pinot's components.
+// pinotUser is a Pinot user entry. Pinot has a separate entry for each component (controller,
+// broker or server) that the user can access.
 type pinotUser struct {
 	Username, Component, Role          string
 	Tables, ExcludeTables, Permissions []string

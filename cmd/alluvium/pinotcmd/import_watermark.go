@@ -43,8 +43,9 @@ func (t *tableImport) watermarkPath() string {
 	return "/tasks/" + schema.TaskRealtimeToOffline + "/" + url.PathEscape(t.name) + "_REALTIME/metadata"
 }
 
-// suspendTask reads the watermark and disables the task in the config. It must be called before the
-// segments are listed.
+// suspendTask reads the watermark of Pinot's RealtimeToOfflineSegmentsTask and disables the task in
+// the imported config. It must be called before the segments are listed, so that the list includes
+// all rows before the watermark.
 func (t *tableImport) suspendTask(ctx context.Context, configs map[string]map[string]any) (err error) {
 	task := moveTaskOf(configs["REALTIME"])
 	if !t.segments || task == nil || configs["OFFLINE"] == nil || whyNotCopyable(configs["OFFLINE"]) != "" {
@@ -76,8 +77,10 @@ func suspendedTaskIn(config map[string]any) *suspendedTask {
 	return &suspendedTask{watermark: watermark, earlier: true}
 }
 
-// beforeWatermark drops the OFFLINE segments whose rows Alluvium's task will move itself. Pinot has
-// such segments while it is moving a time bucket, or if its task has advanced since an earlier run.
+// beforeWatermark filters out the OFFLINE segments that start at or after the watermark of the
+// RealtimeToOfflineSegmentsTask, because Alluvium's task will move those rows itself. Pinot has
+// such segments while it is moving a time bucket, or if its task has advanced since an earlier
+// import.
 func (t *tableImport) beforeWatermark(segments []pinotSegment) (out []pinotSegment, err error) {
 	if t.suspended == nil || t.suspended.watermark == 0 {
 		return segments, nil
@@ -105,7 +108,8 @@ func (s *pinotSegment) millis(key string) int64 {
 	return s.number(key)
 }
 
-// resumeTask sets the task's watermark and enables the task.
+// resumeTask sets the watermark of the RealtimeToOfflineSegmentsTask and re-enables the task once
+// the segments are copied.
 func (t *tableImport) resumeTask(ctx context.Context) error {
 	if t.suspended.watermark > 0 {
 		if err := t.ours.Do(ctx, http.MethodPut, t.watermarkPath(), fmt.Appendf(nil, `{"watermarkMs":%d}`, t.suspended.watermark), nil); err != nil {

@@ -27,7 +27,8 @@ type receipt struct {
 	Tables   []erasedTable `json:"tables"`
 	// DeletedBackups are the backups of the affected tables that were deleted.
 	DeletedBackups []string `json:"deletedBackups"`
-	// RefreshedViews depend on the affected tables but have no identifying column.
+	// RefreshedViews are the materialized views that were recomputed because they depend on the
+	// affected tables but have no column that identifies the person.
 	RefreshedViews []string `json:"refreshedViews,omitempty"`
 	// Wipe is the ID of the job that removed leftover copies of the rows from files shared by all
 	// tables, such as the Raft log.
@@ -92,8 +93,8 @@ func privacyErase(c *rest.Client) *cobra.Command {
 	return cmd
 }
 
-// eraseTables runs the jobs of all tables concurrently. A failure in one table does not stop the
-// others.
+// eraseTables starts a purge job for each table, waits for all of them, and checks that no matching
+// rows remain. A failure in one table does not stop the others.
 func (r *receipt) eraseTables(cmd *cobra.Command, c *rest.Client, targets []*target) {
 	errs := make([]error, len(targets))
 	for i, t := range targets {
@@ -177,8 +178,8 @@ func (t *target) addIngestionFilter(cmd *cobra.Command, c *rest.Client) error {
 	return errors.New("could not update the table config because of repeated concurrent updates")
 }
 
-// withErased returns a table config with the given digests added by column, or nil if it already
-// has them all.
+// withErased adds the digests of erased values, keyed by column name, to a table config's
+// privacyConfigs. It returns the new config, or nil if the config already contains all the digests.
 func withErased(config []byte, digests map[string]string) ([]byte, error) {
 	var doc map[string]any
 	d := json.NewDecoder(bytes.NewReader(config))
@@ -266,8 +267,9 @@ func privacyWipe(c *rest.Client) *cobra.Command {
 	}
 }
 
-// wipe removes remnants of purged rows from the servers' blocks, the controllers' Raft logs and the
-// state archive. It waits for the job and returns its ID.
+// wipe removes leftover copies of purged rows from files that tables share: the servers' write
+// blocks, the controllers' Raft logs and the archive of the cluster state. It waits for the job and
+// returns its ID.
 func wipe(cmd *cobra.Command, c *rest.Client) (string, error) {
 	var j rest.JobInfo
 	err := c.Do(cmd.Context(), "POST", "/v1/wipe", nil, &j)

@@ -36,9 +36,9 @@ func NewPrivacy() *cobra.Command {
 	return cmd
 }
 
-// target is a table with a column that identifies the person.
+// target is a table with a column that identifies the person whose data is searched for or erased.
 type target struct {
-	name   string // including the type suffix
+	name   string // table name with its _OFFLINE or _REALTIME suffix
 	def    *schema.Table
 	config json.RawMessage
 	// where is the predicate that selects the person's rows. digests maps each identifying column
@@ -116,9 +116,10 @@ func loadTables(cmd *cobra.Command, c *rest.Client, name string) (tables []*targ
 	return tables, nil
 }
 
-// buildPredicates sets the table's predicates and digests. In a hashed column they also match the
-// plaintext value, which rows older than the privacy rule contain. It returns an error for each
-// column that cannot be searched.
+// buildPredicates builds the predicates and digests that identify the person's rows in the table.
+// If a privacy rule hashes a column during ingestion, the predicates match both the hash and the
+// plaintext value, because rows ingested before the rule was added contain the plaintext. It
+// returns an error for each column that cannot be searched.
 func (t *target) buildPredicates(values map[string]string, used map[string]bool) (unsearched []error) {
 	var conditions, ofQuery, ofJob []string
 	t.digests = map[string]string{}
@@ -180,7 +181,9 @@ func (t *target) from() string {
 	if t.def.Model() == schema.ModelTemporal {
 		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
-	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows { // the backing table of a materialized view is queried by the view's name
+	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows {
+		// A name with "~" denotes the backing table of a materialized view, which must be queried
+		// by the view's name.
 		return sqlName(view)
 	}
 	return sqlName(t.name)

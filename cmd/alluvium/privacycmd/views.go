@@ -12,8 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A stored materialized view with an identifying column is purged like a table. In a view without
-// one, the data derived from the person's rows cannot be located, so the view must be refreshed.
+// A materialized view that has a column identifying the person is purged like a table. In a view
+// without such a column, the data derived from the person's rows cannot be located, so the view
+// must be refreshed.
 
 // viewsQuery returns a row (view, relation that it reads, whether the view is populated) for each
 // view dependency. Names have no type suffix.

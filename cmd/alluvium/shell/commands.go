@@ -164,7 +164,7 @@ func (s *Shell) watch(ctx context.Context, arg string) error {
 	}
 }
 
-// include runs a file.
+// include implements \i, which runs the statements in a file.
 func (s *Shell) include(ctx context.Context, path string) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -202,7 +202,7 @@ func (r *rows) row(b *strings.Builder, row []*string, widths []int) {
 	}
 }
 
-// expanded prints a line per value.
+// expanded prints each value on its own line, like psql's \x mode.
 func (r *rows) expanded(b *strings.Builder) {
 	width := 0
 	for _, n := range r.names {

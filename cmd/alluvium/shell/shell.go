@@ -180,7 +180,8 @@ func (s *Shell) addLine(ctx context.Context, text, line string) (rest string, er
 	return text, nil
 }
 
-// commandAt returns where a backslash command begins in a line that follows text, or -1.
+// commandAt returns the index in line at which a backslash command begins, or -1. text is the
+// preceding input, which is needed to ignore backslashes inside quotes.
 func commandAt(text, line string) int {
 	for i := range len(line) {
 		if line[i] == '\\' && sql.EndsUnquoted(text+line[:i]) {

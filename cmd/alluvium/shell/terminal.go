@@ -95,7 +95,7 @@ var commands = []string{`\chart`, `\conninfo`, `\copy`, `\d`, `\df`, `\di`, `\dn
 
 // complete returns the completions of the word before the cursor.
 func (s *Shell) complete(ctx context.Context, line string, pos int) (head string, list []string, tail string) {
-	pos = len(string([]rune(line)[:pos])) // The line editor counts runes.
+	pos = len(string([]rune(line)[:pos])) // convert the line editor's rune offset to a byte offset
 	start := strings.LastIndexFunc(line[:pos], func(r rune) bool { return strings.ContainsRune(" \t(),;=<>+-*/.", r) }) + 1
 	word := strings.ToLower(line[start:pos])
 	for _, c := range slices.Concat(commands, s.catalogNames(ctx), keywords) {
